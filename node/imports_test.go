@@ -48,7 +48,7 @@ var owners = map[string]string{
 	"github.com/hashicorp/raft":       "consensus consensus/hostile",
 	"github.com/theupdateframework/":  "artifacts/trust",
 	"github.com/PlakarKorp/":          "artifacts/bundle",
-	"github.com/spf13/cobra":          "cmd/starling cmd/netsim",
+	"github.com/spf13/cobra":          "cmd/internal/cli/... cmd/netsim",
 	"charm.land/":                     "cmd/internal/tree",
 	"github.com/charmbracelet/":       "cmd/internal/tree cmd/internal/tree/terminaltest",
 	"github.com/pelletier/":           "cmd/internal/locks",

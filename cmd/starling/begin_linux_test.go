@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -17,7 +18,7 @@ import (
 func TestEndingAGenerationThatDecidesIsAskedFirst(t *testing.T) {
 	var status node.Status
 	ended := 0
-	path := agentThat(t, func(r *http.Request) any {
+	path := cmdtest.AgentReturning(t, func(r *http.Request) any {
 		if r.Method != http.MethodPost {
 			return status
 		}

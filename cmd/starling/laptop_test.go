@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
 // laptopDamages are what a disk, or a person, does to a file.
@@ -40,7 +42,7 @@ type laptop struct {
 	dir string // holds home, passphrase, app.star
 }
 
-func (l *laptop) home() home { return home(filepath.Join(l.dir, "home")) }
+func (l *laptop) home() swarmdir.Dir { return swarmdir.Dir(filepath.Join(l.dir, "home")) }
 
 // run runs a command line, and returns what a person would look at.
 func (l *laptop) run(ctx context.Context, args ...string) (code int, text string) {
@@ -140,7 +142,7 @@ func (l *laptop) files() (out []string) {
 func (l *laptop) secrets() map[string]string {
 	out := map[string]string{}
 	for _, name := range []string{"keys/owner.key", "keys/operator.key", "keys/spare.key", "node/key"} {
-		data, err := os.ReadFile(l.home().path(name))
+		data, err := os.ReadFile(l.home().Path(name))
 		if err == nil {
 			out[name] = string(data)
 		} else if !errors.Is(err, fs.ErrNotExist) {
@@ -215,9 +217,9 @@ func (l *laptop) damaged(t *testing.T, file string, do func(string) error, befor
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	c := &laptop{t, filepath.Join(dir, "copy")}
 	require.NoError(t, os.CopyFS(c.dir, os.DirFS(l.dir)))
-	require.NoError(t, do(c.home().path(file)))
+	require.NoError(t, do(c.home().Path(file)))
 	if file != "node/ports" { // another copy listens there
-		require.NoError(t, os.Remove(c.home().path("node", "ports")))
+		require.NoError(t, os.Remove(c.home().Path("node", "ports")))
 	}
 	damaged := c.secrets()[file]
 	said := c.typed()

@@ -4,13 +4,22 @@
 // It talks to the agent on the same machine, "starling agent" on the operator's
 // laptop and starlingd on a robot, over a unix socket. What changes the swarm is
 // signed here with the operator's key: the agent that carries it decides nothing.
+//
+// The commands are implemented in the packages below cmd/internal/cli.
 package main
 
 import (
 	"context"
+	_ "embed"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
+
+	_ "github.com/starling-swarm/starling/cmd/internal/archives" // registers the archive formats with package bundle
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
 )
 
 func main() { os.Exit(mainExit()) }
@@ -21,3 +30,20 @@ func mainExit() int {
 	defer stop()
 	return run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 }
+
+// run runs one command line and returns its exit code.
+func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
+	c := &cli.Env{In: in, Out: out, Err: errOut, Signal: ctx, Machine: thisMachine, Args: args, Version: packageVersion, PrometheusRules: prometheusRules}
+	return c.Execute(ctx, rootcmd.New(c))
+}
+
+// thisMachine is the system that the program runs on. Tests replace it.
+var thisMachine = setup.Machine{UID: os.Getuid()}
+
+// packageVersion is set by the build of a package.
+var packageVersion string
+
+// prometheusRules are rules for a Prometheus that scrapes nodes; testdata has their tests.
+//
+//go:embed prometheus-rules.yml
+var prometheusRules string

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
 )
 
 // pages are the texts of the manual, by path from the top of the repository.
@@ -45,7 +48,7 @@ func TestPagesParse(t *testing.T) {
 					continue
 				}
 				t.Log(name, command)
-				if _, args, err := (&cli{}).root().Find(split(strings.TrimPrefix(command, "sudo "))[1:]); err == nil && len(args) == 0 {
+				if _, args, err := rootcmd.New(&cli.Env{}).Find(split(strings.TrimPrefix(command, "sudo "))[1:]); err == nil && len(args) == 0 {
 					typed++ // a command is named, and not what it is to do
 					continue
 				}

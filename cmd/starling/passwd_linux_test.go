@@ -11,13 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
 // At a terminal each file that has a passphrase of its own is asked for, and the new one twice.
 func TestPasswdAsksForEachPassphrase(t *testing.T) {
-	h := home(t.TempDir())
+	h := swarmdir.Dir(t.TempDir())
 	for role, p := range map[string]string{trust.RoleOperator: "correct horse", trust.RoleOwner: "another horse"} {
-		_, err := newKey(h.path("keys", role+".key"), role, []byte(p))
+		_, err := keystore.Generate(h.KeyFile(role), role, []byte(p))
 		require.NoError(t, err)
 	}
 	person, terminal := openTerminal(t)
@@ -37,7 +39,7 @@ func TestPasswdAsksForEachPassphrase(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, cmd.Wait())
-	data, err := os.ReadFile(h.path("keys", "owner.key"))
+	data, err := os.ReadFile(h.KeyFile(trust.RoleOwner))
 	require.NoError(t, err)
 	_, _, err = trust.OpenKey(data, []byte("battery staple"))
 	require.NoError(t, err)

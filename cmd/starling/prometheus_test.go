@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/demo"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -56,7 +57,7 @@ func TestPrometheusScrapesTheDemo(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "starling", "demo", "--robots", fmt.Sprint(robots), "--prometheus").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	dir := string(regexp.MustCompile(`demo --stop (\S+)`).FindSubmatch(out)[1])
-	t.Cleanup(func() { require.NoError(t, stopDemo(dir, io.Discard)) })
+	t.Cleanup(func() { require.NoError(t, demo.Stop(dir, io.Discard)) })
 	query := startPrometheus(t, dir)
 	becomes := func(expr, label string, want ...string) {
 		t.Helper()
@@ -84,12 +85,12 @@ func TestPrometheusScrapesTheDemo(t *testing.T) {
 
 	// Updates are frozen, and one deciding robot too many loses its power.
 	freeze := exec.CommandContext(t.Context(), "starling", "freeze", "--reason", "a test", "--yes")
-	freeze.Env = append(os.Environ(), "STARLING_PASSPHRASE="+demoPassphrase, "STARLING_HOME="+filepath.Join(dir, "home"))
+	freeze.Env = append(os.Environ(), "STARLING_PASSPHRASE="+demo.Passphrase, "STARLING_HOME="+filepath.Join(dir, "home"))
 	out, err = freeze.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	data, err := os.ReadFile(filepath.Join(dir, "pids"))
 	require.NoError(t, err)
-	var all pids // the operator's, then those of r01, r02, …
+	var all demo.PIDFile // the operator's, then those of r01, r02, …
 	require.NoError(t, json.Unmarshal(data, &all))
 	var killed []string
 	for _, w := range s.Quorum.Voters[s.Quorum.Need-1:] {

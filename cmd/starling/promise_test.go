@@ -10,11 +10,30 @@ import (
 
 	"github.com/starling-swarm/starling/.ci/promise"
 	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/inspectcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/joincmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/nodecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/operatorcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/recovercmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/robotcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/demo"
+	"github.com/starling-swarm/starling/cmd/internal/drill"
 )
 
 // Scripts say these commands and flags.
 func TestCommands(t *testing.T) {
-	root := (&cli{}).root()
+	root := rootcmd.New(&cli.Env{})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	promise.Check(t, *update, "commands", promise.Commands(root))
@@ -34,22 +53,39 @@ func TestReleasedExamplesParse(t *testing.T) {
 func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{
-		"starling.adopt/v1": adopted{}, "starling.backup/v1": backedUp{}, "starling.checked/v1": checkedView{}, "starling.restored/v1": restored{}, "starling.renewed/v1": renewed{}, "starling.demo/v1": demoSummary{}, "starling.diff/v1": diffView{}, "starling.driver/v1": driverView{}, "starling.exported/v1": exported{}, "starling.init/v1": initialized{},
-		invitesSchema: listedInvites{}, "starling.replaced/v1": replaced{}, "starling.passwd/v1": resealed{}, "starling.unlocked/v1": unlockedKeys{}, "starling.locked/v1": lockedKeys{},
-		"starling.amended/v1": amended{}, "starling.cosigned/v1": cosigned{}, "starling.key/v1": madeKey{}, "starling.keys/v1": listedKeys{},
-		"starling.operator/v1": joinedOperator{}, "starling.operators/v1": listedOperators{}, "starling.recovery/v1": recovery{},
-		"starling.invite/v1": invitation{}, "starling.join/v1": joined{}, "starling.node/v1": nodeDoc{}, "starling.plan/v1": planView{},
-		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
-		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
-		benchSchema:                    benchResult{},
-		"starling.page/v1":             pageDoc{},
-		"starling.recorded/v1":         recordedDoc{},
+		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasecmd.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keycmd.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
+		invitecmd.ListSchema: invitecmd.InviteList{}, "starling.replaced/v1": nodecmd.ReplaceResult{}, "starling.passwd/v1": keycmd.PasswdResult{}, "starling.unlocked/v1": keycmd.UnlockResult{}, "starling.locked/v1": keycmd.LockResult{},
+		"starling.amended/v1": keycmd.ChangeResult{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
+		"starling.operator/v1": operatorcmd.JoinResult{}, "starling.operators/v1": operatorcmd.OperatorList{}, "starling.recovery/v1": recovercmd.RecoverResult{},
+		"starling.invite/v1": invitecmd.Invitation{}, "starling.join/v1": joincmd.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": rolloutcmd.PlanResult{},
+		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": watchcmd.RolloutResult{}, "starling.signed/v1": releasecmd.SignResult{}, "starling.step/v1": watchcmd.RobotStep{},
+		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
+		benchcmd.Schema:                benchcmd.Result{},
+		"starling.page/v1":             uicmd.PageResult{},
+		"starling.recorded/v1":         uicmd.RecordResult{},
 		"starling.audit/v1":            audited.Sheet{},
-		"starling.preserved/v1":        preservedView{},
-		"starling.prometheus-rules/v1": rulesFile{},
+		"starling.preserved/v1":        inspectcmd.PreserveResult{},
+		"starling.prometheus-rules/v1": inspectcmd.RulesResult{},
 	} {
 		lines = append(lines, promise.Keys("json", name, of)...)
 	}
 	promise.Check(t, *update, "keys", lines)
-	promise.CheckSchemas(t, ".", lines)
+	for _, dir := range commandDirs(t) {
+		promise.CheckSchemas(t, dir, lines)
+	}
+}
+
+// commandDirs returns the directories of the packages that implement the commands.
+func commandDirs(t *testing.T) []string {
+	groups, err := filepath.Glob("../internal/cli/*/doc.go")
+	require.NoError(t, err)
+	require.NotEmpty(t, groups)
+	dirs := []string{".", "../../node/operator"}
+	for _, name := range strings.Fields("bench cli demo drill keystore problem safefile setup swarmdir") {
+		dirs = append(dirs, "../internal/"+name)
+	}
+	for _, file := range groups {
+		dirs = append(dirs, filepath.Dir(file))
+	}
+	return dirs
 }

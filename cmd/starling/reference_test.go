@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
 )
 
 const referenceHead = `# starling, command by command
@@ -22,12 +25,12 @@ Made from the program's own help (` + "`go test ./cmd/starling -run TestReferenc
 func TestReference(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(referenceHead)
-	root := (&cli{}).root()
+	root := rootcmd.New(&cli.Env{})
 	b.WriteString("Flags that every command has:\n\n")
 	writeFlags(&b, root.PersistentFlags(), nil)
 	b.WriteString("\nEvery command ends with one of these exit codes:\n\n| Exit code | |\n|---|---|\n")
 	var table strings.Builder
-	exitTable(&table)
+	rootcmd.WriteExitCodes(&table)
 	for line := range strings.Lines(table.String()) {
 		if words := strings.Fields(line); strings.HasPrefix(line, "  ") {
 			fmt.Fprintf(&b, "| %s `%s` | %s |\n", words[0], words[1], strings.Join(words[2:], " "))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -27,7 +28,7 @@ import (
 func TestMain(m *testing.M) {
 	sealCheaply()
 	testscript.Main(m, map[string]func(){"starling": func() {
-		thisMachine = machine{root: os.Getenv("STARLING_TEST_ROOT")}
+		thisMachine = setup.Machine{Root: os.Getenv("STARLING_TEST_ROOT")}
 		main()
 	}, "systemctl": fakeSystemctl, "busctl": fakeBusctl})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -64,7 +65,7 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 			var asked atomic.Uint32
 			var waited atomic.Bool
 			done := make(chan struct{})
-			path := agentServing(t, func(w http.ResponseWriter, r *http.Request) {
+			path := cmdtest.Agent(t, func(w http.ResponseWriter, r *http.Request) {
 				var out any = tt.status
 				switch {
 				case r.URL.Path == "/v1/watch":

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/setup"
 )
 
 // fakeSystemctl runs the units in $STARLING_TEST_ROOT/etc/systemd/system as processes: as
@@ -91,7 +93,7 @@ func unitKeys(root, unit string) map[string]string {
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			panic(err)
 		}
-		maps.Copy(keys, parseProperties(string(text)))
+		maps.Copy(keys, setup.ParseProperties(string(text)))
 	}
 	return keys
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -28,7 +30,7 @@ func leaves(t *testing.T) []*cobra.Command {
 			walk(s)
 		}
 	}
-	walk((&cli{}).root())
+	walk(rootcmd.New(&cli.Env{}))
 	require.Greater(t, len(out), 30)
 	return out
 }
@@ -53,7 +55,7 @@ func parses(t *testing.T, line string) *cobra.Command {
 	t.Helper()
 	words := split(strings.TrimPrefix(line, "sudo "))
 	require.Equal(t, "starling", words[0], line)
-	found, rest, err := (&cli{}).root().Find(words[1:])
+	found, rest, err := rootcmd.New(&cli.Env{}).Find(words[1:])
 	require.NoError(t, err, line)
 	require.NoError(t, found.ParseFlags(rest), line)
 	require.NoError(t, found.ValidateArgs(found.Flags().Args()), line)
@@ -111,12 +113,6 @@ func TestExitCodes(t *testing.T) {
 		require.False(t, seen[i.Exit], "exit code %d stands twice", i.Exit)
 		seen[i.Exit] = true
 	}
-	for status, want := range map[string]int{
-		"done": 0, "reverted": 3, "aborted": 3, "expired": 3, "superseded": 3, "held": 4, "running": 5, "reverting": 5,
-	} {
-		require.Equal(t, want, codeOf(status).Info().Exit, status)
-		require.Contains(t, rolloutStates, status)
-	}
 }
 
 func golden(t *testing.T, name, got string) {
@@ -150,4 +146,14 @@ func TestReadmeParses(t *testing.T) {
 		}
 	}
 	require.Equal(t, 7, typed)
+}
+
+// A chat makes one long dash of the two of a flag, which would count as a file.
+func TestLongDashes(t *testing.T) {
+	for arg, want := range map[string]string{"—canary": "--canary", "–watch=3h": "--watch", "—json": "--json", "-—yes": "--yes"} {
+		var out, errs strings.Builder
+		require.Equal(t, 2, run(t.Context(), []string{"rollout", "plan", "1.5.0", arg}, nil, &out, &errs), arg)
+		require.Contains(t, errs.String(), "type it with two short dashes: "+want)
+	}
+	require.NoError(t, cli.CheckDashes(rootcmd.New(&cli.Env{}), []string{"rollout", "plan", "—", "--reason", "— why", "–5", "--canary"}))
 }

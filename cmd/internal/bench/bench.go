@@ -1,0 +1,107 @@
+package bench
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	updater "github.com/starling-swarm/starling/node/update"
+)
+
+// The reasons that a bench run gives. Later runs read them, those of other builds too: they stay as they are.
+const (
+	ReasonRollback = "a bench run forces the way back" // after every robot of the bench has kept the release
+	// ReasonRestart means that the bench stage must be repeated.
+	ReasonRestart = "a bench run begins anew"
+	// ReasonOver holds a rollout after its bench stage.
+	ReasonOver = "the bench run is over; resume to go on"
+
+	markFirst  = "bench run, first install"
+	markSecond = "bench run, second install" // after the way back was seen
+	markHolds  = ", held afterwards"
+)
+
+// MaxReason is the most bytes in the reason of a plan or an intent.
+const MaxReason = 200
+
+// Mark is the reason of a plan that a bench run has signed.
+type Mark struct {
+	// Second means that the rollback has been observed.
+	Second bool
+	// Holds means that the rollout is to be paused after the bench stage.
+	Holds bool
+	// Reason is the operator's own reason.
+	Reason string
+}
+
+func (m Mark) String() string {
+	text := map[bool]string{false: markFirst, true: markSecond}[m.Second]
+	if m.Holds {
+		text += markHolds
+	}
+	return Truncate(strings.TrimSuffix(text+"; "+m.Reason, "; "), MaxReason)
+}
+
+// MarkOf parses the reason of a plan.
+func MarkOf(p *rollout.Plan) (m Mark) {
+	rest, first := strings.CutPrefix(p.Reason, markFirst)
+	if rest, m.Second = strings.CutPrefix(rest, markSecond); !first && !m.Second {
+		return Mark{Reason: p.Reason}
+	}
+	rest, m.Holds = strings.CutPrefix(rest, markHolds)
+	m.Reason = strings.TrimPrefix(rest, "; ")
+	return m
+}
+
+// RolledBack reports whether a bench run has rolled r back in order to start it again.
+func RolledBack(r *node.RolloutView) bool {
+	why, operator := strings.CutPrefix(r.Reason, "rolled back by the operator: ")
+	return operator && (strings.HasPrefix(why, ReasonRollback) || strings.HasPrefix(why, ReasonRestart))
+}
+
+// AwaitRestart returns the rollout that a bench run starts in place of r, which has ended. It
+// returns 0 if no restart is expected, or none comes in time.
+func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64 {
+	if !r.Final || !RolledBack(r) {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, RollbackTime+cli.CallTimeout)
+	defer cancel()
+	for s, err := range cl.Watch(ctx) {
+		if err != nil {
+			break // r is the last that is known
+		}
+		for _, next := range s.Open() {
+			if next.ID > r.ID && next.Release.Digest == r.Release.Digest {
+				return next.ID
+			} else if next.ID > r.ID && next.Component == r.Component {
+				return 0
+			}
+		}
+	}
+	return 0
+}
+
+// IsHeld reports whether a failed bench result, or a run that has passed, holds a rollout.
+func IsHeld(r *node.RolloutView) bool {
+	asOlderAgentsSay := order.HIL.String() + " report by "
+	return strings.HasPrefix(r.Reason, "bench result by ") || strings.HasPrefix(r.Reason, asOlderAgentsSay) || strings.Contains(r.Reason, ReasonOver)
+}
+
+const (
+	// ReportLag is how long a robot's failure report must persist after the swarm has stopped waiting
+	// for the robot. Until its next report arrives, the failure may belong to the previous attempt.
+	ReportLag = 2 * time.Second
+	// ReportGrace is how long reports may take to arrive here after the voters have them.
+	ReportGrace = 30 * time.Second
+	// RollbackTime bounds the trial of the previous release.
+	RollbackTime = updater.DefaultHealthyDeadline + ReportGrace
+)
+
+// Truncate returns at most the first n bytes of s, without splitting a character.
+func Truncate(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }

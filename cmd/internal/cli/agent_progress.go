@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// lookAtWork is how often the agent is asked how far it is.
+const lookAtWork = 200 * time.Millisecond
+
+// AwaitWork calls ask, which starts a long operation in the agent, and shows its progress
+// meanwhile. kind and name are those of a node.Work. An older agent reports no progress.
+func (c *Env) AwaitWork(ctx context.Context, cl *api.Client, kind, name string, ask func() error) error {
+	during, cancel := context.WithCancel(ctx)
+	var g sync.WaitGroup
+	g.Go(func() { c.showWork(during, cl, kind, name) })
+	err := ask()
+	cancel()
+	g.Wait()
+	return err
+}
+
+// Import makes the agent import a .star file, and shows the progress.
+func (c *Env) Import(ctx context.Context, cl *api.Client, file string) (out *api.Imported, err error) {
+	path, err := filepath.Abs(file)
+	if err != nil {
+		return nil, err
+	}
+	err = c.AwaitWork(ctx, cl, "import", path, func() (err error) {
+		out, err = cl.Import(ctx, path)
+		return err
+	})
+	return out, err
+}
+
+func (c *Env) showWork(ctx context.Context, cl *api.Client, kind, name string) {
+	what := kind + " images"
+	if name != "" {
+		what = kind + " " + filepath.Base(name)
+	}
+	p := c.StartProgress(what)
+	defer p.Done()
+	again := time.NewTicker(lookAtWork)
+	defer again.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-again.C:
+		}
+		all, err := cl.Works(ctx)
+		if err != nil {
+			return
+		}
+		for _, w := range all.Works {
+			if w.Kind == kind && w.Name == name {
+				p.Update(w.Done, w.Total)
+			}
+		}
+	}
+}

@@ -1,0 +1,261 @@
+package benchcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/bench"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/drill"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// prepare finds the rollout or drafts one, and refuses what would end badly. It changes nothing.
+func (b *benchRun) prepare(ctx context.Context, name string) error {
+	component, version, err := cli.ParseRelease(name, b.flags.Component)
+	if err != nil {
+		return err
+	}
+	if err := b.v.CheckBootstrapped(); err != nil {
+		return err
+	}
+	l, err := b.v.FindRelease(component, version)
+	if err != nil {
+		return err
+	}
+	if b.release, _, err = b.v.FetchRelease(ctx, l.Ref); err != nil {
+		return err
+	}
+	b.component = component
+	history, err := b.v.Client.Rollouts(ctx)
+	if err != nil {
+		return err
+	}
+	if passed, err := b.findRollout(ctx, history.Rollouts); err != nil || passed {
+		return err
+	}
+	all, err := b.v.Client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	var above []manifest.Ref
+	for _, o := range b.v.Trust.Releases() {
+		if o.Component == component && o.Ref.Counter > b.v.Swarm().Active(component).Counter {
+			above = append(above, o.Ref)
+		}
+	}
+	if err := cmp.Or(b.findRobots(all.Nodes), b.othersStay(all.Nodes, history.Rollouts, l.Ref, above)); err != nil {
+		return err
+	}
+	if b.v.Status.Halted {
+		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", b.v.Status.Halt)
+	}
+	h, err := b.c.Home()
+	if err != nil {
+		return err
+	}
+	if b.key, err = b.c.Keys().Open(h, trust.RoleOperator); err != nil {
+		return err
+	}
+	if may := b.v.Trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
+		return problem.New(api.Refused, "have those sign it who may, then: starling report submit FILE", "in this swarm the key here cannot sign the result of a bench test")
+	}
+	return b.v.AwaitQuorum(ctx)
+}
+
+// findRollout sets r and plan, or draft and plan. passed is that the rollout is beyond its bench test.
+func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) (passed bool, err error) {
+	i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == b.release.Digest() })
+	last := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Component == b.component })
+	if i >= 0 && i == last && history[i].Plan != "" && (!history[i].Final || bench.RolledBack(&history[i])) {
+		b.r, b.heldFor = &history[i], history[i].Reason
+		if b.plan, err = b.v.FetchPlan(ctx, b.r); err != nil {
+			return false, err
+		}
+		return b.mayUse(ctx)
+	}
+	if err := b.v.CheckCanStart(b.component, false); err != nil {
+		return false, err
+	}
+	if i >= 0 && bench.RolledBack(&history[i]) { // it has not failed
+		b.c.Note("the plan of rollout %d, which a bench run took back, is not at hand any more: the flags here make a new one", history[i].ID)
+		b.flags.AllowBlocked, b.flags.Reason = true, cmp.Or(b.flags.Reason, "a bench run was interrupted")
+	}
+	return false, b.draftRollout(ctx)
+}
+
+// mayUse refuses a rollout that does not wait for its bench test, or waits for a person.
+func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
+	r := b.r
+	switch stage := r.Stage; {
+	case bench.RolledBack(r):
+	case r.Status == "reverting":
+		return false, problem.New(api.Refused, operator.NextStep(r), "%s", r.Text)
+	case !b.plan.HIL:
+		return false, problem.New(api.Refused, fmt.Sprintf("let it go on; or take it back with starling rollback %d, then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
+			"rollout %d of %s %s was started without --bench-result, and waits for no bench test", r.ID, r.Component, &r.Release)
+	case b.plan.Sim && (stage == order.Sim.String() || stage == order.Verify.String()):
+		return false, problem.New(api.Refused, "starling rollout explain says how to bring that; then type this again", "rollout %d waits for the result of its simulation first", r.ID)
+	case stage != order.HIL.String() && stage != order.Verify.String():
+		return true, nil
+	case r.Status == "held" && !bench.IsHeld(r):
+		return false, problem.New(api.Refused, fmt.Sprintf("starling rollout resume %d, then type this again", r.ID), "%s", r.Text)
+	}
+	if err := b.flags.LoadFile(b.flags.File); err != nil {
+		return false, err
+	}
+	for name, ofPlan := range planflags.Names() {
+		if ofPlan && name != "demand" && b.flags.Cmd.Flags().Changed(name) {
+			b.c.Note("rollout %d has its plan already, and keeps it", r.ID)
+			break
+		}
+	}
+	if err := b.flags.Demand.Check(b.component, releasecmd.FetchBuild(ctx, b.c, b.v, b.release)); err != nil {
+		return false, err
+	}
+	return false, b.hasWayBack()
+}
+
+func (b *benchRun) hasWayBack() error {
+	if b.plan.From.IsZero() {
+		return problem.New(api.Refused, "roll it out without a bench run; if its rollout waits for a result, try it by hand, then: starling report sign "+b.name()+" --stage bench --by BENCH",
+			"%s is the first release of %s: there is none before it to go back to", b.release.Version, b.component)
+	}
+	return nil
+}
+
+// draftRollout makes a plan that touches the bench alone until a person resumes it.
+func (b *benchRun) draftRollout(ctx context.Context) (err error) {
+	k := b.flags
+	if f := k.Cmd.Flags(); !f.Changed("prefetch") { // else the canaries' other slots would be written meanwhile
+		if err := f.Set("prefetch", "stage"); err != nil {
+			return err
+		}
+	}
+	if err := k.Cmd.Flags().Set("bench-result", "true"); err != nil {
+		return err
+	}
+	if k.AllowBlocked && k.Reason == "" {
+		return problem.Usage("--allow-blocked needs a --reason")
+	}
+	k.Reason = bench.Mark{Holds: true, Reason: k.Reason}.String()
+	if b.draft, err = rolloutcmd.DraftVersion(ctx, b.c, b.v, b.component+"/"+b.release.Version, k); err != nil {
+		return err
+	}
+	if b.plan = b.draft.Plan; b.plan.Sim {
+		return problem.New(api.Refused, "starling rollout start "+b.name()+" --sim --bench-result; bring that result; then type this again", "the plan waits for a simulation before its bench test")
+	}
+	return b.hasWayBack()
+}
+
+// findRobots sets robots: those with the label, that the release and the plan are for. All must be able to switch.
+func (b *benchRun) findRobots(all []node.NodeView) error {
+	var labelled []string
+	for i := range all {
+		n := &all[i]
+		if n.Role != member.Robot.String() || n.Revoked || n.Labels["role"] != "hil" {
+			continue
+		}
+		id := string(n.ID)
+		if labelled = append(labelled, id); b.release.For(n.Labels) == nil || len(b.plan.Choice.Only) > 0 && !b.plan.Choice.Only.Has(int(n.Index)) {
+			continue
+		}
+		instead := "; or take it off the bench: starling node label " + id + " role="
+		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
+		case n.State != "alive":
+			return problem.New(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, sight.StateWords(n))
+		case n.Labels[member.PinLabel(b.component)] != "":
+			return problem.New(api.Refused, "starling pin "+id+" --clear"+instead, "%s of the bench is pinned", id)
+		case n.Held:
+			return problem.New(api.Refused, "open it there; starling lock shows who holds it"+instead, "the update lock of %s of the bench is closed", id)
+		case runs.IsZero():
+			return problem.New(api.Refused, "wait until it does: starling rollout explain "+id+instead, "%s of the bench has not said that it runs a release of %s", id, b.component)
+		}
+		b.robots = append(b.robots, id)
+	}
+	switch {
+	case len(labelled) == 0:
+		return problem.New(api.Refused, "put one there, and type this again: starling node label ROBOT role=hil", "no robot is on the bench")
+	case len(b.robots) == 0:
+		return problem.New(api.Refused, "put a robot on the bench that it is for: starling node label ROBOT role=hil",
+			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, strings.Join(human.Shorten(labelled, 8), " "))
+	}
+	for _, v := range b.release.Variants {
+		if !slices.ContainsFunc(all, func(n node.NodeView) bool {
+			return slices.Contains(b.robots, string(n.ID)) && b.release.For(n.Labels).Name == v.Name
+		}) {
+			b.c.Note("warning: no robot of the bench runs variant %s: the result says nothing of it", v.Name)
+		}
+	}
+	return nil
+}
+
+// othersStay refuses a run whose way back would move a robot that is not on the bench. To take a rollout
+// back blocks its release, and all above the active one whose rollouts did not finish.
+func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, release manifest.Ref, above []manifest.Ref) error {
+	moves := map[manifest.Digest]bool{} // whoever runs it would leave it
+	unsure := ""                        // one of these that robots beyond the bench may have
+	for _, l := range append(above, release) {
+		i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == l.Digest && (b.r == nil || r.ID != b.r.ID) })
+		moves[l.Digest] = l == release || i < 0 || history[i].Status != "done"
+		if i >= 0 && moves[l.Digest] && history[i].Status != "reverted" && history[i].Stage != order.HIL.String() {
+			unsure = l.Version
+		}
+	}
+	for _, n := range all {
+		id := string(n.ID)
+		if n.Role != member.Robot.String() || n.Revoked || n.Labels["role"] == "hil" || b.r != nil && slices.Contains(b.r.Opened, id) {
+			continue
+		}
+		next := "try it by hand, and when its rollout waits: starling report sign " + b.name() + " --stage bench --by BENCH"
+		i := slices.IndexFunc(n.Reports, func(r node.ReportView) bool { return r.Component == b.component })
+		if i >= 0 && moves[n.Reports[i].Running.Ref().Digest] {
+			return problem.New(api.Refused, next, "%s is not on the bench and runs %s, which the way back would take from it too", id, n.Reports[i].Running)
+		}
+		if len(n.Reports) == 0 && unsure != "" {
+			return problem.New(api.Refused, "switch it on; or "+next, "%s is not on the bench, is not heard, and may run %s, which the way back would take from it too", id, unsure)
+		}
+	}
+	return nil
+}
+
+// spent says why the rollout, which this run has not started, cannot bring the release to every robot of the
+// bench any more; "" if it can, or has.
+func (b *benchRun) spent(ctx context.Context) (why string, err error) {
+	if b.r.Status == "held" && !strings.Contains(b.r.Reason, bench.ReasonOver) {
+		return "it has a failed result, and robots try a release once in a rollout", nil
+	}
+	_, err = b.await(ctx, b.turnsEnd(), true, func(all []node.NodeView) bool {
+		if i := slices.IndexFunc(b.r.Open, func(id string) bool { return !slices.Contains(b.robots, id) }); i >= 0 {
+			why = "it waits for " + b.r.Open[i] + ", which is not on the bench any more"
+			return true
+		}
+		if b.r.Stage != order.HIL.String() || len(b.r.Open) > 0 && !b.allRun(all, b.release.Ref()) {
+			return false
+		}
+		for _, id := range b.robots {
+			rep := drill.ReportOf(all, id, b.component)
+			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != "trial" && !failedWith(rep, b.release.Ref()) {
+				why = id + " has missed its turn"
+			}
+		}
+		return true
+	})
+	return why, err
+}

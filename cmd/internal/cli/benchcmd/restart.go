@@ -1,0 +1,104 @@
+package benchcmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/bench"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// takeBack sends the bench back, which blocks the release until startAgain.
+func (b *benchRun) takeBack(ctx context.Context, why string) error {
+	if _, err := b.nextPlan(ctx, false); err != nil {
+		return fmt.Errorf("rollout %d is not taken back, for it could not be started again: %w", b.r.ID, err)
+	}
+	if err := b.stillOurs(b.v.Status); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// Once it is on its way, what has become of it must be known.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
+	defer cancel()
+	b.blocking = true
+	reason := why + "; if it stays so, type again: starling bench run " + b.name()
+	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: bench.Truncate(reason, bench.MaxReason)}); err != nil {
+		return err
+	}
+	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == "reverting" })
+	if err == nil && !bench.RolledBack(b.r) { // somebody was sooner, and means it
+		b.blocking = false
+		return b.stillOurs(b.v.Status)
+	}
+	return err
+}
+
+// startAgain starts the plan again, when the rollout is over.
+func (b *benchRun) startAgain(ctx context.Context, second bool) error {
+	if _, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final }); err != nil {
+		return err
+	}
+	p, err := b.nextPlan(ctx, second)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // as in takeBack
+	defer cancel()
+	r, err := rolloutcmd.Start(ctx, b.c, b.v, p, operator.StartOptions{NoPacks: true})
+	if err == nil {
+		b.r, b.plan, b.blocking = r, p.Plan, false
+	}
+	return err
+}
+
+// unblock is startAgain for a run that ends early, and may not know what the swarm has decided.
+func (b *benchRun) unblock(ctx context.Context) error {
+	if err := b.v.Refresh(ctx); err != nil {
+		return err
+	}
+	if r := b.v.Swarm().OpenRollout(b.component); r != nil && r.ID > b.r.ID && r.Release.Digest == b.release.Digest() {
+		b.r = r
+		return nil
+	}
+	return b.startAgain(ctx, false)
+}
+
+// nextPlan is the rollout's plan as it can be started now: it lasts as long again, and has the same canaries.
+func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, error) {
+	v := b.v
+	if err := v.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	if r := operator.LatestRollout(v.Status, b.r.ID); r != nil {
+		b.r = r
+	}
+	now, err := cli.PlanTime(v, b.c)
+	if err != nil {
+		return nil, err
+	}
+	plan, mark := *b.plan, bench.MarkOf(b.plan)
+	mark.Second = second
+	plan.From, plan.Created, plan.Expires = v.Swarm().Active(b.component), now.Unix(), now.Unix()+b.plan.Expires-b.plan.Created
+	plan.DespiteQuarantine, plan.Reason, plan.Choice.Replaces = true, mark.String(), 0
+	if plan.From != b.plan.From {
+		return nil, problem.New(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "its plan was made when %s was active, now it is %s", b.plan.From, plan.From)
+	}
+	if plan.Sim { // the stage before
+		plan.Sim, plan.Waived = false, fmt.Sprintf("the simulation has passed in rollout %d", b.r.ID)
+	}
+	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)
+	if err == nil && !sameCanaries && second {
+		b.c.Note("warning: the canaries are drawn anew; a swarm keeps them from feature level %d on: %s", rollout.ChoiceLevel, operator.UpgradeHint)
+	}
+
+	return p, err
+}

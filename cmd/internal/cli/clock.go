@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"runtime/debug"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// What is signed carries the time, and robots, whose own clocks may know nothing, take it for a
+// time that has passed. So a clock that cannot be right signs nothing.
+const (
+	// ClockSlack is the largest normal difference between correct clocks.
+	ClockSlack  = 10 * time.Minute
+	longestRest = node.LongestRest
+	// usualRest is how long a swarm usually goes without anything signed: trust metadata lives as
+	// long. Who signs after more hears which date that gets.
+	usualRest = 31 * 24 * time.Hour
+	// longestUse is how old a build may be when it makes a swarm.
+	longestUse = 10 * longestRest
+)
+
+// BuildTime is the commit time of this program's source, or zero. No correct clock is earlier.
+var BuildTime = func() time.Time {
+	if i, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range i.Settings {
+			if t, err := time.Parse(time.RFC3339, s.Value); s.Key == "vcs.time" && err == nil {
+				return t
+			}
+		}
+	}
+	return time.Time{}
+}()
+
+// clockKept reports whether a time server or a receiver keeps this machine's clock, as far as the
+// system says.
+var clockKept = func() bool { return false }
+
+// A knownTime is a time that has surely passed, and who says so.
+type knownTime struct {
+	at   time.Time
+	says string
+}
+
+// latestKnownTime is the latest moment that the swarm, its documents or this build know. s may be nil.
+func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
+	m := knownTime{BuildTime, "this program was built"}
+	if set != nil && set.SignedAt().After(m.at) {
+		m = knownTime{set.SignedAt(), "the trust metadata was signed"}
+	}
+	if s != nil && s.Order != nil && s.Order.Time.After(m.at) {
+		m = knownTime{s.Order.Time, "the swarm's newest order was made"}
+	}
+	return m
+}
+
+// SigningTime returns the time to sign with, given the clock's time now. If the swarm's time is
+// later, it returns that, because documents with an earlier time would have expired. It rejects a
+// clock that is far ahead.
+func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.Time, error) {
+	m := latestKnownTime(set, s)
+	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the agent on this machine knows better
+		return now, wrongClock(now, s.Time, "its agent answers")
+	}
+	if !m.at.IsZero() && now.Sub(m.at) > longestRest && set != nil {
+		return now, wrongClock(now, m.at, "it was known last that "+m.says)
+	}
+	if m.at.Sub(now) <= ClockSlack {
+		if !c.dated && set != nil && now.Sub(m.at) > usualRest && !clockKept() {
+			c.dated = true
+			c.Note("warning: this machine's clock says %s, nothing keeps it right, and it was known last that %s on %s", FormatDay(now), m.says, FormatDay(m.at))
+			c.Note("→ if that is not today's date: Ctrl-C, set the clock with sudo timedatectl set-time DATE, and type it again")
+		}
+		return now, nil
+	}
+	if !c.dated {
+		c.dated = true
+		c.Note("warning: this machine's clock says %s, and %s on %s: signing with the later time", FormatDay(now), m.says, FormatDay(m.at))
+		c.Note("→ set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today %s", FormatDay(now))
+	}
+	if s != nil && s.Order != nil && s.Order.Time.Equal(m.at) {
+		m.at = m.at.Add(time.Duration(s.Order.AgeSeconds) * time.Second)
+	}
+	return m.at, nil
+}
+
+// wrongClock refuses to sign with a clock that is ahead.
+func wrongClock(now, known time.Time, says string) error {
+	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+FormatDay(now),
+		"this machine's clock says %s, and %s on %s: nothing was signed, for robots would believe it", FormatDay(now), says, FormatDay(known))
+}
+
+// CheckClock refuses to create a swarm if the clock is implausible for a program that was built at
+// built.
+func CheckClock(now, built time.Time) error {
+	if built.IsZero() || (now.After(built.Add(-ClockSlack)) && now.Sub(built) < longestUse) {
+		return nil
+	}
+	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true", "this machine's clock says %s, and this program was built on %s: nothing was made", FormatDay(now), FormatDay(built))
+}
+
+// PlanTime returns the time to sign plans with.
+func PlanTime(v *operator.Operator, c *Env) (time.Time, error) {
+	return c.SigningTime(time.Now(), v.Trust, v.Status)
+}

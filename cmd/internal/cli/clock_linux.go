@@ -1,0 +1,10 @@
+package cli
+
+import "golang.org/x/sys/unix"
+
+func init() {
+	clockKept = func() bool {
+		state, err := unix.Adjtimex(&unix.Timex{}) // which only reads
+		return err == nil && state != unix.TIME_ERROR
+	}
+}

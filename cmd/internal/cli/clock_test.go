@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node"
+)
+
+// What is signed carries a time that robots believe. A clock that is ahead signs nothing; one
+// that is behind signs with the swarm's time, for its own would have passed.
+func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	public := []envelope.Key{envelope.KeyOf(key)}
+	signed := time.Date(2026, 5, 4, 6, 30, 0, 0, time.UTC)
+	keys := []ed25519.PrivateKey{key}
+	b, err := trust.Init(public, 1, public, trust.Signers{Owner: keys, Operator: keys}, signed)
+	require.NoError(t, err)
+	set, err := trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+	require.NoError(t, err)
+
+	order := func(at time.Time, age time.Duration) *node.Status {
+		return &node.Status{Time: at, Self: node.Self{Operator: true}, Order: &node.OrderView{Time: at, AgeSeconds: int64(age.Seconds())}}
+	}
+	old, kept := BuildTime, clockKept
+	BuildTime, clockKept = time.Time{}, func() bool { return false }
+	defer func() { BuildTime, clockKept = old, kept }()
+	month := 30 * 24 * time.Hour
+	for name, c := range map[string]struct {
+		now    time.Time
+		status *node.Status
+		want   time.Time // zero is a refusal
+		says   string
+	}{
+		"right, no agent":          {signed.Add(month), nil, signed.Add(month), ""},
+		"right":                    {signed.Add(month), order(signed.Add(month), 0), signed.Add(month), ""},
+		"after a winter":           {signed.Add(4 * month), nil, signed.Add(4 * month), "nothing keeps it right"},
+		"a minute behind":          {signed.Add(-time.Minute), nil, signed.Add(-time.Minute), ""},
+		"2060":                     {signed.AddDate(34, 0, 0), nil, time.Time{}, "this machine's clock says 2060-05-04"},
+		"a month before its agent": {signed.Add(2 * month), order(signed.Add(month), 0), time.Time{}, "its agent answers"},
+		"1970":                     {time.Unix(3600, 0), nil, signed, "signing with the later time"},
+		"orders from the future":   {signed, order(signed.AddDate(34, 0, 0), time.Hour), signed.AddDate(34, 0, 0).Add(time.Hour), "starling key renew --today 2026-05-04"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var said bytes.Buffer
+			got, err := (&Env{Err: &said}).SigningTime(c.now, set, c.status)
+			if c.want.IsZero() {
+				require.ErrorContains(t, err, c.says)
+				require.ErrorContains(t, err, "starling key renew --today "+FormatDay(c.now))
+				return
+			}
+			require.NoError(t, err)
+			require.True(t, c.want.Equal(got), "%s", got)
+			if c.says == "" {
+				require.Empty(t, said.String())
+			}
+			require.Contains(t, said.String(), c.says)
+		})
+	}
+
+	require.NoError(t, CheckClock(signed, time.Time{}))
+	require.NoError(t, CheckClock(signed.AddDate(5, 0, 0), signed))
+	require.ErrorContains(t, CheckClock(time.Unix(0, 0), signed), "nothing was made")
+	require.ErrorContains(t, CheckClock(signed.AddDate(34, 0, 0), signed), "nothing was made")
+}

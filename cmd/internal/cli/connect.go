@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"crypto"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// MemberNames returns the names of all members that are not revoked.
+func MemberNames(ctx context.Context, cl *api.Client) (out []string, err error) {
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range all.Nodes {
+		if !n.Revoked {
+			out = append(out, string(n.ID))
+		}
+	}
+	return out, nil
+}
+
+// Connect connects to the agent and returns a verified snapshot of the swarm. The caller closes its client.
+func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
+	cl, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	v := c.NewOperator(cl)
+	if err := v.Refresh(ctx); err != nil {
+		cl.Close()
+		return nil, err
+	}
+	return v, nil
+}
+
+// NewOperator returns an Operator without a snapshot that signs with the keys in the swarm directory.
+func (c *Env) NewOperator(cl *api.Client) *operator.Operator {
+	return &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
+}
+
+// operatorKeys implements operator.Keystore with the files in the swarm directory.
+type operatorKeys struct{ c *Env }
+
+// Signer opens the operator's key, and prompts for its passphrase if necessary.
+func (k operatorKeys) Signer() (crypto.Signer, error) {
+	h, err := k.c.Home()
+	if err != nil {
+		return nil, err
+	}
+	return k.c.Keys().Open(h, trust.RoleOperator)
+}
+
+// NextCounter returns a counter above known. It only warns if the counter cannot be saved, because a
+// full disk must not prevent a freeze or a rollback.
+func (k operatorKeys) NextCounter(kind string, known uint64) (uint64, error) {
+	h, err := k.c.Home()
+	if err != nil {
+		return 0, err
+	}
+	n, err := h.NextCounter(kind, known)
+	if err != nil {
+		k.c.Note("warning: the counter of what this laptop signs is not kept: %v", err)
+	}
+	return n, nil
+}
+
+// SendFreeze delivers a signed freeze or unfreeze by every route that this machine has, even if its
+// node is down.
+func (c *Env) SendFreeze(ctx context.Context, token []byte) (*node.Halting, error) {
+	if cfg, _, err := c.OwnNode(); err == nil && c.Addr == "" {
+		return daemon.Halt(ctx, cfg, token)
+	}
+	cl, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	return cl.Halt(ctx, token)
+}
+
+// Socket returns the path of the agent's socket.
+func (c *Env) Socket() (string, error) {
+	if c.Addr != "" {
+		return c.Addr, nil
+	}
+	h, err := c.Home()
+	if err != nil {
+		return "", err
+	}
+	if file, err := h.ConfigFile(); err == nil {
+		if cfg, err := config.Load(file, os.Environ()); err == nil {
+			return cfg.API, nil
+		}
+	}
+	if string(h) == filepath.Dir(c.Machine.Path(setup.ConfigFile)) { // the file is not for this user
+		h = swarmdir.Dir(c.Machine.Path(setup.StateDir))
+	}
+	return filepath.Join(config.StateDir(string(h)), "api.sock"), nil
+}
+
+// Client returns a client of the agent, which connects at its first request.
+func (c *Env) Client() (*api.Client, error) {
+	path, err := c.Socket()
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(path, "://") && !strings.HasPrefix(path, "unix:") {
+		return nil, problem.Usage("--addr " + path + ": want unix:PATH")
+	}
+	c.LastClient = api.Dial(path)
+	return c.LastClient, nil
+}
+
+// CurrentTrust returns the agent's trust metadata, or the newest local copy if the agent is
+// unreachable. In that case the client is nil.
+func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, *api.Client, error) {
+	cl, err := c.Client()
+	if err != nil {
+		return nil, nil, err
+	}
+	data, err := cl.Trust(ctx)
+	if err == nil {
+		b, err := trust.DecodeBundle(data)
+		return b, cl, err
+	}
+	cl.Close()
+	if !problem.HasCode(err, api.Unreachable) {
+		return nil, nil, err
+	}
+	b, err := h.TrustBundle()
+	return b, nil, err
+}
+
+// IsOnline reports whether gossip considers a member alive or only suspect.
+func IsOnline(n *node.NodeView) bool { return n.State == "alive" || n.State == "suspect" }

@@ -1,0 +1,299 @@
+package cosign
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+const (
+	draftKind   = "starling-draft"
+	draftFormat = 1
+	// maxDraftBytes holds two sets of trust metadata in base64.
+	maxDraftBytes = 8 << 20
+)
+
+// Draft is a file that passes between people until enough have signed it. It holds no secret, and
+// exactly one of a trust change, an unfreeze and a test result.
+type Draft struct {
+	Kind   string `json:"kind"`
+	Format uint   `json:"format"`
+	Swarm  string `json:"swarm"`
+	// Base is the trust metadata that it was made of: who signs may have been offline for a year.
+	Base   []byte `json:"base"`
+	Trust  []byte `json:"trust,omitempty"`
+	Halt   []byte `json:"halt,omitempty"`
+	Report []byte `json:"report,omitempty"`
+}
+
+// whole reports whether it holds exactly one of them.
+func (d *Draft) whole() bool {
+	return min(len(d.Trust), 1)+min(len(d.Halt), 1)+min(len(d.Report), 1) == 1
+}
+
+// Review describes what a draft changes, and whose signatures it needs.
+type Review struct {
+	People *keystore.People // as they would be
+	change trust.Change
+	Lines  []string
+	needs  []trust.Need
+}
+
+// New returns an empty draft that is based on a swarm's current trust metadata.
+func New(swarm string, base *trust.Set) *Draft {
+	return &Draft{Kind: draftKind, Format: draftFormat, Swarm: swarm, Base: base.Bundle().Encode()}
+}
+
+// Read reads a draft from a file.
+func Read(file string) (*Draft, error) {
+	data, err := bounded.ReadFile(file, "a draft", maxDraftBytes)
+	if err != nil {
+		return nil, fmt.Errorf("read the draft: %w", err)
+	}
+	var d Draft
+	switch err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), &d); {
+	case err != nil || d.Kind != draftKind || d.Format == draftFormat && !d.whole():
+		return nil, problem.New(api.Usage, "copy it again, whole", "%s is no draft, or only a part of one", file)
+	case d.Format != draftFormat:
+		return nil, problem.New(api.Refused, "update starling on this machine", "%s has format %d, and this build reads %d", file, d.Format, draftFormat)
+	}
+	return &d, nil
+}
+
+// Write saves the draft.
+func (d *Draft) Write(file string) error {
+	data, err := json.MarshalIndent(d, "", "  ")
+	if err != nil {
+		return err
+	}
+	return safefile.Write(file, append(data, '\n'), 0o644)
+}
+
+// VerifyBase verifies the metadata that the draft is based on against known, and returns the newer
+// of the two.
+func (d *Draft) VerifyBase(known *trust.Set) (*trust.Set, error) {
+	b, err := trust.DecodeBundle(d.Base)
+	if err != nil {
+		return nil, err
+	}
+	set, err := trust.Open(known.Root(), b, nil, time.Time{})
+	if err != nil {
+		return nil, problem.New(api.BadSignature, "name that swarm's directory with --dir", "the draft is for swarm %q, and not of the one that is here: %v", d.Swarm, err)
+	}
+	if set.Ref().Targets <= known.Ref().Targets {
+		return known, nil
+	}
+	return trust.Open(known.Root(), b, known.Bundle(), time.Time{})
+}
+
+// Review compares the draft with base.
+func (d *Draft) Review(base *trust.Set) (*Review, error) {
+	before := keystore.PeopleOf(base, nil)
+	if len(d.Halt) > 0 {
+		e, t, err := d.token()
+		if err != nil {
+			return nil, err
+		}
+		need := needOf(e, envelope.SwarmScope(d.Swarm), base.Roles().EstopClear)
+		line := fmt.Sprintf("updates go on, if they were frozen before %s", time.Unix(0, int64(min(t.Counter, 1<<63-1))).Format("2006-01-02 15:04"))
+		return &Review{People: before, Lines: []string{line}, needs: []trust.Need{need}}, nil
+	}
+	if len(d.Report) > 0 {
+		return d.reviewResult(base)
+	}
+	b, err := trust.DecodeBundle(d.Trust)
+	if err != nil {
+		return nil, err
+	}
+	change, needs, err := trust.ChangeOf(base, b)
+	if err != nil {
+		return nil, err
+	}
+	before.Holders = base.Keyring().Holders // the first change gives the first keys their names
+	after := &keystore.People{change.Keyring}
+	for k, name := range after.Holders {
+		if before.Holders[k] == "" {
+			before.Holders[k] = name
+		}
+	}
+	return &Review{after, change, keystore.DescribeChange(before, change), needs}, nil
+}
+
+// needOf says which keys of a role have signed e.
+func needOf(e *envelope.Envelope, scope string, role envelope.Keys) trust.Need {
+	need := trust.Need{Keys: role}
+	for _, k := range role.Keys {
+		if e.Verify(scope, envelope.Only(k)) == nil {
+			need.Signed = append(need.Signed, k)
+		}
+	}
+	return need
+}
+
+func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
+	e, err := envelope.Decode(d.Halt, envelope.Halt)
+	if err != nil {
+		return nil, nil, err
+	}
+	var t halt.Token
+	if err := e.Open(halt.Format, &t); err != nil {
+		return nil, nil, err
+	}
+	if t.Halted || t.Swarm != d.Swarm {
+		return nil, nil, problem.New(api.Usage, "make it anew: starling freeze --clear", "the draft is damaged")
+	}
+	return e, &t, nil
+}
+
+// wanted are the keys that can add what is lacking.
+func (r *Review) wanted() (keys []envelope.Key) {
+	for _, n := range r.needs {
+		for _, k := range n.Keys.Keys {
+			if !n.Met() && !slices.Contains(n.Signed, k) && !slices.Contains(keys, k) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys
+}
+
+// Missing describes the missing signatures, or returns "" if there are enough.
+func (r *Review) Missing() string {
+	var all []string
+	for _, n := range r.needs {
+		others := slices.DeleteFunc(slices.Clone(n.Keys.Keys), func(k envelope.Key) bool { return slices.Contains(n.Signed, k) })
+		text := fmt.Sprintf("%d of %d signatures; it waits for %s", len(n.Signed), n.Keys.Threshold, strings.Join(r.People.Names(others), " or "))
+		if !n.Met() && !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	return strings.Join(all, "; and ")
+}
+
+// Sign adds the signatures that the local keys can give, and reports whether there were any.
+func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err error) {
+	role := trust.RoleOwner
+	if len(d.Trust) == 0 {
+		role = trust.RoleOperator
+	}
+	keys, err := c.Keys().OpenAmong(h, role, r.wanted())
+	if err != nil || len(keys) == 0 {
+		return false, err
+	}
+	if len(d.Halt) > 0 {
+		e, _, err := d.token()
+		if err == nil {
+			d.Halt = e.Sign(keys[0]).Encode()
+		}
+		return true, err
+	}
+	if len(d.Report) > 0 {
+		e, err := envelope.Decode(d.Report, envelope.Report)
+		if err == nil {
+			d.Report = e.Sign(keys[0]).Encode()
+		}
+		return true, err
+	}
+	b, err := trust.DecodeBundle(d.Trust)
+	if err == nil {
+		b, err = trust.CoSign(b, trust.Signers{Owner: keys}, time.Now())
+	}
+	if err != nil {
+		return false, err
+	}
+	d.Trust = b.Encode()
+	return true, nil
+}
+
+// SignAndReview is like Sign, and returns the review of the signed draft.
+func SignAndReview(c *cli.Env, h swarmdir.Dir, d *Draft, base *trust.Set) (*Review, error) {
+	r, err := d.Review(base)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := Sign(c, h, d, r); err != nil {
+		return nil, err
+	}
+	return d.Review(base)
+}
+
+// UnusedName returns a file name for a new draft. An existing draft is never overwritten, because
+// its signatures may have been hard to collect.
+func UnusedName(stem string) string {
+	file := stem + ".draft"
+	for n := 2; !safefile.Missing(file); n++ {
+		file = fmt.Sprintf("%s-%d.draft", stem, n)
+	}
+	return file
+}
+
+// HandOver saves a draft, and returns an error that names who must sign it. then is the command to
+// run afterwards.
+func HandOver(d *Draft, r *Review, file, then string) error {
+	if err := d.Write(file); err != nil {
+		return err
+	}
+	return problem.New(api.BadSignature, fmt.Sprintf("there: starling key cosign %s; with that file back here: %s", human.ShellQuote(file), then),
+		"nothing has changed yet: %s has %s", file, r.Missing())
+}
+
+// reviewResult is review for the result of a simulation or a bench test.
+func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
+	e, err := envelope.Decode(d.Report, envelope.Report)
+	if err != nil {
+		return nil, err
+	}
+	scope := envelope.TrustScope(base.Root())
+	var r rollout.Report
+	if err := e.Open(rollout.ReportFormat, &r); err != nil {
+		return nil, err
+	}
+	all := base.Releases()
+	i := slices.IndexFunc(all, func(l trust.Listed) bool { return l.Ref.Digest == r.Release })
+	if i < 0 || e.Scope != scope {
+		return nil, problem.New(api.Refused, "make it anew: starling report sign", "the result is about no release that the owners of this swarm have signed")
+	}
+	verdict := "has failed"
+	if r.Passed {
+		verdict = "has passed"
+	}
+	lines := []string{fmt.Sprintf("release %s %s (%s) %s its %s by %q: %d of %d runs failed",
+		all[i].Component, all[i].Ref.Version, r.Release, verdict, sight.StageWords(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
+	if r.Summary != "" {
+		lines = append(lines, fmt.Sprintf("it says: %q", r.Summary))
+	}
+	return &Review{People: keystore.PeopleOf(base, nil), Lines: lines, needs: []trust.Need{needOf(e, scope, base.Roles().Report)}}, nil
+}
+
+// CheckReport returns nil if a test result has enough signatures. Otherwise it saves a draft in
+// file, and returns an error that names who must sign it.
+func CheckReport(v *operator.Operator, sealed []byte, file string) error {
+	if v.Trust.Roles().Report.Threshold < 2 {
+		return nil
+	}
+	d := New(v.Status.Swarm, v.Trust)
+	d.Report = sealed
+	r, err := d.Review(v.Trust)
+	if err != nil || r.Missing() == "" {
+		return err
+	}
+	return HandOver(d, r, file, "starling key publish "+human.ShellQuote(file))
+}

@@ -1,0 +1,90 @@
+package cosign
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+)
+
+// SignsAlone reports whether releases are signed here without a draft: by the only owner, or by a
+// sole operator who keeps the owner's key elsewhere.
+func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
+	if _, err := keystore.FinishRotation(h, trust.RoleOwner, set); err != nil {
+		return false, err
+	}
+	mine, err := keystore.PublicKey(h.KeyFile(trust.RoleOwner))
+	owner := set.Owner()
+	return owner.Threshold == 1 && (slices.Contains(owner.Keys, mine) || len(owner.Keys) == 1 && len(set.Operator().Keys) == 1), err
+}
+
+// CollectRelease returns trust metadata that lists rel, once enough owners have signed the draft
+// next to its file. It replaces a draft that is outdated or is for another release.
+func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel *manifest.Release, now time.Time) (*trust.Bundle, error) {
+	swarm, err := node.SwarmOf(h.Path("node"))
+	if err != nil {
+		return nil, err
+	}
+	path := file + ".draft"
+	fresh, err := trust.Draft(set.Bundle(), trust.Change{Keyring: set.Keyring(), Releases: []trust.Listed{trust.Listing(rel)}}, now)
+	if err != nil {
+		return nil, err
+	}
+	d := New(swarm, set)
+	d.Trust = fresh.Encode()
+	if !safefile.Missing(path) {
+		if d, err = resumed(c, path, d, set); err != nil {
+			return nil, err
+		}
+	}
+	r, err := SignAndReview(c, h, d, set)
+	if err != nil {
+		return nil, err
+	}
+	if r.Missing() != "" {
+		return nil, HandOver(d, r, path, "starling release sign "+human.ShellQuote(file))
+	}
+	operator, err := c.Keys().Open(h, trust.RoleOperator)
+	if err != nil {
+		return nil, err
+	}
+	b, err := trust.DecodeBundle(d.Trust)
+	if err != nil {
+		return nil, err
+	}
+	return trust.Finish(set, b, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
+}
+
+// resumed is the draft in a file if it says what fresh says, and else fresh.
+func resumed(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft, error) {
+	d, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	want, err := fresh.Review(set)
+	if err != nil {
+		return nil, err
+	}
+	r, err := d.Review(set)
+	switch {
+	case errors.Is(err, trust.ErrDraft):
+		c.Note("%s does not fit any more, for %s has published since: it is made anew", file, cmp.Or(set.Publisher(), "an operator"))
+	case err != nil:
+		return nil, err
+	case !slices.Equal(r.Lines, want.Lines):
+		c.Note("%s is about something else: it is made anew", file)
+	default:
+		return d, nil
+	}
+	return fresh, nil
+}

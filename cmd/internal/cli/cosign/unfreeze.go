@@ -1,0 +1,55 @@
+package cosign
+
+import (
+	"context"
+	"math"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// DraftUnfreeze writes the draft of an unfreeze that several people must sign.
+func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swarmdir.Dir, t halt.Token) error {
+	known, err := haltCounter(ctx, v)
+	if err != nil {
+		return err
+	}
+	if t.Counter, err = h.NextCounter("halt", known); err != nil {
+		return err
+	}
+	d := New(v.Status.Swarm, v.Trust)
+	d.Halt = t.Seal().Encode()
+	r, err := SignAndReview(c, h, d, v.Trust)
+	if err != nil {
+		return err
+	}
+	const file = "unfreeze.draft"
+	return HandOver(d, r, file, "starling key publish "+human.ShellQuote(file))
+}
+
+// haltCounter is that of the newest token which the agent hands on: a stick's is ahead of the clock, and a
+// draft cannot be signed again for that. An agent that hands nothing on has 0.
+func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
+	hand, err := v.Client.Handover(ctx)
+	if err != nil {
+		return 0, problem.OlderAgent(err, "/v1/handover")
+	}
+	docs, err := join.DecodeMetaReply(hand.Documents)
+	if err != nil {
+		return 0, err
+	}
+	var t halt.Token
+	if e, err := envelope.Decode(docs.Halt, envelope.Halt); err != nil || e.Open(halt.Format, &t) != nil {
+		return 0, nil
+	}
+	if t.Counter == math.MaxUint64 {
+		return 0, operator.ErrCounterExhausted
+	}
+	return t.Counter, nil
+}

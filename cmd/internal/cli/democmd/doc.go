@@ -1,0 +1,2 @@
+// Package democmd implements "starling demo" and "starling try".
+package democmd

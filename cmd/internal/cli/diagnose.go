@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// remindWithin bounds what a command that has done its work waits for reminders.
+const remindWithin = 2 * time.Second
+
+// expiryWarnings are the warnings of what comes slowly and cannot be put off for ever: who only ships
+// would not see them in status.
+var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
+
+// remind says what ages, and that nobody hears this node any more, behind a command that changed something at an operator's node.
+func (c *Env) remind(ctx context.Context) {
+	if c.LastClient == nil || !c.LastClient.Changed() || c.Quiet || c.JSON {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	defer cancel()
+	defer c.LastClient.Close()
+	s, err := c.LastClient.Status(ctx)
+	if err != nil || !s.Self.Operator { // the command has done its work, and status tells
+		return
+	}
+	for _, w := range s.Warnings {
+		if slices.Contains(expiryWarnings, w.Code) || isRevoked(w) {
+			c.Note("%s %s", c.Color(Yellow, "!"), w.Text)
+			c.Note("→ %s", w.Next)
+		}
+	}
+}
+
+// isRevoked reports whether a warning is that of a node that knows that it was revoked, or is taken for a stranger.
+func isRevoked(w node.Warning) bool { return w.Code == "revoked" || w.Code == "turned_away" }
+
+// ExplainRevoked adds the cause to a command's error if this operator has been removed from the
+// swarm.
+func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
+	if err == nil || c.LastClient == nil {
+		return err
+	}
+	p := problem.Of(err)
+	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) && !strings.Contains(p.Reason, "key does not count") {
+		return err
+	}
+	if w := c.Revocation(ctx); w != nil {
+		return problem.New(p.Code, w.Next, "%s. It has failed with: %s", w.Text, p.Reason)
+	}
+	return err
+}
+
+// Revocation returns a warning if the agent knows or suspects that it, or the local operator's key,
+// has been revoked. It returns nil on a robot, and if the agent does not respond quickly.
+func (c *Env) Revocation(ctx context.Context) *node.Warning {
+	h, err := c.Home()
+	if err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)) {
+		return nil
+	}
+	cl, err := c.Client()
+	if err != nil {
+		return nil
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	defer cancel()
+	v := &operator.Operator{Client: cl}
+	if v.Status, err = cl.Status(ctx); err != nil {
+		return nil
+	}
+	for _, w := range v.Status.Warnings {
+		if isRevoked(w) {
+			return &w
+		}
+	}
+	set, err := v.FetchTrust(ctx)
+	if err != nil {
+		return nil
+	}
+	p := keystore.PeopleOf(set, nil)
+	key, err := keystore.PublicKey(h.KeyFile(trust.RoleOperator))
+	if err != nil || p.Holders[key] == "" || p.HasRole(key) || !safefile.Missing(h.NextKeyFile(trust.RoleOperator)) {
+		return nil
+	}
+	name := p.Name(key)
+	if _, is := p.Find(p.Operator, name); is {
+		return &node.Warning{Text: "the operator's key here is an old one of " + name + ", and has been replaced", Next: "use the laptop that has the new one, or a backup that was made since"}
+	}
+	return &node.Warning{Text: "the operator's key of " + name + " has been taken out of the swarm", Next: "to come back, ask an operator for: starling operator invite " + name}
+}
+
+// ExplainUnreachable adds to an error about an unreachable agent who may connect to it and, for the
+// local service, what systemd knows.
+func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
+	if p.Code != api.Unreachable {
+		return p
+	}
+	if errors.Is(p, fs.ErrPermission) {
+		return problem.Make(p.Code, "sudo "+c.CommandLine, "the node here answers its owner, and the group that its configuration lets in (api_group); this user is neither")
+	}
+	if c.Addr != "unix:"+c.Machine.Path(setup.StateDir)+"/api.sock" {
+		if c.Addr != "" || c.Dir != "" || os.Getenv("STARLING_HOME") != "" {
+			return p
+		}
+		h, err := c.Home()
+		if own, ok := c.Machine.Home(); err != nil || !ok || own != h {
+			return p
+		}
+	}
+	return cmp.Or(c.Machine.WhyUnreachable(context.Background()), p) // the command's own time may be over
+}

@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Systemd is asked whether the robot's own socket was named or found.
+func TestANamedSocketOfThisRobotIsSilentForTheSameReason(t *testing.T) {
+	bin := t.TempDir()
+	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\nprintf 'LoadState=loaded\\nActiveState=active\\nStatusText=the key is damaged → restore it\\n'\n"), 0o755))
+	m := setup.Machine{Root: t.TempDir()}
+	for addr, want := range map[string]string{
+		"unix:" + m.Path(setup.StateDir) + "/api.sock": "starlingd.service runs, and has no node yet: the key is damaged",
+		"unix:/tmp/r07.sock":                           "no agent answers",
+	} {
+		p := (&Env{Addr: addr, Machine: m}).ExplainUnreachable(problem.Make(api.Unreachable, "", "no agent answers"))
+		require.Equal(t, want, p.Reason)
+	}
+}

@@ -1,0 +1,2 @@
+// Package drillcmd implements "starling drill".
+package drillcmd

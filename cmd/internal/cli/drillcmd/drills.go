@@ -1,0 +1,228 @@
+package drillcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/drill"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+func (r *drillRun) freeze(ctx context.Context) error {
+	if err := r.c.Confirm("Freeze all updates for a moment? The robots' hooks for that run."); err != nil {
+		return err
+	}
+	all, err := r.v.Client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == "alive" }); i >= 0 {
+		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen on %s, and the drill would end that", all.Nodes[i].ID)
+	}
+	// The counters are the next two, and not the time: a true freeze is above them, wherever and whenever it was given.
+	cfg, _, err := r.c.OwnNode()
+	if err != nil {
+		return err
+	}
+	known := halt.Load(filepath.Join(cfg.Dir, "halt"))
+	if frozen, why := known.Halted(); frozen {
+		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", why)
+	}
+	t := halt.Token{Format: halt.Format, Swarm: r.record.Swarm, Counter: known.Counter() + 1, Halted: true, Reason: "a drill"}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // Ctrl-C must not leave it frozen
+	defer cancel()
+	began := time.Now()
+	out, err := r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode())
+	if _, newer := operator.StaleCounter(err, t.Counter); newer {
+		return problem.New(api.Refused, "starling status", "somebody has frozen updates meanwhile, or let them go on; that counts, and the drill is given up")
+	}
+	if err != nil {
+		return err
+	}
+	took, on := since(began), 0
+	for _, n := range all.Nodes {
+		if n.Role == member.Robot.String() && !n.Revoked && n.State == "alive" {
+			if on++; !slices.Contains(out.Told, string(n.ID)) {
+				r.saw(false, "%s has not answered: starling node show %[1]s", n.ID)
+			} else if !slices.Contains(out.Apart, string(n.ID)) {
+				r.saw(true, "%s has heard it, BUT ONLY BY ITS NODE; there: systemctl status starling-freeze, and is its UDP port open?", n.ID)
+			}
+		}
+	}
+	r.saw(on > 0 && took <= r.limit, "%d robots are on; within %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
+	t.Counter, t.Halted = t.Counter+1, false
+	if _, err = r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode()); err != nil {
+		r.saw(false, "updates are still frozen; see starling status: %s", problem.Of(err).Reason)
+	}
+	return nil
+}
+
+func (r *drillRun) loseLeader(ctx context.Context) error {
+	q := r.v.Status.Quorum
+	if q.Leader == "" || q.Alive <= q.Need {
+		return problem.New(api.Refused, "switch more deciding robots on; or add --sim", "the swarm has no robot to spare: %s", q.Text)
+	}
+	plain.Fprintf(r.c.Err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
+	if _, err := drill.Poll(ctx, r.v.Client, time.Time{}, func(_ *node.Status, all []node.NodeView) bool {
+		return slices.ContainsFunc(all, func(n node.NodeView) bool { return n.ID == q.Leader && n.State != "alive" && n.State != "suspect" })
+	}); err != nil {
+		return err
+	}
+	defer r.c.Note("switch %s on again", q.Leader)
+	began, now := time.Now(), q
+	led, err := drill.Poll(ctx, r.v.Client, began.Add(r.limit), func(s *node.Status, _ []node.NodeView) bool {
+		now = s.Quorum
+		return now.OK && now.Leader != "" && now.Leader != q.Leader
+	})
+	if err != nil {
+		return err
+	}
+	if r.saw(led, "another leads %s after %s was missed: %s", since(began), q.Leader, now.Text); !led {
+		return nil
+	}
+	var out keycmd.RenewResult
+	if err := r.inner(ctx, keycmd.NewRenew, &out); err != nil {
+		return err
+	}
+	r.saw(out.Published && since(began) <= r.limit, "the swarm has decided after %s: %s", since(began), out.Text)
+	return nil
+}
+
+func (r *drillRun) loseOperator(context.Context) error {
+	if safefile.Missing(r.arg) {
+		return problem.New(api.Usage, "check the path; to write one: starling key backup FILE", "there is no %s", r.arg)
+	}
+	b, err := r.c.Keys().OpenBackup(r.arg, r.secret)
+	if err != nil {
+		r.saw(false, "the backup does not open: %s", problem.Of(err).Reason)
+		return nil
+	}
+	s := r.v.Status
+	r.saw(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup of %s opens, and is of this swarm", cli.FormatDay(time.Unix(b.Made, 0)))
+	operator, _, err := trust.PublicOf(b.Operator)
+	r.saw(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "its operator's key counts")
+	spare := r.v.Roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
+	r.saw(spare != nil && spare.ID != s.Self.ID, "its spare node is a member, and not this laptop")
+	if len(b.Owner) == 0 {
+		r.c.Note("the owner's key is not in it: see that you find its own copy")
+	}
+	r.saw(s.Quorum.OK, "%s", s.Quorum.Text)
+	for _, seed := range s.Seeds {
+		rel, open := seed.Release, r.v.Swarm().OpenRollout(seed.Release.Component)
+		if rel.Digest == r.v.Swarm().Active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
+			r.saw(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
+		}
+	}
+	return nil
+}
+
+// inner runs another command as part of the drill, which has asked already, and reads its answer.
+func (r *drillRun) inner(ctx context.Context, command func(*cli.Env) *cobra.Command, answer any, args ...string) error {
+	var out bytes.Buffer
+	c := *r.c
+	c.Out, c.JSON, c.Quiet, c.Yes = &out, true, true, true
+	cmd := command(&c)
+	cmd.SetContext(ctx)
+	if err := cmd.ParseFlags(args); err != nil {
+		return err
+	}
+	if err := cmd.RunE(cmd, cmd.Flags().Args()); err != nil {
+		return err
+	}
+	return json.Unmarshal(out.Bytes(), answer)
+}
+
+// failing is a release that no driver keeps: its program ends, and its probe says no.
+var failing = map[string]string{
+	"run":                     "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
+	operator.SettingsFiles[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
+}
+
+func (r *drillRun) revert(ctx context.Context) error {
+	all, err := r.v.Client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	before := drill.ReportOf(all.Nodes, r.arg, r.component).Running
+	switch {
+	case r.component == manifest.AgentComponent:
+		return problem.Usage("this drill is for the robot's own software, not for component agent")
+	case r.v.Roster.ByID(member.ID(r.arg)) == nil:
+		return problem.New(api.Refused, "starling node ls", "there is no robot %s", r.arg)
+	case before == nil:
+		return problem.New(api.Refused, "starling node show "+r.arg, "%s is off, or has not said that it runs a release of %s", r.arg, r.component)
+	case r.v.Status.Halted:
+		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.Status.Halt)
+	}
+	if err := r.c.Confirm(fmt.Sprintf("Is %s parked? Its %s is stopped, and the release before %s is overwritten there.", r.arg, r.component, before)); err != nil {
+		return err
+	}
+	started, err := r.shipFailing(ctx)
+	if err != nil {
+		return err
+	}
+	began, now, rep := time.Now(), started, node.ReportView{}
+	back := func() bool {
+		return rep.Phase == "reverted" && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
+	}
+	_, err = drill.Poll(ctx, r.v.Client, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
+		now, rep = cmp.Or(operator.LatestRollout(s, started.ID), now), drill.ReportOf(all, r.arg, r.component)
+		return now.Final && back()
+	})
+	if err == nil {
+		r.saw(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
+		r.saw(now.Status == "reverted", "the swarm has taken it back: %s", now.Text)
+	}
+	if !now.Final { // the robot must not meet it when it is at work again
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
+		defer cancel()
+		if left := r.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
+			plain.Fprintf(r.c.Err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problem.Of(left).Reason, r.arg, started.ID)
+		}
+	}
+	return err
+}
+
+// shipFailing starts the rollout. Its plan ends soon, whatever becomes of this laptop.
+func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
+	dir, err := safefile.TempDir("starling-drill-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	image := filepath.Join(dir, "image")
+	for name, text := range failing {
+		if err := errors.Join(os.MkdirAll(image, 0o755), os.WriteFile(filepath.Join(image, name), []byte(text), 0o755)); err != nil {
+			return nil, err
+		}
+	}
+	out := &node.RolloutView{}
+	return out, r.inner(ctx, shipcmd.NewShip, out, image, "--version", "drill-"+r.record.Time.Format(drill.TimeLayout), "--component", r.component,
+		"--only", r.arg, "--bench", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
+}

@@ -1,0 +1,221 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// CallTimeout limits commands that are not Endless, unless --timeout is given.
+const CallTimeout = 90 * time.Second
+
+// An Env is the environment of one command: its streams, its global flags and its keys.
+type Env struct {
+	In          io.Reader
+	Out, Err    io.Writer
+	Signal      context.Context // ends when the process is interrupted
+	Machine     setup.Machine   // the system that join --service and adopt change
+	Args        []string        // without the program's name
+	CommandLine string          // the command line, quoted for hints
+
+	Version         string // of the package; empty for other builds
+	PrometheusRules string // the alerting rules that the program embeds
+
+	// The global flags.
+	Dir, Addr      string
+	JSON           bool
+	Quiet          bool
+	verbose        bool
+	NoColor        bool
+	Yes            bool
+	Timeout        time.Duration
+	PassphraseFile string // the file that holds the passphrase
+
+	FlagWarnings []string    // warnings about repeated flags
+	LastClient   *api.Client // the last connection to the agent; nil if there was none
+
+	began bool             // the arguments are valid, and the command has started
+	time  *pausableTimeout // nil if the command has no time limit
+	keys  *keystore.Store  // nil until it is needed
+	dated bool             // the warning about the clock has been printed
+}
+
+// Execute runs the command that Args names, prints its error if it fails, and returns the exit code.
+func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
+	args := c.Args
+	c.CommandLine = typed(args)
+	defer func() { c.time.end() }()
+	root.SetArgs(args)
+	root.SetIn(c.In)
+	root.SetOut(c.Out)
+	root.SetErr(c.Err)
+	err := CheckDashes(root, args)
+	if err == nil {
+		if err = root.ExecuteContext(ctx); err != nil && !c.began {
+			err = misused(err, root, args)
+		}
+	}
+	if err != nil && !c.began {
+		c.JSON = c.JSON || slices.Contains(args, "--json") // the flags may not have been read
+	}
+	if err == nil {
+		c.remind(ctx)
+	}
+	return c.end(c.ExplainRevoked(ctx, err))
+}
+
+// typed is the command line as it can be typed again.
+func typed(args []string) string {
+	words := []string{"starling"}
+	for _, a := range args {
+		words = append(words, human.ShellQuote(a))
+	}
+	return strings.Join(words, " ")
+}
+
+// before runs when the arguments are understood, before any command.
+func (c *Env) before(cmd *cobra.Command, _ []string) error {
+	if c.Timeout < 0 {
+		return fmt.Errorf("--timeout %s: want a time above zero", c.Timeout)
+	}
+	c.began = true
+	for _, warning := range c.FlagWarnings {
+		c.Note("warning: %s", warning)
+	}
+	limit := c.Timeout
+	if limit == 0 && cmd.Annotations["endless"] == "" {
+		limit = CallTimeout
+	}
+	if limit > 0 {
+		c.time = withPausableTimeout(cmd.Context(), limit)
+		cmd.SetContext(c.time)
+	}
+	return nil
+}
+
+// Endless is the annotation of commands that have no time limit by default.
+var Endless = map[string]string{"endless": "yes"}
+
+// HelpOrUnknown runs a command that only groups others: it prints help, or rejects an unknown
+// subcommand.
+func HelpOrUnknown(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return cmd.Help()
+	}
+	return UnknownCommand(cmd, args[0])
+}
+
+// UnknownCommand returns the error for an unknown subcommand, with a suggestion.
+func UnknownCommand(cmd *cobra.Command, name string) error {
+	next := cmd.CommandPath() + " --help"
+	if s := cmd.SuggestionsFor(name); len(s) > 0 {
+		next = cmd.CommandPath() + " " + s[0]
+	}
+	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: fmt.Sprintf("no command %q in %s", name, cmd.CommandPath()), Next: next}
+}
+
+// NotANumber matches the part of an error that comes from package strconv.
+var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
+
+// misused makes a usage error of what cobra says about arguments.
+func misused(err error, root *cobra.Command, args []string) error {
+	cmd, _, findErr := root.Find(args)
+	if findErr != nil {
+		cmd = root
+	}
+	text := err.Error()
+	if i := strings.IndexByte(text, '\n'); i >= 0 { // cobra's own suggestions
+		text = text[:i]
+	}
+	if strings.Contains(text, "arg(s)") { // how many there are says less than which
+		text = "want: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
+	}
+	text = NotANumber.ReplaceAllString(text, ": want a number")
+	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text, Next: cmd.CommandPath() + " --help"}
+}
+
+// Group returns a command that only groups others.
+func Group(use, short string, sub ...*cobra.Command) *cobra.Command {
+	g := &cobra.Command{Use: use, Short: short, RunE: HelpOrUnknown, Args: cobra.ArbitraryArgs}
+	var examples []string
+	for _, s := range sub {
+		if first, _, _ := strings.Cut(s.Example, "\n"); first != "" && len(examples) < 3 {
+			examples = append(examples, first)
+		}
+	}
+	g.Example = strings.Join(examples, "\n")
+	g.AddCommand(sub...)
+	return g
+}
+
+// AddGlobalFlags defines the flags of all commands, and the hook that applies them.
+func (c *Env) AddGlobalFlags(root *cobra.Command) {
+	root.PersistentPreRunE = c.before
+	f := root.PersistentFlags()
+	f.StringVar(&c.Dir, "dir", "", "the swarm's `directory` (default $STARLING_HOME, or the only one in the user's configuration)")
+	f.StringVar(&c.Addr, "addr", "", "the agent's socket, unix:PATH (default node/api.sock in the directory)")
+	f.BoolVar(&c.JSON, "json", false, "print JSON, errors too; its schema is stable")
+	f.BoolVarP(&c.Quiet, "quiet", "q", false, "print no hints and no progress")
+	f.BoolVarP(&c.verbose, "verbose", "v", false, "print progress also where there is no terminal")
+	f.Var((*human.Flag)(&c.Timeout), "timeout", "give up after this `time` (default 90s; waiting and watching: never)")
+	f.BoolVarP(&c.Yes, "yes", "y", false, "do not ask")
+	f.BoolVar(&c.NoColor, "no-color", false, "no colours, also with NO_COLOR or without a terminal")
+	f.StringVar(&c.PassphraseFile, "passphrase-file", "", "`file` with the passphrase of the keys (default $STARLING_PASSPHRASE, or ask)")
+}
+
+// end shows err, if any, and returns the exit code.
+func (c *Env) end(err error) int {
+	if err == nil {
+		return api.Done.Info().Exit
+	}
+	var o problem.Outcome
+	if errors.As(err, &o) {
+		return o.Code.Info().Exit
+	}
+	var code problem.ExitStatus
+	if errors.As(err, &code) {
+		return int(code)
+	}
+	p := c.ExplainUnreachable(problem.Of(err))
+	if c.JSON {
+		c.PrintJSON(p)
+		return p.Code.Info().Exit
+	}
+	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(p.Reason))
+	if p.Next != "" {
+		fmt.Fprintf(c.Err, "→ %s\n", plain.Message(p.Next))
+	}
+	return p.Code.Info().Exit
+}
+
+// CheckDashes rejects a flag whose two hyphens a chat or a word processor has turned into a dash,
+// because it would be taken for a file or a name.
+func CheckDashes(root *cobra.Command, args []string) error {
+	cmd, _, err := root.Find(args)
+	if err != nil {
+		cmd = root
+	}
+	for _, a := range args {
+		name := strings.TrimLeft(a, "-–—")
+		dashes := a[:len(a)-len(name)]
+		name, _, _ = strings.Cut(name, "=")
+		if strings.Trim(dashes, "-") != "" && (cmd.Flags().Lookup(name) != nil || cmd.InheritedFlags().Lookup(name) != nil) {
+			return problem.New(api.Usage, "type it with two short dashes: --"+name, "%q starts with a long dash, so it is no flag", a)
+		}
+	}
+	return nil
+}

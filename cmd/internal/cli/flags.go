@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// AliasFlags keeps the former names of flags working. names maps each old name to the new one,
+// which help and messages show.
+func AliasFlags(cmd *cobra.Command, names map[string]string) {
+	f := cmd.Flags()
+	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(names[name], name))
+	})
+	for _, old := range slices.Sorted(maps.Keys(names)) {
+		flag := f.Lookup(old)
+		flag.Usage += "; also --" + old
+		flag.Annotations = map[string][]string{"formerly": {old}}
+	}
+}
+
+// ParseDuration parses the value of a flag. The caller checks the range.
+func ParseDuration(flag, text string) (time.Duration, error) {
+	d, err := human.Duration(text)
+	if err != nil {
+		return 0, problem.Usage(flag + " " + err.Error())
+	}
+	return d, nil
+}
+
+// NetworkFlags defines the flags that set o.
+func NetworkFlags(o *setup.Network, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.Profile, "profile", "lan", "timers for the links, the same in the whole swarm: lan, mesh, narrow for radios below 1 Mbit/s, or local for many nodes on one machine")
+	cmd.Flags().StringVar(&o.Listen, "listen", "", "listen at this `HOST` with the usual ports, or at HOST:0 with free ones (local: 127.0.0.1:0)")
+	cmd.Flags().StringVar(&o.Advertise, "advertise", "", "the `HOST` that others reach this machine at, if it cannot find out")
+}
+
+// BackupPassphraseFlag defines --backup-passphrase-file.
+func BackupPassphraseFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "backup-passphrase-file", "", "`file` with the backup's own passphrase (default $STARLING_BACKUP_PASSPHRASE, or ask)")
+}
+
+// SplitRelease splits "app/1.5.0" into component and version. For "1.5.0" it returns the given
+// component.
+func SplitRelease(name, component string) (string, string) {
+	if comp, version, ok := strings.Cut(name, "/"); ok {
+		return comp, version
+	}
+	return component, name
+}
+
+// ParseRelease is like SplitRelease, but rejects malformed names.
+func ParseRelease(name, component string) (comp, version string, err error) {
+	comp, version = SplitRelease(name, component)
+	if comp == "" || version == "" || strings.Contains(version, "/") || comp == "." || comp == ".." || version == "." || version == ".." {
+		return "", "", problem.New(api.Usage, "starling release ls", "%q names no release: want VERSION, or COMPONENT/VERSION", name)
+	}
+	return comp, version, nil
+}
+
+// ParseRolloutID parses the optional argument that names a rollout. It returns 0 if there is none.
+func ParseRolloutID(args []string) (uint64, error) {
+	if len(args) == 0 {
+		return 0, nil
+	}
+	id, err := strconv.ParseUint(strings.TrimPrefix(args[0], "#"), 10, 64)
+	if err != nil || id == 0 {
+		return 0, problem.Usage(fmt.Sprintf("rollout %q: want its number, as in starling rollout ls", args[0]))
+	}
+	return id, nil
+}
+
+// MaxSignedBytes bounds a file that holds a signed plan or test result.
+const MaxSignedBytes = 1 << 20

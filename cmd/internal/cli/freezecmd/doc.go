@@ -1,0 +1,2 @@
+// Package freezecmd implements "starling freeze".
+package freezecmd

@@ -1,0 +1,159 @@
+package freezecmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+const (
+	// StickSchema identifies a Stick in JSON.
+	StickSchema = "starling.freezes/v1"
+	stickDays   = 366
+	// maxStickBytes is several times what one has.
+	maxStickBytes = 2 << 20
+)
+
+// Stick holds freezes that are signed in advance. Their counters are times, a day apart. An
+// unfreeze carries the time of its signing, and so invalidates the earlier ones.
+type Stick struct {
+	Schema  string    `json:"schema"`
+	About   string    `json:"about"`
+	Swarm   string    `json:"swarm"`
+	Until   time.Time `json:"until"`
+	Freezes [][]byte  `json:"freezes,omitempty"` // sealed, the lowest counter first
+}
+
+func prepareFreezes(c *cli.Env, path, reason string) error {
+	if info, err := os.Stat(path); path == "" || err == nil && info.IsDir() {
+		return problem.Usage("--prepare wants the name of a file, such as " + filepath.Join(path, "freeze.json"))
+	}
+	if _, err := readStick(path); err != nil && !safefile.Missing(path) {
+		return problem.New(api.Refused, "name another file, or remove it", "%s is there, and holds something else", path)
+	}
+	cfg, swarm, err := c.OwnNode()
+	if err != nil {
+		return err
+	}
+	h, err := c.Home()
+	if err != nil {
+		return err
+	}
+	key, err := c.Keys().Open(h, trust.RoleOperator)
+	if err != nil {
+		return err
+	}
+	s := Stick{Schema: StickSchema, Swarm: swarm,
+		About: "On any robot: sudo starling freeze --from FILE. It freezes updates. It is no safety function, and replaces no emergency stop button."}
+	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: true, Reason: cmp.Or(reason, "by a stick"), Counter: swarmdir.CounterAbove(halt.Load(filepath.Join(cfg.Dir, "halt")).Counter())}
+	for range stickDays {
+		t.Counter += uint64(24 * time.Hour)
+		s.Freezes = append(s.Freezes, t.Seal().Sign(key).Encode())
+	}
+	s.Until = time.Unix(int64(t.Counter/uint64(time.Second)), 0).UTC()
+	data, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := safefile.Write(path, append(data, '\n'), 0o600); err != nil {
+		return err
+	}
+	s.Freezes = nil
+	return c.Result(s, func() {
+		c.Print("%s freezes updates of %s, without a key; make a new one before %s. Nothing is frozen now.", path, swarm, s.Until.Format(time.DateOnly))
+		c.Hint("when it is needed, on any robot: sudo starling freeze --from %s", human.ShellQuote(path))
+	})
+}
+
+const newStick = "on the operator's laptop: starling freeze; for a new file: starling freeze --prepare FILE"
+
+func readStick(path string) (*Stick, error) {
+	var s Stick
+	data, err := bounded.ReadFile(path, "a freeze file", maxStickBytes)
+	if err != nil {
+		return nil, problem.New(api.Usage, "check that the path names a freeze file", "%v", err)
+	}
+	if err := json.Unmarshal(human.Text(data), &s); err != nil || s.Schema != StickSchema {
+		return nil, problem.New(api.Usage, newStick, "%s is not what starling freeze --prepare writes, or is damaged", path)
+	}
+	return &s, nil
+}
+
+// usedSuffix names the file beside a stick's with the counter that was used last.
+const usedSuffix = ".used"
+
+// missed is how far the swarm may have counted while this robot was out of reach: to now, or to the stick's last use.
+// What would leave no halt at all is not believed.
+func (s *Stick) missed(path string, now time.Time) (counter uint64) {
+	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // a hint, as the clock is
+	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	for _, t := range []time.Time{now, time.Unix(0, used)} {
+		if t.Before(s.Until) {
+			counter = max(counter, uint64(max(t.UnixNano(), 0)))
+		}
+	}
+	return counter
+}
+
+// freezeFrom gives out the lowest halt of a stick that is above all that the swarm knows. One that is damaged is
+// passed over.
+func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
+	s, err := readStick(path)
+	if err != nil {
+		return err
+	}
+	if reason != "" { // no reason not to freeze
+		c.Note("--reason is left out: the file has its own, which is signed")
+	}
+	var known uint64
+	if cfg, swarm, err := c.OwnNode(); err == nil && c.Addr == "" { // else the agent says both
+		if swarm != s.Swarm {
+			return problem.New(api.Refused, newStick, "nothing is frozen: %s is for swarm %s, and this is %s", path, s.Swarm, swarm)
+		}
+		known = halt.Load(filepath.Join(cfg.Dir, "halt")).Counter()
+	}
+	known = max(known, s.missed(path, time.Now()))
+	why := "is used up"
+	for _, sealed := range s.Freezes {
+		var t halt.Token
+		if e, err := envelope.Decode(sealed, envelope.Halt); err != nil || e.Open(halt.Format, &t) != nil || !t.Halted || t.Counter <= known {
+			continue
+		}
+		out, err := c.SendFreeze(ctx, sealed)
+		switch higher, old := operator.StaleCounter(err, t.Counter); {
+		case err == nil:
+			if err := safefile.Write(path+usedSuffix, fmt.Appendln(nil, t.Counter), 0o644); err != nil {
+				c.Note("warning: the stick does not remember this use: %v", err)
+			}
+			if len(out.Unheard) > 0 {
+				c.Note("warning: a --clear that only those out of reach know of may end this freeze: look again when they are back")
+			}
+			return c.Result(out, func() { PrintResult(c, out) })
+		case old:
+			known = higher
+		case strings.Contains(err.Error(), envelope.ErrUnsigned.Error()):
+			why = "is not signed by a key that counts today"
+		default:
+			return err
+		}
+	}
+	return problem.New(api.Refused, newStick, "nothing is frozen: %s %s", path, why)
+}

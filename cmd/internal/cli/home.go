@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+)
+
+// Home finds the swarm directory: --dir, or else $STARLING_HOME, the only swarm that this user
+// operates, this machine's service, or this user's only robot.
+func (c *Env) Home() (swarmdir.Dir, error) {
+	if h := c.GivenHome(); h != "" {
+		return h, nil
+	}
+	base, err := swarmdir.Base()
+	if err != nil {
+		return "", err
+	}
+	var operated, all []string
+	var lost error
+	entries, err := os.ReadDir(base)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") { // being made, or left by who was killed meanwhile
+			continue
+		}
+		if e.Type().IsRegular() { // such as builder.key
+			continue
+		}
+		dir := filepath.Join(base, e.Name())
+		file, err := swarmdir.Dir(dir).ConfigFile()
+		if err != nil {
+			if !safefile.Missing(swarmdir.Dir(dir).KeyFile(trust.RoleOperator)) {
+				lost = err
+			}
+			continue
+		}
+		if all = append(all, dir); filepath.Base(file) == swarmdir.OperatorFile {
+			operated = append(operated, dir)
+		}
+	}
+	if len(operated) == 0 {
+		if h, ok := c.Machine.Home(); ok {
+			return h, nil
+		}
+		operated = all
+	}
+	switch len(operated) {
+	case 1:
+		return swarmdir.Dir(operated[0]), nil
+	case 0:
+		if lost != nil {
+			return "", lost
+		}
+		return "", problem.New(api.Usage, "starling init NAME, or starling join FILE; or name a directory with --dir", "no swarm in %s", base)
+	}
+	return "", problem.New(api.Usage, "add --dir "+human.ShellQuote(operated[0]), "there are %d swarms in %s: which one?", len(operated), base)
+}
+
+// GivenHome returns the directory that --dir or $STARLING_HOME names, or "".
+func (c *Env) GivenHome() swarmdir.Dir {
+	if c.Dir != "" {
+		return swarmdir.Dir(c.Dir)
+	}
+	return swarmdir.Dir(os.Getenv("STARLING_HOME"))
+}
+
+// HomeFor returns the absolute path of the directory for a new swarm.
+func (c *Env) HomeFor(name string) (swarmdir.Dir, error) {
+	h := c.GivenHome()
+	if h == "" {
+		base, err := swarmdir.Base()
+		if err != nil {
+			return "", err
+		}
+		h = swarmdir.Dir(filepath.Join(base, name))
+	}
+	abs, err := filepath.Abs(string(h))
+	return swarmdir.Dir(abs), err
+}
+
+// NewHome is like HomeFor, but fails if the directory exists.
+func (c *Env) NewHome(name string) (swarmdir.Dir, error) {
+	h, err := c.HomeFor(name)
+	if err != nil {
+		return "", err
+	}
+	abs := string(h)
+	if _, err := os.Lstat(abs); err == nil {
+		if half := swarmdir.Dir(abs); safefile.Missing(half.Path(swarmdir.OperatorFile)) && safefile.Missing(half.Path(swarmdir.RobotFile)) && !safefile.Missing(half.Path("keys")) {
+			return "", problem.New(api.Refused, fmt.Sprintf("if these keys are of a swarm: starling restore %s; if nobody uses them: mv %[1]s %[1]s.old, and again: %s", human.ShellQuote(abs), c.CommandLine),
+				"%s is there already, and holds keys without a swarm", abs)
+		}
+		return "", problem.New(api.Refused, "if it is your swarm: starling agent; for another one: --dir", "%s is there already, and might hold a swarm's keys", abs)
+	}
+	return h, nil
+}
+
+// DirFlag returns " --dir D" for a hint if this command was given --dir, and otherwise "".
+func (c *Env) DirFlag(h swarmdir.Dir) string {
+	if c.Dir == "" {
+		return ""
+	}
+	return " --dir " + human.ShellQuote(string(h))
+}
+
+// Keys returns the command's key store. Call it only after the flags have been parsed.
+func (c *Env) Keys() *keystore.Store {
+	if c.keys == nil {
+		_, interactive := c.Terminal()
+		c.keys = &keystore.Store{Note: c.Note, Ask: c.AskPassphrase, Interactive: interactive, Yes: c.Yes, Err: c.Err, CommandLine: c.CommandLine, PassphraseFile: c.PassphraseFile}
+	}
+	return c.keys
+}
+
+// OwnNode returns the configuration of the node in the swarm directory, and its swarm's ID.
+func (c *Env) OwnNode() (cfg *config.Config, swarm string, err error) {
+	h, err := c.Home()
+	if err != nil {
+		return nil, "", err
+	}
+	file, err := h.ConfigFile()
+	if err != nil {
+		return nil, "", err
+	}
+	if cfg, err = config.Load(file, os.Environ()); err != nil {
+		var also error
+		if cfg, also = config.Load(daemon.LastGood(file), os.Environ()); also != nil {
+			return nil, "", err
+		}
+	}
+	swarm, err = node.SwarmOf(cfg.Dir)
+	return cfg, swarm, err
+}
+
+// TrustRoot returns the trust root to verify against: root if it is not empty, or else that of the
+// local swarm. It returns nil if there is neither.
+func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
+	if root != "" {
+		d, err := manifest.ParseDigest(root)
+		if err != nil {
+			return nil, problem.Usage("--root: " + err.Error())
+		}
+		return &d, nil
+	}
+	h, err := c.Home()
+	if err != nil {
+		return nil, nil // no swarm here: nothing to compare with
+	}
+	if _, err := os.Stat(h.Path("node", "trust")); err != nil {
+		return nil, nil
+	}
+	b, err := h.TrustBundle()
+	if err != nil {
+		return nil, err
+	}
+	d := manifest.Sum(b.Roots[0])
+	return &d, nil
+}

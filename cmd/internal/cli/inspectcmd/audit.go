@@ -1,0 +1,228 @@
+package inspectcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+const atUsage = "the `time`: \"3 June 14:32\", \"2026-06-03 14:32 UTC\", \"yesterday 14:32\", \"2h ago\""
+
+// NewAudit returns "starling audit".
+func NewAudit(c *cli.Env) *cobra.Command {
+	var at string
+	cmd := &cobra.Command{
+		Use:   "audit NODE",
+		Short: "What a robot ran at a time, who released it and why",
+		Long: `Print on one sheet what a robot ran at a time: each release with its image and settings,
+who signed it and sent it out, and the decisions that led there, with their evidence.
+
+It comes from the audits that deciding robots, base nodes and laptops keep. The robot
+need not be there any more, and the laptop may have been off. Lines with ! say what is
+not known, and where those who recorded it disagree.`,
+		Example: `  starling audit r07 --at "3 June 14:32"
+  starling audit r07 --at "2h ago"
+  starling audit r07 --at "2026-06-03 14:32 UTC" --json`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Endless,
+		RunE:        func(cmd *cobra.Command, args []string) error { return runAudit(cmd.Context(), c, args[0], at, "") },
+	}
+	cmd.Flags().StringVar(&at, "at", "now", atUsage)
+	cmd.AddCommand(auditExportCommand(c), auditVerifyCommand(c))
+	return cmd
+}
+
+func auditExportCommand(c *cli.Env) *cobra.Command {
+	var at, file string
+	cmd := &cobra.Command{
+		Use:   "export NODE",
+		Short: "Write that sheet's signed records into a file, for somebody else to verify",
+		Long: `Write the records that the sheet of starling audit rests on into one file, signed by
+those who recorded them and by this node. It tells of all robots in those days, and has
+the settings of releases, which may hold secrets. A file is never written over.`,
+		Example: `  starling audit export r07 --at "3 June 14:32"
+  starling audit export r07 --at "2h ago" -o /media/stick/r07.audit
+  starling audit export r07 --at "2026-06-03 14:32 UTC" --json`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runAudit(cmd.Context(), c, args[0], at, cmp.Or(file, args[0]+".audit"))
+		},
+	}
+	cmd.Flags().StringVar(&at, "at", "now", atUsage)
+	cmd.Flags().StringVarP(&file, "out", "o", "", "the `file` to write, which must be new (default NODE.audit)")
+	return cmd
+}
+
+func auditVerifyCommand(c *cli.Env) *cobra.Command {
+	var root string
+	cmd := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Check an exported audit and print its sheet, without a swarm or a network",
+		Long: `Check every signature in a file of starling audit export, and make its sheet anew from
+the records. Anybody can make a swarm with the same names: the file proves something
+only under a trust root that you know to be the swarm's.`,
+		Example: `  starling audit verify r07.audit
+  starling audit verify r07.audit --json
+  starling audit verify r07.audit --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Endless,
+		RunE:        func(_ *cobra.Command, args []string) error { return verifyAudit(c, args[0], root) },
+	}
+	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits (default that of the swarm here)")
+	return cmd
+}
+
+// runAudit prints the sheet, and exports it if a file is named.
+func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
+	now := time.Now()
+	at, err := human.Time(when, now)
+	if err == nil && at.After(now) {
+		err = fmt.Errorf("%q is yet to come: it is now %s", when, now.In(at.Location()).Format(time.DateTime+" MST"))
+	}
+	if err != nil {
+		return problem.New(api.Usage, `write it as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %v", err)
+	}
+	if _, err := os.Lstat(file); err == nil {
+		return problem.New(api.Refused, "name a new file with -o", "%s is there already, and is never written over", file)
+	}
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	f := &audited.File{Swarm: v.Status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.Trust.Bundle().Encode()}
+	if f.Roster, err = v.Client.Roster(ctx); err != nil {
+		return err
+	}
+	if err := auditCollector(v).Collect(ctx, f); err != nil {
+		return err
+	}
+	sheet, err := f.Sheet()
+	switch {
+	case errors.Is(err, audited.ErrNoRobot):
+		return problem.New(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
+	case errors.Is(err, audited.ErrNotCovered):
+		return problem.New(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+human.ShellQuote(robot),
+			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
+	case err != nil:
+		return err
+	case file == "":
+		return c.Result(sheet, func() { fmt.Fprint(c.Out, sheet.Text()) })
+	}
+	data, err := f.Encode(func(d manifest.Digest) ([]byte, error) {
+		p, err := v.Client.Audit(ctx, &audit.Request{Seal: d.String()})
+		if err != nil {
+			return nil, err
+		}
+		return p.Signature, nil
+	})
+	if err == nil {
+		err = safefile.Replacing(file, safefile.HiddenPrefix, func() error { return durable.WriteFile(file, data, 0o600) })
+	}
+	if err != nil {
+		return err
+	}
+	return c.Result(sheet, func() {
+		c.Print("%s\n%s holds the records for this sheet: %s", plain.Lines(sheet.Text()), file, human.FormatBytes(int64(len(data))))
+		c.Hint("whoever gets it checks it with: starling audit verify %s --root %s", human.ShellQuote(file), sheet.Root)
+	})
+}
+
+// auditCollector asks all who keep an audit today; anywhere but on an operator's node, only this machine.
+func auditCollector(v *operator.Operator) audited.Collector {
+	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
+	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
+		ctx, cancel := context.WithTimeout(ctx, auditPageTime)
+		defer cancel()
+		p, err := v.Client.Audit(ctx, q)
+		if err != nil {
+			reason := api.ProblemOf(err).Reason
+			if !strings.Contains(reason, q.Node) {
+				reason = q.Node + ": " + reason
+			}
+			return nil, errors.New(reason)
+		}
+		return p, nil
+	}
+	seats := v.Swarm().Voters()
+	for _, m := range v.Roster.Members {
+		if !m.Revoked && (m.ID == v.Status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
+			c.First = append(c.First, m)
+		}
+	}
+	return c
+}
+
+// auditPageTime is more than the node waits for a member on the slowest links.
+const auditPageTime = 2 * time.Minute
+
+func verifyAudit(c *cli.Env, file, root string) error {
+	pin, err := c.TrustRoot(root)
+	if err != nil {
+		return err
+	}
+	f, err := readAudit(file)
+	var claimed manifest.Digest
+	if err == nil {
+		claimed, err = f.Root()
+	}
+	if err == nil && pin != nil && *pin != claimed {
+		return problem.New(api.BadSignature, "if it is of another swarm that you know, name that one's root with --root", "%s is signed under trust root %s, not under %s", file, claimed, pin)
+	}
+	var sheet *audited.Sheet
+	if err == nil {
+		sheet, err = f.Sheet()
+	}
+	switch {
+	case errors.Is(err, audited.ErrNoAudit):
+		return problem.New(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
+	case errors.Is(err, audited.ErrDamaged):
+		return problem.New(api.BadSignature, "do not rely on it; ask for another copy", "%s is %v", file, err)
+	case errors.Is(err, canonical.ErrFuture):
+		return problem.New(api.Usage, "update starling", "%s was written by a newer Starling, or is damaged", file)
+	case err != nil:
+		return err
+	}
+	return c.Result(sheet, func() {
+		trusted := ""
+		if pin == nil {
+			trusted = ", which you must know to be the swarm's"
+		}
+		c.Print("%s\nnothing was changed since %s exported it; the keys are members' under trust root %s%s", plain.Lines(sheet.Text()), sheet.ExportedBy, sheet.Root, trusted)
+	})
+}
+
+func readAudit(file string) (*audited.File, error) {
+	if info, err := os.Stat(file); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, audited.ErrNoAudit
+	}
+	data, err := bounded.ReadFile(file, "an audit export", audited.MaxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	return audited.Decode(data)
+}

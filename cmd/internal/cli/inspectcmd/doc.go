@@ -1,0 +1,3 @@
+// Package inspectcmd implements the commands that only read: "starling status", "starling metrics",
+// "starling logs", "starling alerts", "starling audit" and "starling preserve".
+package inspectcmd

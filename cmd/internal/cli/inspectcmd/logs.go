@@ -1,0 +1,234 @@
+package inspectcmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const (
+	// defaultLines fill a tall terminal, with a program's and the daemon's.
+	defaultLines = 25
+	// A page has firstPage bytes, twice as many after one that came within a second, and a quarter after one that
+	// did not come: each must cross the link in the time of one call.
+	firstPage, leastPage, mostPage = 16 << 10, 2 << 10, 48 << 10
+	// lostPause is the time before a machine is asked again that has not answered.
+	lostPause = time.Second
+)
+
+// NewLogs returns "starling logs".
+func NewLogs(c *cli.Env) *cobra.Command {
+	var follow bool
+	r := &logReader{c: c, unread: map[string]string{}}
+	cmd := &cobra.Command{
+		Use:   "logs [NODE]",
+		Short: "Show the last lines of a robot's programs and of its daemon",
+		Long: `Show what a robot's programs and its daemon have printed last, over the swarm; without
+NODE, those of this machine. Logs may hold secrets: only an operator's node may ask
+another machine, and only a machine's owner may ask its own.
+
+Colours are left out, whatever else a terminal would obey is spelled out, and lines are
+cut at 2 KiB. With -f it goes on through a rotation of the log, a restart of the robot
+and a lost link, and says where lines were skipped. starling preserve fetches whole logs.`,
+		Example: `  starling logs r07
+  starling logs r07 -f --program
+  starling logs --daemon -n 500`,
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) > 0 {
+				r.q.Node = args[0]
+			}
+			if r.client, err = c.Client(); err != nil {
+				return err
+			}
+			defer r.client.Close()
+			return r.run(cmd.Context(), follow)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVarP(&follow, "follow", "f", false, "go on with new lines, until Ctrl-C or --timeout")
+	f.IntVarP(&r.q.Lines, "lines", "n", defaultLines, "how many last lines of each log, 10000 at most")
+	f.StringVar(&r.q.Component, "component", "", "only this part of the robot's software")
+	f.BoolVar(&r.q.Program, "program", false, "only what programs have printed")
+	f.BoolVar(&r.q.Daemon, "daemon", false, "only what Starling itself has printed")
+	return cmd
+}
+
+// A logReader is one starling logs.
+type logReader struct {
+	c      *cli.Env
+	client *api.Client
+	q      node.LogsRequest  // the next
+	unread map[string]string // of each log, why it gave no lines when that was last said
+}
+
+func (r *logReader) run(ctx context.Context, follow bool) error {
+	first := ctx
+	if r.c.Timeout == 0 { // only following is endless
+		var cancel context.CancelFunc
+		first, cancel = context.WithTimeout(ctx, cli.CallTimeout)
+		defer cancel()
+	}
+	r.q.PageBytes = firstPage
+	all, err := r.last(first, follow)
+	if err != nil {
+		return err
+	}
+	if follow {
+		r.print(all)
+		return r.follow(ctx, time.Duration(all.PauseMillis)*time.Millisecond)
+	}
+	if r.c.JSON {
+		r.c.PrintJSON(all)
+	} else if r.print(all); !slices.ContainsFunc(all.Logs, func(l node.LogPage) bool { return len(l.Lines) > 0 || l.Unread != "" }) {
+		r.c.Note("%s has no lines to show", all.Node)
+	}
+	if slices.ContainsFunc(all.Logs, func(l node.LogPage) bool { return l.Failed }) {
+		return problem.Outcome{api.Failed}
+	}
+	return nil
+}
+
+// ask fetches the next page.
+func (r *logReader) ask(ctx context.Context) (*node.Logs, error) {
+	asked := time.Now()
+	page, err := r.client.Logs(ctx, &r.q)
+	if err != nil {
+		r.q.PageBytes = max(r.q.PageBytes/4, leastPage)
+		return nil, err
+	}
+	if r.q.Cursors = page.Cursors(); time.Since(asked) < time.Second {
+		r.q.PageBytes = min(2*r.q.PageBytes, mostPage)
+	}
+	return page, nil
+}
+
+// last fetches the last lines, of as many pages as they take. Lines that come meanwhile are kept for whoever follows.
+func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
+	var all *node.Logs
+	have := map[string][]node.LogLine{}
+	for wanted := true; wanted; {
+		small := r.q.PageBytes == leastPage
+		page, err := r.ask(ctx)
+		if problem.HasCode(err, api.Partly) && !small && (all != nil || r.isThere(ctx)) {
+			continue // its link may be too slow for such a page
+		}
+		if err != nil {
+			return nil, err
+		}
+		all, wanted = page, false
+		for i := range all.Logs {
+			l := &all.Logs[i]
+			wanted = wanted || l.More && len(l.Lines) > 0 && printed(have[l.Name])+printed(l.Lines) < r.q.Lines
+			l.Lines = append(have[l.Name], l.Lines...)
+			for extra := printed(l.Lines) - r.q.Lines; !follow && extra > 0; l.Lines = l.Lines[:len(l.Lines)-1] {
+				if l.Cursor = ""; !l.Lines[len(l.Lines)-1].Gap {
+					extra--
+				}
+			}
+			if have[l.Name] = l.Lines; l.Lines == nil {
+				l.Lines = []node.LogLine{}
+			}
+		}
+		maps.DeleteFunc(have, func(name string, _ []node.LogLine) bool { _, there := r.q.Cursors[name]; return !there })
+	}
+	return all, nil
+}
+
+// printed counts the lines that are no gaps.
+func printed(lines []node.LogLine) (n int) {
+	for _, l := range lines {
+		if !l.Gap {
+			n++
+		}
+	}
+	return n
+}
+
+// isThere reports whether gossip hears the machine.
+func (r *logReader) isThere(ctx context.Context) bool { return isHeard(ctx, r.client, r.q.Node) }
+
+// isHeard reports whether gossip hears a member; not if the agent does not say.
+func isHeard(ctx context.Context, cl *api.Client, name string) bool {
+	all, err := cl.Nodes(ctx)
+	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
+		return string(m.ID) == name && !m.Revoked && (m.State == "alive" || m.State == "suspect")
+	})
+}
+
+// follow prints what comes until ctx ends, which is no error. It outlasts the robot's absence, and the agent's here.
+func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
+	lost := false
+	for pause := time.Duration(0); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+		page, err := r.ask(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case problem.HasCode(err, api.Partly, api.Unreachable, api.Refused, api.Interrupted):
+			if !lost {
+				r.c.Note("-- %s; asking again", api.ProblemOf(err).Reason)
+			}
+			lost, pause = true, max(idle, lostPause)
+			continue
+		case err != nil:
+			return err
+		case lost:
+			r.c.Note("-- %s answers again", page.Node)
+		}
+		r.print(page)
+		if lost, pause = false, idle; slices.ContainsFunc(page.Logs, func(l node.LogPage) bool { return l.More && len(l.Lines) > 0 }) {
+			pause = 0
+		}
+	}
+}
+
+// print shows lines on standard output, after the name of their log if there are several. What Starling says
+// of them goes to standard error, where no program can imitate it.
+func (r *logReader) print(page *node.Logs) {
+	width, news := 0, false
+	for _, l := range page.Logs {
+		width, news = max(width, len(l.Name)), news || len(l.Lines) > 0 || l.Unread != r.unread[l.Name]
+	}
+	for _, l := range page.Logs {
+		was := r.unread[l.Name]
+		if r.unread[l.Name] = l.Unread; r.c.JSON {
+			continue
+		}
+		if l.Unread != was && l.Unread != "" {
+			plain.Fprintf(r.c.Err, "-- %s: %s\n", l.Name, l.Unread)
+		}
+		for _, line := range l.Lines {
+			if line.Gap {
+				plain.Fprintf(r.c.Err, "-- %s: %s\n", l.Name, line.Text)
+				continue
+			}
+			text := line.Text
+			if line.UnixMillis != 0 {
+				text = time.UnixMilli(line.UnixMillis).Format("Jan 02 15:04:05 ") + text
+			}
+			if len(page.Logs) > 1 {
+				text = fmt.Sprintf("%-*s | %s", width, l.Name, text)
+			}
+			r.c.Print("%s", plain.Lines(text)) // keeps tabs
+		}
+	}
+	if r.c.JSON && news {
+		r.c.PrintJSONLine(page)
+	}
+}

@@ -1,0 +1,43 @@
+package inspectcmd
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// keyWarnings are about changes of keys that were begun in this home and not finished: the agent does not
+// look at key files.
+func keyWarnings(ctx context.Context, c *cli.Env, v *operator.Operator) (out []node.Warning) {
+	h, err := c.Home()
+	if err != nil || !v.Status.Joined { // an agent may be asked from anywhere
+		return nil
+	}
+	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
+		path := h.NextKeyFile(role)
+		if safefile.Missing(path) {
+			continue
+		}
+		w := node.Warning{Code: "rotation_unfinished", Text: "a rotation of the " + role + "'s key is not finished: " + path, Next: "starling key rotate " + role}
+		set, unknown := v.FetchTrust(ctx)
+		switch key, err := keystore.PublicKey(path); {
+		case err != nil:
+			w.Text += " is damaged"
+			w.Next = "put it back from a copy, or move it away; then: " + w.Next
+		case unknown != nil:
+			w.Next = "starling key ls"
+		case keystore.PeopleOf(set, nil).HasRole(key):
+			w.Text += " counts in the swarm, and is not in use here yet"
+		default:
+			w.Text += " does not count yet"
+			w.Next += "; if it has left a draft: starling key publish FILE; if you have thought better of it, move that key away"
+		}
+		out = append(out, w)
+	}
+	return out
+}

@@ -1,0 +1,3 @@
+// Package invitecmd implements "starling invite", and reads invites for the commands that join a
+// swarm.
+package invitecmd

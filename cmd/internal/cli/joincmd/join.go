@@ -1,0 +1,342 @@
+package joincmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// joinOptions are the flags of join.
+type joinOptions struct {
+	name         string
+	run          bool
+	service      bool
+	group        string        // may ask the service's node
+	adopt        string        // the unit that drives the robot today, or nothing
+	base         bool          // a machine without payload, as the invite says
+	anew         bool          // as a new member, whoever the machine was before
+	watchdog     time.Duration // after which a machine that hangs is reset; 0 changes nothing
+	links        setup.Network
+	profileGiven bool // by flag; else it is the invite's
+}
+
+// JoinResult is the output of "starling join".
+type JoinResult struct {
+	Schema string `json:"schema"`
+	Swarm  string `json:"swarm"`
+	Node   string `json:"node"`
+	Index  uint16 `json:"index"`
+	Dir    string `json:"dir"`
+	Config string `json:"config"`
+	// Service is the systemd unit that runs the node, if join has set one up.
+	Service string `json:"service,omitempty"`
+	// Waits are services that may drive this robot: the node installs nothing before a
+	// person has said which does.
+	Waits []string `json:"waits_for,omitempty"`
+}
+
+const joinedSchema = "starling.join/v1"
+
+// NewJoin returns "starling join".
+func NewJoin(c *cli.Env) *cobra.Command {
+	var o joinOptions
+	cmd := &cobra.Command{
+		Use:   "join FILE | TEXT | -",
+		Short: "Join a swarm with an invite, on the robot",
+		Long: `Make this machine a member of the swarm that the invite is for: a FILE, or the line of
+TEXT that starling invite --text prints, or - for either on standard input. The
+configuration is written to robot.yaml in the directory, four lines that you may
+extend by probes, an update lock and more; one that is there already is used as it is.
+
+It waits until the operator's node answers: that must be on, and the swarm need
+not. Once is enough: afterwards the robot finds the others by itself. With --run the
+node goes on running.
+
+With --service, as root, systemd runs the node from now on, also after each boot and
+without a network: the configuration is /etc/starling/robot.yaml, the state is in
+/var/lib/starling, and the units are starlingd.service and starling-freeze.service. Typed
+again it mends what is missing, and changes nothing else. A third unit, starling-bbr.service,
+lets the node use BBR congestion control; the host's default stays as it is.
+
+Where a program drives the robot already, nothing is installed beside it: say which
+systemd unit runs it, by --adopt or afterwards by starling adopt.
+
+A cloned card makes one member of two machines. With --anew, on one of them, that
+machine becomes a new member, and goes on running what it runs. So does one that was
+revoked. Who it was is kept in its state directory, in former-TIME.`,
+		Example: `  sudo starling join invite.json --service
+  starling join invite.json --dir /var/lib/starling --name r07 --run
+  sudo starling join invite.json --service --anew`,
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.profileGiven = cmd.Flags().Changed("profile")
+			return runJoin(cmd.Context(), c, args, o)
+		},
+	}
+	cmd.Flags().StringVar(&o.name, "name", "", "what the robot is called in the swarm (default the host's name)")
+	cmd.Flags().BoolVar(&o.run, "run", false, "go on running the node")
+	cmd.Flags().BoolVar(&o.service, "service", false, "have systemd run the node, now and after each boot; needs root")
+	cmd.Flags().StringVar(&o.group, "group", "", "with --service: the `group` whose members, such as the robot's program, may ask the node (status, update lock, conditions)")
+	cmd.Flags().StringVar(&o.adopt, "adopt", "", "with --service: the systemd `unit` that drives this robot today (see starling adopt), or none")
+	cmd.Flags().Var((*human.Flag)(&o.watchdog), "watchdog", "with --service: have the machine's watchdog reset it when it hangs for this `time`, on trial or not")
+	cmd.Flags().BoolVar(&o.anew, "anew", false, "join as a new member: for a cloned card, or a robot that was revoked")
+	cli.NetworkFlags(&o.links, cmd)
+	profile := cmd.Flags().Lookup("profile")
+	profile.Usage, profile.DefValue = profile.Usage+" (default what the invite names)", ""
+	return cmd
+}
+
+func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) error {
+	if o.name != "" && !manifest.ValidName(o.name) {
+		return problem.Usage(fmt.Sprintf("--name %q: want 1 to 32 of a-z 0-9 . - _", o.name))
+	}
+	if o.watchdog != 0 && !o.service {
+		return problem.Usage("--watchdog is for --service")
+	}
+	if err := o.check(); err != nil {
+		return err
+	}
+	i, file, err := invitecmd.Read(c, args)
+	if err != nil {
+		return err
+	}
+	if invitecmd.IsForOperator(i) {
+		return problem.New(api.Usage, "on that person's laptop: starling operator join, with this invite", "this invite is for %s, a colleague, and for no robot", i.Labels[operator.PersonLabel])
+	}
+	if i.Profile != "" && !o.profileGiven {
+		o.links.Profile = i.Profile
+	}
+	o.base = i.Role == member.Base
+	if o.service {
+		return joinAsService(ctx, c, i, o)
+	}
+	h, err := robotHome(c, i.Swarm)
+	if err != nil {
+		return err
+	}
+	if swarm, err := node.SwarmOf(config.StateDir(string(h))); err == nil {
+		if err := sameSwarm(swarm, string(h), i); err != nil {
+			return err
+		}
+	}
+	if err := writeRobot(h, i.Swarm, file, o); err != nil {
+		return err
+	}
+	cfg, err := config.Load(h.Path(swarmdir.RobotFile), os.Environ())
+	if err != nil {
+		return err
+	}
+	if i.Profile != "" && cfg.Profile != i.Profile {
+		c.Note("warning: the swarm has profile %s and this robot %s: with other timers it is taken for lost, or takes others for it; set profile: %[1]s in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
+	}
+	if o.run {
+		if err := leaveSwarm(c, cfg.Dir, o.anew); err != nil {
+			return err
+		}
+		return runNode(ctx, c, cfg, daemon.Options{Invite: i, Env: os.Environ()})
+	}
+	out, err := Join(ctx, c, cfg, i, o.anew)
+	if err != nil {
+		return err
+	}
+	out.Dir, out.Config = h.Path(), h.Path(swarmdir.RobotFile)
+	return c.Result(out, func() {
+		c.Print("%s is member %d of swarm %s", out.Node, out.Index, out.Swarm)
+		c.Print("configuration  %s", out.Config)
+		c.Hint("starling agent --config %s", human.ShellQuote(out.Config))
+	})
+}
+
+// robotHome is where a robot's files go.
+func robotHome(c *cli.Env, swarm string) (swarmdir.Dir, error) {
+	h, err := c.HomeFor(swarm)
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(h.Path(swarmdir.OperatorFile)); err == nil {
+		return "", problem.New(api.Refused, "name another with --dir", "%s is an operator's directory", h)
+	}
+	return h, nil
+}
+
+// localComponent makes tries on one machine quick; a robot's defaults are patient.
+const localComponent = `components:
+  app: {min_healthy: 1s, healthy_deadline: 30s, grace: 1s}
+`
+
+// yaml is what the flags are in a robot's configuration.
+func (o *joinOptions) yaml(links string) string {
+	text := links
+	if o.name != "" {
+		text = "name: " + config.Word(o.name) + "\n" + text
+	}
+	if o.base {
+		return text + "base: true\n"
+	}
+	if o.links.Profile == "local" {
+		text += localComponent
+	}
+	return text
+}
+
+// sameSwarm refuses an invite to another swarm than the one that the directory belongs to.
+func sameSwarm(swarm, dir string, i *join.Invite) error {
+	if swarm == i.Swarm {
+		return nil
+	}
+	return problem.New(api.Refused, "to leave it for good, stop the node and move its state away: mv "+human.ShellQuote(dir)+" "+human.ShellQuote(dir+"."+swarm)+"; then join again",
+		"this robot belongs to swarm %s (%s), and the invite is for %s", swarm, dir, i.Swarm)
+}
+
+// writeRobot writes robot.yaml. Of one that is there only the invite changes: the new one
+// counts also when the robot has to ask again later.
+func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
+	named := ""
+	if invite != "" { // else it was pasted, and only this command has it
+		abs, err := filepath.Abs(invite)
+		if err != nil {
+			return err
+		}
+		named = config.Word(abs)
+	}
+	old, err := config.ReadFile(h.Path(swarmdir.RobotFile))
+	if err == nil && named != "" {
+		text, err := config.Set(old, named, "join")
+		if err != nil || bytes.Equal(text, old) {
+			return err
+		}
+		return setup.RewriteConfig(h.Path(swarmdir.RobotFile), text)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	links, err := o.links.YAML()
+	if err != nil {
+		return err
+	}
+	dir := "node"
+	if !safefile.Missing(h.Path("membership")) { // starlingd has joined with "dir: " and this one
+		dir = "."
+	}
+	text := "swarm: " + config.Word(swarm) + "\ndir: " + dir + "\n"
+	if named != "" {
+		text += "join: " + named + "\n"
+	}
+	if err := os.MkdirAll(h.Path(), 0o700); err != nil {
+		return fmt.Errorf("make the robot's directory: %w", err)
+	}
+	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
+}
+
+// leaveSwarm makes a new machine of this one, if that is wanted.
+func leaveSwarm(c *cli.Env, dir string, anew bool) error {
+	if !anew {
+		return nil
+	}
+	kept, err := node.Leave(dir)
+	if err == nil {
+		c.Note("who this machine was is kept in %s", kept)
+	}
+	return err
+}
+
+// Join runs a node without components until it is a member.
+func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, anew bool) (*JoinResult, error) {
+	if err := leaveSwarm(c, cfg.Dir, anew); err != nil {
+		return nil, err
+	}
+	c.Note("asks %v to join swarm %s", i.Addrs, i.Swarm)
+	bare := *cfg
+	bare.Base = true
+	log := newJoinLog(c.Note)
+	inner, stop := context.WithCancel(ctx)
+	defer stop()
+	in := make(chan *JoinResult, 1) // sent at most once, before inner is stopped
+	var robot *node.Node
+	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Started: func(n *node.Node) {
+		robot = n
+		go func() { // ends with the node
+			select {
+			case <-n.Ready():
+				v := n.View()
+				in <- &JoinResult{Schema: joinedSchema, Swarm: v.Swarm, Node: string(v.ID), Index: uint16(v.Self)}
+				log.mute()
+				stop()
+			case <-inner.Done():
+			}
+		}()
+	}})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case out := <-in:
+		if wish, err := daemon.Config(&bare, nil); err == nil && wish.Name != out.Node { // else it has run already
+			why := "another robot is called " + wish.Name
+			if manifest.ValidName(wish.Name) && !strings.HasPrefix(out.Node, wish.Name[:min(len(wish.Name), 27)]+"-") { // or it had got a number
+				why = "the invite is for the new computer of a robot"
+			}
+			c.Note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, out.Node)
+		}
+		return out, nil
+	default:
+		again := "run this again"
+		if anew { // else it would be yet another member
+			again += " without --anew"
+		}
+		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
+	}
+}
+
+// notJoined says why a robot that gave up waiting has not joined.
+func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
+	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return problem.New(api.NoQuorum, "switch on a deciding robot that is off (starling status on the operator's laptop names them), and "+again+": the invite still counts for this robot",
+			"has not joined swarm %s yet: %s", i.Swarm, wait)
+	}
+	if cause == "" {
+		cause = "no answer yet"
+	}
+	return problem.New(api.ProblemOf(ctx.Err()).Code,
+		"on the operator's laptop: starling agent; see that this machine reaches it, and "+again+": the invite counts until "+i.Expires.Local().Format("2006-01-02 15:04"),
+		"has not joined swarm %s: %s (asked %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))
+}
+
+// check finds flags of join that do not go together.
+func (o *joinOptions) check() error {
+	switch {
+	case o.run && o.service:
+		return problem.Usage("--run keeps the node in this terminal, --service gives it to systemd: want one of them")
+	case o.adopt != "" && !o.service:
+		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(o.adopt), "--adopt is about the node that --service sets up")
+	case o.group != "" && !o.service:
+		return problem.New(api.Usage, "write api_group: "+o.group+" in the node's configuration", "--group is about the node that --service sets up")
+	}
+	return nil
+}

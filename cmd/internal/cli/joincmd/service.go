@@ -1,0 +1,221 @@
+package joincmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// joinAsService is join --service: the robot joins, and systemd runs its node from now on. Each
+// step finds what an earlier try, or a person, has done already.
+func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOptions) error {
+	m := c.Machine
+	if err := m.CheckCanChange(c.CommandLine); err != nil {
+		return err
+	}
+	if o.adopt != "" && o.adopt != setup.NoUnit { // before anything is changed
+		o.adopt = setup.UnitName(o.adopt)
+		if _, err := m.Adoptable(ctx, o.adopt); err != nil {
+			return err
+		}
+	}
+	if err := m.CheckWatchdog(o.watchdog); err != nil {
+		return err
+	}
+	argv, err := m.Command()
+	if err != nil {
+		return err
+	}
+	cfg, err := serviceConfig(c, i, o)
+	if err != nil {
+		return err
+	}
+	if err := joinOrKeep(ctx, c, cfg, i, o.anew); err != nil {
+		return err
+	}
+	confined := setup.Sandbox(cfg)
+	if err := m.CheckSystemd(ctx); err != nil { // programs would be in the sandbox too
+		c.Note("the node runs without a sandbox: %v", err)
+		confined = nil
+	}
+	for name, text := range setup.Units(argv, confined, m.Path(setup.TCPSysctls)) {
+		if name == setup.BBRUnit && m.Masked(name) { // the documented way to opt out
+			continue
+		}
+		kept, err := m.WriteUnit(name, text)
+		if err != nil {
+			return err
+		}
+		if kept != "" {
+			c.Note("the unit that was there is kept as %s", kept)
+		}
+	}
+	if err := m.SetWatchdog(ctx, o.watchdog, c.Note); err != nil {
+		return err
+	}
+	waits, err := m.EnsureSingleProgram(ctx, cfg, o.adopt)
+	if err != nil {
+		return err
+	}
+	if err := m.Start(ctx); err != nil {
+		return err
+	}
+	if !m.AllowsBBR() {
+		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; for the reason: journalctl -u %s", setup.BBRUnit)
+	}
+	s, err := m.Status(ctx, cfg.API)
+	if err != nil {
+		return err
+	}
+	out := &JoinResult{
+		Schema: joinedSchema, Swarm: s.Swarm, Node: string(s.Self.ID), Index: uint16(s.Self.Index), Dir: cfg.Dir, Config: m.Path(setup.ConfigFile), Service: setup.NodeUnit, Waits: waits,
+	}
+	return c.Result(out, func() { saySetUp(c, out, o.adopt) })
+}
+
+// firstShip is what an operator types when the robots are there.
+const firstShip = "starling begin (with fewer than four), then starling ship PATH --version 1.1 --bench"
+
+// saySetUp says what runs now, and what comes next.
+func saySetUp(c *cli.Env, out *JoinResult, unit string) {
+	c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)
+	switch {
+	case unit != "" && unit != setup.NoUnit:
+		c.Print("%s goes on running, and is what this robot goes back to when a release fails", unit)
+		c.Hint("on the operator's laptop, when all robots have joined: %s", firstShip)
+	case len(out.Waits) > 0:
+		c.Print("%s runs here: nothing is installed beside it before you say what drives this robot", strings.Join(out.Waits, ", "))
+		c.Hint("starling adopt %s; if no service drives this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.CommandLine, setup.NoUnit)
+	default:
+		c.Hint("what you ship on the operator's laptop runs here; how it fares: starling status")
+	}
+}
+
+// serviceConfig writes the service's configuration, unless there is one, and loads it.
+func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, error) {
+	path := c.Machine.Path(setup.ConfigFile)
+	old, err := config.ReadFile(path)
+	text, write := old, setup.RewriteConfig
+	if errors.Is(err, fs.ErrNotExist) {
+		write = func(path string, data []byte) error { return safefile.Write(path, data, 0o644) }
+		if text, err = firstConfig(c, i, o); err == nil && o.group == "" {
+			o.group, err = c.AskOptional("Which group may ask this node without sudo (status, update lock, conditions)? [nobody] ")
+		}
+	}
+	if err == nil && o.group != "" {
+		text, err = setup.AllowGroup(text, o.group)
+	}
+	if err == nil && !bytes.Equal(text, old) {
+		err = write(path, text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := config.Load(path, os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	// Only the folder's name may be seen by others on the robot: its program's user must
+	// get through to the slots, and what is secret in it has a mode of its own.
+	if err := os.MkdirAll(cfg.Dir, 0o711); err != nil {
+		return nil, fmt.Errorf("make the state directory: %w", err)
+	}
+	return cfg, nil
+}
+
+// firstConfig is that of a robot which has none in /etc: the one that it joined with by
+// hand, or a new one.
+func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
+	for _, h := range earlierHomes(c, i.Swarm) {
+		data, err := config.ReadFile(h.Path(swarmdir.RobotFile))
+		if err != nil {
+			continue
+		}
+		cfg, err := config.Load(h.Path(swarmdir.RobotFile), nil)
+		if err != nil {
+			return nil, err
+		}
+		if swarm, err := node.SwarmOf(cfg.Dir); err != nil || swarm != i.Swarm {
+			continue
+		}
+		c.Note("goes on with what this robot joined with before: %s", h)
+		return config.Absolute(data, string(h))
+	}
+	links, err := o.links.YAML()
+	if err != nil {
+		return nil, err
+	}
+	dir := c.Dir
+	if dir == "" {
+		dir = c.Machine.Path(setup.StateDir)
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return nil, err
+	}
+	text := fmt.Sprintf("# This robot's node, which %s runs.\ndir: %s\n", setup.NodeUnit, config.Word(dir))
+	return []byte(text + o.yaml(links)), nil
+}
+
+// earlierHomes are the directories in which this robot may have joined a swarm without
+// --service: as root, or as the user who has called sudo.
+func earlierHomes(c *cli.Env, swarm string) []swarmdir.Dir {
+	var out []swarmdir.Dir
+	if dir := string(c.GivenHome()); dir != "" {
+		if abs, err := filepath.Abs(dir); err == nil {
+			out = append(out, swarmdir.Dir(abs))
+		}
+	}
+	if base, err := swarmdir.Base(); err == nil {
+		out = append(out, swarmdir.Dir(filepath.Join(base, swarm)))
+	}
+	if u, err := user.Lookup(os.Getenv("SUDO_USER")); err == nil {
+		out = append(out, swarmdir.Dir(filepath.Join(u.HomeDir, ".config", "starling", swarm)))
+	}
+	return out
+}
+
+// joinOrKeep makes the robot a member of the invite's swarm, unless it is one and is not to be
+// another.
+func joinOrKeep(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, anew bool) (err error) {
+	swarm, err := node.SwarmOf(cfg.Dir)
+	switch {
+	case err == nil && (!anew || swarm != i.Swarm):
+		c.Note("this robot is in swarm %s already, and the invite is not used", swarm)
+		return sameSwarm(swarm, cfg.Dir, i)
+	case err != nil && !errors.Is(err, node.ErrNotJoined):
+		return err
+	}
+	m := c.Machine
+	p, err := m.Properties(ctx, setup.NodeUnit, "ActiveState")
+	if err != nil {
+		return err
+	}
+	if p["ActiveState"] == "active" { // it waits, with the invite of an earlier try
+		if _, err := m.Systemctl(ctx, "stop", setup.NodeUnit); err != nil {
+			return err
+		}
+		defer func() {
+			if err != nil { // it goes on waiting
+				_, again := m.Systemctl(context.WithoutCancel(ctx), "start", setup.NodeUnit)
+				err = errors.Join(err, again)
+			}
+		}()
+	}
+	_, err = Join(ctx, c, cfg, i, anew)
+	return err
+}

@@ -1,0 +1,362 @@
+package keycmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// Change is a change of keys in progress: it is drafted, signed by owners, and published. Its
+// effect on members follows from the keys before and after, so any operator can publish any draft.
+type Change struct {
+	c        *cli.Env
+	Home     swarmdir.Dir
+	Operator *operator.Operator
+	people   *keystore.People // as they are, until they are changed
+	now      time.Time
+	// stolen says that a key which is taken out may be in use: nothing is waited for.
+	stolen bool
+}
+
+// ChangeResult is the output of the commands that change keys.
+type ChangeResult struct {
+	Schema  string   `json:"schema"`
+	Changes []string `json:"changes"`
+	Revoked []string `json:"revoked,omitempty"` // operators' nodes
+	Text    string   `json:"text"`
+}
+
+// StolenFlag defines --stolen.
+func StolenFlag(cmd *cobra.Command, stolen *bool) {
+	cmd.Flags().BoolVar(stolen, "stolen", false, "somebody else may have the old key: wait for no robot and no rollout, and revoke its other laptops and spare nodes")
+}
+
+// BeginChange connects to the agent and prepares a change of keys. The caller closes the client.
+func BeginChange(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) {
+	a = &Change{c: c, stolen: stolen}
+	if a.Home, err = c.Home(); err != nil {
+		return nil, err
+	}
+	if a.Operator, err = c.Connect(ctx); err != nil {
+		return nil, err
+	}
+	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // else keys are all that is here
+		a.Operator.Client.Close()
+		return nil, problem.New(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.Operator.Status.Swarm, a.Home)
+	}
+	dated := *a.Operator.Status
+	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have started the swarm in any year
+		dated.Order = nil
+	}
+	if a.now, err = c.SigningTime(time.Now(), a.Operator.Trust, &dated); err != nil {
+		a.Operator.Client.Close()
+		return nil, err
+	}
+	a.people = keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
+	return a, nil
+}
+
+// amend makes the change that edit makes to the people.
+func amend(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
+	a, err := BeginChange(ctx, c, stolen)
+	if err != nil {
+		return err
+	}
+	defer a.Operator.Client.Close()
+	if err := edit(a.people); err != nil {
+		return err
+	}
+	return a.propose(ctx)
+}
+
+// propose signs the people as they are now, and enacts that or leaves a draft for other owners.
+func (a *Change) propose(ctx context.Context) error {
+	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
+	if err != nil {
+		return err
+	}
+	d := cosign.New(a.Operator.Status.Swarm, a.Operator.Trust)
+	d.Trust = b.Encode()
+	r, err := d.Review(a.Operator.Trust)
+	if err != nil {
+		return err
+	}
+	if err := a.confirm(r); err != nil {
+		return err
+	}
+	if r, err = cosign.SignAndReview(a.c, a.Home, d, a.Operator.Trust); err != nil {
+		return err
+	}
+	if r.Missing() == "" {
+		return a.enact(ctx, d, r)
+	}
+	file, then := cosign.UnusedName("keys"), ""
+	if a.stolen {
+		then = " --stolen"
+	}
+	return cosign.HandOver(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
+}
+
+// takesOut reports whether a key counts no more that may have signed what the swarm goes by.
+func (a *Change) takesOut(r *cosign.Review) bool {
+	was := a.Operator.Trust.Roles()
+	gone := func(was, is envelope.Keys) bool {
+		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
+	}
+	is := r.People.Roles
+	return gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
+}
+
+// confirm says what a change does and what follows from it, and asks.
+func (a *Change) confirm(r *cosign.Review) error {
+	lines := slices.Clone(r.Lines)
+	if names := a.revoked(r); len(names) > 0 {
+		lines = append(lines, "revoked: "+strings.Join(names, ", "))
+	}
+	if a.takesOut(r) && a.Operator.Status.Order != nil {
+		lines = append(lines, "the swarm starts anew with the same deciding robots; what runs goes on")
+		for _, o := range a.Operator.Status.Open() {
+			if !a.stolen {
+				return problem.New(api.Refused, fmt.Sprintf("starling rollout wait %d, and this again; if the key is in wrong hands: --stolen", o.ID),
+					"rollout %d of %s is %s, and would end", o.ID, &o.Release, o.Status)
+			}
+			lines = append(lines, DescribeEnd(a.Operator, o))
+		}
+	}
+	return a.c.ConfirmChange(lines, "Do this?")
+}
+
+// DescribeEnd explains what a re-bootstrap does to an open rollout.
+func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
+	if v.Status.Order.Level < rollout.ChoiceLevel {
+		return fmt.Sprintf("rollout %d ends: robots on %s go back", r.ID, &r.Release)
+	}
+	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
+}
+
+// members changes the operators' nodes so that they are those of the people after a change.
+func (a *Change) members(r *cosign.Review, all []member.Member) {
+	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
+	for i := range all {
+		m := &all[i]
+		person := m.Labels[operator.PersonLabel]
+		if m.Role == member.Operator && person == "" && len(before.Operator) == 1 && !m.Revoked && len(m.Labels) < member.MaxLabels {
+			person, m.Labels = before.Name(before.Operator[0]), maps.Collect(maps.All(m.Labels))
+			m.Labels[operator.PersonLabel] = person
+		}
+		old, was := before.Find(before.Operator, person)
+		key, is := r.People.Find(r.People.Operator, person)
+		switch {
+		case m.Role == member.Base && is && !was:
+			m.Role = member.Operator
+		case m.Role != member.Operator || m.Key == a.OwnNodeKey():
+		case was && !is, a.stolen && a.takesOut(r) && (!is || key != old):
+			m.Revoked = true
+		}
+	}
+}
+
+// OwnNodeKey returns the key of the node in the swarm directory, or zero.
+func (a *Change) OwnNodeKey() envelope.Key {
+	key, _ := keystore.PublicKey(a.Home.Path("node", "key")) // one that cannot be read is of no use
+	return key
+}
+
+func (a *Change) revoked(r *cosign.Review) (names []string) {
+	after := slices.Clone(a.Operator.Roster.Members)
+	a.members(r, after)
+	for i, m := range after {
+		if m.Revoked && !a.Operator.Roster.Members[i].Revoked {
+			names = append(names, string(m.ID))
+		}
+	}
+	return names
+}
+
+// enact brings a draft that owners have signed to the swarm.
+func (a *Change) enact(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
+	was, is := a.Operator.Trust.Operator().Keys, r.People.Operator
+	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(was, is))
+	if err != nil {
+		return err
+	}
+	among := func(of []envelope.Key) int {
+		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return slices.Contains(of, envelope.KeyOf(k)) })
+	}
+	if among(is) < 0 {
+		return problem.New(api.Refused, "have one of them do it: "+strings.Join(r.People.Names(is), ", "), "it takes an operator whose key counts afterwards, and that here does not")
+	}
+	b, err := trust.DecodeBundle(d.Trust)
+	if err != nil {
+		return err
+	}
+	if b, err = trust.Finish(a.Operator.Trust, b, trust.Signers{Operator: keys}, a.now); err != nil {
+		return err
+	}
+	set, err := trust.Open(a.Operator.Trust.Root(), b, a.Operator.Trust.Bundle(), time.Time{})
+	if err != nil {
+		return err
+	}
+	out := &ChangeResult{Changes: r.Lines, Revoked: a.revoked(r), Text: "the swarm has decided it"}
+	if !a.stolen {
+		if err := a.Operator.AwaitQuorum(ctx); err != nil {
+			return err
+		}
+	}
+	if a.takesOut(r) || among(was) < 0 {
+		out.Text = "members hear of it now, and those that are away when they come back"
+		err = Rebootstrap(ctx, a.Operator, node.Successors{
+			Trust: set, Members: func(all []member.Member) { a.members(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
+		}, !a.stolen)
+	} else {
+		err = a.publish(ctx, r, b, keys[among(was)])
+	}
+	if err != nil {
+		return a.ExplainConflict(ctx, err)
+	}
+	a.Operator.Trust = set
+	return a.settle(ctx, out)
+}
+
+// publish has the voters decide on a change that takes nobody out.
+func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle, key ed25519.PrivateKey) error {
+	next := *a.Operator.Roster
+	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
+	a.members(r, next.Members)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.Operator.Status.Swarm), &next).Sign(key)
+	return problem.OlderAgent(a.Operator.PublishChange(ctx, key, b, e, next.Epoch), "/v1/publish")
+}
+
+// successionTries is how often a re-bootstrap is signed if other changes overtake it.
+const successionTries = 4
+
+// Rebootstrap starts a new generation of the swarm through any member's agent.
+func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	was := v.Trust.Ref()
+	for try := 1; ; try++ {
+		err := succeedOnce(ctx, v, next, confirm)
+		if err == nil || try == successionTries || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+			return err
+		}
+		// Other keys or releases must be signed upon, and a new rollout asked about; all else changes nothing.
+		now, open := &operator.Operator{Client: v.Client}, len(v.Status.Open())
+		if now.Refresh(ctx) != nil || now.Trust.Ref() != was || len(now.Status.Open()) > open {
+			return err
+		}
+	}
+}
+
+func succeedOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	hand, err := v.Client.Handover(ctx)
+	if err != nil {
+		return problem.OlderAgent(err, "/v1/handover")
+	}
+	s, err := node.NewSuccession(v.Status.Swarm, hand, next)
+	if err != nil {
+		return err
+	}
+	s.Confirm = confirm
+	_, err = v.Client.Succeed(ctx, s)
+	return problem.OlderAgent(err, "/v1/succession")
+}
+
+// ExplainConflict names who published first, if that is why the swarm has rejected the change.
+func (a *Change) ExplainConflict(ctx context.Context, err error) error {
+	known := a.Operator.Trust.Ref()
+	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+		return err
+	}
+	who := "somebody"
+	if a.Operator.Refresh(ctx) == nil && a.Operator.Trust.Ref() != known && a.Operator.Trust.Publisher() != "" {
+		who = a.Operator.Trust.Publisher()
+	}
+	return problem.New(api.Refused, a.c.CommandLine, "nothing has changed: %s was first with another change of the swarm", who)
+}
+
+// settle brings this home and its agent up to the metadata in the view, and answers.
+func (a *Change) settle(ctx context.Context, out *ChangeResult) error {
+	if err := safefile.Write(a.Home.Path("trust"), a.Operator.Trust.Bundle().Encode(), 0o600); err != nil {
+		return err
+	}
+	owner, err := keystore.FinishRotation(a.Home, trust.RoleOwner, a.Operator.Trust)
+	if err != nil {
+		return err
+	}
+	operator, err := keystore.FinishRotation(a.Home, trust.RoleOperator, a.Operator.Trust)
+	if err == nil && operator {
+		err = a.handKey(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if a.stolen { // it may have followed the thief's
+		if err := os.RemoveAll(a.Home.Path("keys", "halt.counter")); err != nil {
+			return err
+		}
+	}
+	out.Schema = "starling.amended/v1"
+	return a.c.Result(out, func() {
+		a.c.Print("done: %s", out.Text)
+		if a.stolen {
+			a.c.Print("What the old key has done stays: look at starling node ls, release ls and invite ls.")
+		}
+		if operator {
+			a.c.Print("A stick from starling freeze --prepare counts no more: prepare a new one.")
+		}
+		if owner || operator {
+			a.c.Hint("your backup has the old key: starling key backup FILE")
+		}
+	})
+}
+
+// handKey gives this laptop's agent the new operator's key. A spare node that was revoked is not used again.
+func (a *Change) handKey(ctx context.Context) error {
+	if spare := a.Home.KeyFile(trust.RoleSpare); a.stolen && !safefile.Missing(spare) {
+		if err := os.Remove(spare); err != nil {
+			return err
+		}
+	}
+	if m := a.Operator.Roster.ByID(a.Operator.Status.Self.ID); a.c.Addr != "" || m == nil || m.Key != a.OwnNodeKey() {
+		a.c.Note("if the agent of this laptop runs, start it again: it has the old key")
+		return nil
+	}
+	key, err := a.c.Keys().Open(a.Home, trust.RoleOperator)
+	if err != nil {
+		return err
+	}
+	if _, err := a.Operator.Client.SetOperatorKey(ctx, key); err != nil {
+		return errors.Join(problem.New(api.Unreachable, "start it again: starling agent", "the swarm goes by the new key, and the agent here has not got it"), err)
+	}
+	return nil
+}
+
+// CheckOperatorKey returns an error unless the key is an operator's key of the swarm.
+func CheckOperatorKey(v *operator.Operator, operator ed25519.PrivateKey) error {
+	if k := envelope.KeyOf(operator); !slices.Contains(v.Trust.Operator().Keys, k) {
+		return problem.New(api.Refused, "ask a robot of the key's own swarm: --addr", "swarm %s is run by another operator's key than %s", v.Status.Swarm, k.Short())
+	}
+	return nil
+}

@@ -1,0 +1,2 @@
+// Package keycmd implements "starling key".
+package keycmd

@@ -1,0 +1,169 @@
+package keycmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// KeyList is the output of "starling key ls".
+type KeyList struct {
+	Schema string       `json:"schema"`
+	Roles  []listedRole `json:"roles"`
+	Here   []keyHere    `json:"here"`
+}
+
+type listedRole struct {
+	Role      string      `json:"role"`
+	CountsFor string      `json:"counts_for"`
+	Threshold uint        `json:"threshold"`
+	Keys      []listedKey `json:"keys"`
+	// Renew is when what this role has signed asks to be renewed; keys themselves do not expire.
+	Renew  time.Time `json:"renew,omitzero"`
+	IfLost string    `json:"if_lost"`
+}
+
+type listedKey struct {
+	Holder string       `json:"holder"`
+	Key    envelope.Key `json:"key"`
+}
+
+// A keyHere is a key file of this machine.
+type keyHere struct {
+	File     string       `json:"file"`
+	Key      envelope.Key `json:"key"`
+	Counts   bool         `json:"counts"`
+	Unlocked time.Time    `json:"unlocked_until,omitzero"`
+	Text     string       `json:"text"`
+}
+
+func keyLs(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "Show which keys count for what, who holds them, and what happens if one is lost",
+		Example: `  starling key ls
+  starling key ls --json
+  starling key ls --dir ./orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return listKeys(cmd.Context(), c) },
+	}
+}
+
+// knownKeys is the agent's trust metadata and roster; without one, the metadata that is kept here.
+func knownKeys(ctx context.Context, c *cli.Env, h swarmdir.Dir) (*trust.Set, *member.Roster, error) {
+	v, err := c.Connect(ctx)
+	if err == nil {
+		v.Client.Close()
+		return v.Trust, v.Roster, nil
+	}
+	if !problem.HasCode(err, api.Unreachable) || c.Addr != "" {
+		return nil, nil, err
+	}
+	c.Note("no agent answers: this is what was known here last")
+	set, err := h.Trust()
+	return set, nil, err
+}
+
+func listKeys(ctx context.Context, c *cli.Env) error {
+	h, err := c.Home()
+	if err != nil {
+		return err
+	}
+	set, roster, err := knownKeys(ctx, c, h)
+	if err != nil {
+		return err
+	}
+	p := keystore.PeopleOf(set, roster)
+	out := &KeyList{Schema: "starling.keys/v1", Here: []keyHere{}}
+	for _, r := range keystore.Roles {
+		keys := r.Keys(&p.Keyring)
+		l := listedRole{Role: r.Name, CountsFor: r.Purpose, Threshold: keys.Threshold, Keys: []listedKey{}, IfLost: ifLost(r.Name, keys)}
+		l.Renew = map[string]time.Time{trust.RoleOwner: set.OwnerExpires(), trust.RoleOperator: set.Expires()}[r.Name]
+		for _, k := range keys.Keys {
+			l.Keys = append(l.Keys, listedKey{p.Name(k), k})
+		}
+		slices.SortFunc(l.Keys, func(a, b listedKey) int { return strings.Compare(a.Holder, b.Holder) })
+		out.Roles = append(out.Roles, l)
+	}
+	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
+		for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
+			if !safefile.Missing(path) {
+				out.Here = append(out.Here, describeKeyFile(c, h, p, role, path))
+			}
+		}
+	}
+	return c.Result(out, func() { sayKeys(c, out) })
+}
+
+func ifLost(role string, keys *envelope.Keys) string {
+	spare := len(keys.Keys) - int(keys.Threshold)
+	switch {
+	case role == trust.RoleOwner && spare == 0:
+		return "without a copy nobody can ever sign a release again: starling key backup, or one more owner"
+	case role == trust.RoleOwner:
+		return "the others go on, and take it out: starling key rm owner NAME"
+	case role == trust.RoleOperator:
+		return "the owners' keys make a new one: starling key rotate operator --of NAME"
+	}
+	return "the owners give it to another: starling key add " + role + " NAME"
+}
+
+func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path string) keyHere {
+	key, err := keystore.PublicKey(path)
+	k := keyHere{File: path, Key: key, Counts: p.HasRole(key)}
+	next := path == h.NextKeyFile(role)
+	switch {
+	case err != nil:
+		k.Text = "is damaged: put it back from its copy, or starling restore"
+	case k.Counts && next:
+		k.Text = "counts, and takes the place of the one before: start the agent again"
+	case k.Counts:
+		k.Text = "is the key of " + p.Name(key)
+		if until, ok := keystore.UnlockedUntil(h, role); ok {
+			k.Unlocked, k.Text = until, k.Text+", unlocked until "+until.Local().Format("15:04")
+		}
+	case p.Holders[key] != "":
+		k.Text = "was that of " + p.Name(key) + ", and counts no more"
+	case next:
+		k.Text = "waits to be published: starling key publish, or starling key rotate " + role + " again"
+	default:
+		k.Text = fmt.Sprintf("does not count in this swarm; an owner makes it count with: starling key add %s NAME %s", role, keystore.FormatKey(key))
+	}
+	return k
+}
+
+func sayKeys(c *cli.Env, out *KeyList) {
+	rows := [][]string{{"ROLE", "SIGN", "HELD BY", "RENEW BY", "COUNTS FOR"}}
+	for _, r := range out.Roles {
+		var holders []string
+		for _, k := range r.Keys {
+			holders = append(holders, k.Holder)
+		}
+		renew := "-"
+		if !r.Renew.IsZero() {
+			renew = cli.FormatDay(r.Renew)
+		}
+		rows = append(rows, []string{r.Role, fmt.Sprintf("%d of %d", r.Threshold, len(r.Keys)), cli.OrDash(strings.Join(holders, " ")), renew, r.CountsFor})
+	}
+	c.Table(rows)
+	for _, r := range out.Roles[:2] {
+		c.Print("If an %s's key is lost, %s", r.Role, r.IfLost)
+	}
+	for _, k := range out.Here {
+		c.Print("%s (%s) %s", k.File, k.Key.Short(), k.Text)
+	}
+}

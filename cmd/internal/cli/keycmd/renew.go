@@ -1,0 +1,160 @@
+package keycmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// RenewResult is the output of "starling key renew".
+type RenewResult struct {
+	Schema       string    `json:"schema"`
+	Expires      time.Time `json:"expires"`
+	OwnerExpires time.Time `json:"owner_expires"` // of what the owner's key signs
+	Published    bool      `json:"published"`     // the voters have it
+	Text         string    `json:"text"`
+}
+
+// NewRenew returns "starling key renew".
+func NewRenew(c *cli.Env) *cobra.Command {
+	var today string
+	cmd := &cobra.Command{
+		Use:   "renew",
+		Short: "Renew the trust metadata before it expires, or after",
+		Long: `Sign the trust metadata anew: for 30 days with the operator's key, and with the owner's for a
+year when that is due in two months or less. Every release signed does the same. Rollouts do
+not wait for it; what has expired only no longer says that it is the newest.
+
+With --today it also mends what was signed by a wrong clock. Say today's date, which this
+machine's clock must know too: whatever carries a later time is signed again, with the owner's
+key, and the swarm is started anew with the right one; nothing else changes.`,
+		Example: `  starling key renew
+  starling key renew --today 2027-03-01
+  starling key renew --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runRenew(cmd.Context(), c, today) },
+	}
+	cmd.Flags().StringVar(&today, "today", "", "today's `DATE`, such as 2027-03-01, if the swarm and this machine's clock disagree")
+	return cmd
+}
+
+// ownerSoon is how long before its expiry the owner's part is renewed.
+const ownerSoon = 60 * 24 * time.Hour
+
+func runRenew(ctx context.Context, c *cli.Env, today string) error {
+	now := time.Now()
+	if today != "" {
+		date, err := human.Date(today, now)
+		if err != nil {
+			return problem.Usage("--today " + err.Error())
+		}
+		if !strings.ContainsAny(today, "0123456789") { // "today" agrees with any clock
+			return problem.Usage("--today confirms this machine's clock: write the date, such as 2027-03-01")
+		}
+		today = date.Format(time.DateOnly)
+	}
+	if today != "" && today != cli.FormatDay(now) {
+		return problem.New(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s: this machine's clock says %s", today, cli.FormatDay(now))
+	}
+	h, err := c.Home()
+	if err != nil {
+		return err
+	}
+	base, cl, err := c.CurrentTrust(ctx, h)
+	if err != nil {
+		return err
+	}
+	var s *node.Status
+	if cl != nil {
+		defer cl.Close()
+		if s, err = cl.Status(ctx); err != nil {
+			return err
+		}
+	}
+	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
+	if err != nil {
+		return err
+	}
+	if today == "" {
+		if now, err = c.SigningTime(now, set, s); err != nil {
+			return err
+		}
+	}
+	next, err := resign(c, h, base, set, now, today != "")
+	if err != nil {
+		return err
+	}
+	if set, err = trust.Open(set.Root(), next, nil, time.Time{}); err != nil {
+		return err
+	}
+	out := &RenewResult{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "the agent does not run, and learns of it with the next release that is signed here"}
+	if cl != nil {
+		done, err := c.NewOperator(cl).Publish(ctx, next)
+		if err != nil {
+			return problem.OlderAgent(err, "/v1/publish")
+		}
+		out.Published, out.Text = done.Published, done.Text
+		if today != "" {
+			if err := correctSwarmTime(ctx, c, cl, s, now); err != nil {
+				return err
+			}
+		}
+	}
+	if err := safefile.Write(h.Path("trust"), next.Encode(), 0o600); err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		c.Print("renewed until %s, the owner's part until %s; %s", cli.FormatDay(out.Expires), cli.FormatDay(out.OwnerExpires), out.Text)
+		if out.OwnerExpires.Sub(now) < ownerSoon {
+			c.Hint("put the owner's key at %s and run it again: its part needs that key", h.KeyFile(trust.RoleOwner))
+		}
+	})
+}
+
+// resign signs the metadata anew. The owner's part is left as it is if that key is elsewhere,
+// unless it is from the future.
+func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
+	operator, err := c.Keys().Open(h, trust.RoleOperator)
+	if err != nil {
+		return nil, err
+	}
+	signers := trust.Signers{Operator: []ed25519.PrivateKey{operator}}
+	late := redate && set.SignedAt().Sub(now) > cli.ClockSlack
+	if late || (set.OwnerExpires().Sub(now) < ownerSoon && !safefile.Missing(h.KeyFile(trust.RoleOwner))) {
+		owner, err := c.Keys().Open(h, trust.RoleOwner)
+		if err != nil {
+			return nil, err
+		}
+		signers.Owner = []ed25519.PrivateKey{owner}
+	}
+	switch {
+	case late:
+		return trust.Redate(base, signers, now)
+	case len(signers.Owner) > 0:
+		return trust.RotateRoot(base, trust.RootChange{}, signers, now)
+	}
+	return trust.Renew(base, signers, now)
+}
+
+// correctSwarmTime begins a generation with the right time, if that of the swarm's orders is later.
+func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.Status, now time.Time) error {
+	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
+		return nil
+	}
+	c.Note("the swarm's orders are dated %s: it is started anew with today's date", cli.FormatDay(s.Order.Time))
+	_, err := cl.Renew(ctx)
+	return err
+}

@@ -1,0 +1,3 @@
+// Package nodecmd implements "starling node" and "starling pin", which manage the members of a
+// swarm.
+package nodecmd

@@ -1,0 +1,255 @@
+package nodecmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// NewNode returns "starling node".
+func NewNode(c *cli.Env) *cobra.Command {
+	return cli.Group("node", "List, show, label, find, replace and revoke members", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), nodeReplace(c), nodeRevoke(c))
+}
+
+func nodeLs(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List the members as this machine sees them",
+		Example: `  starling node ls
+  starling node ls --json
+  starling node ls --addr unix:/var/lib/starling/node/api.sock`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.Query(cmd.Context(), c, (*api.Client).Nodes, func(all *node.Nodes) { sayNodes(c, all) })
+		},
+	}
+}
+
+func sayNodes(c *cli.Env, all *node.Nodes) {
+	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "REPORTED", "LABELS"}}
+	agents := []string{"AGENT"}
+	for i := range all.Nodes {
+		w := &all.Nodes[i]
+		runs, phase, said := "-", "-", "-"
+		for _, r := range w.Reports {
+			runs, phase, said = r.Running.String(), phaseWords(&r), cli.FormatAge(r.AgeSeconds)+" ago"
+			break
+		}
+		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, human.FormatLabels(w.Labels)})
+		agents = append(agents, agentWords(w))
+	}
+	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
+		for i := range rows {
+			rows[i] = slices.Insert(rows[i], len(rows[i])-1, agents[i])
+		}
+	}
+	c.Table(rows)
+	c.Print("as seen by %s", all.SeenBy)
+}
+
+// phaseWords are a report's phase, with how far it is.
+func phaseWords(r *node.ReportView) string {
+	switch {
+	case r.Phase == "fetching":
+		return "fetching " + cli.FormatPermille(int(r.Progress))
+	case r.TrialWaits():
+		return "trial (not running)"
+	}
+	return r.Phase
+}
+
+// agentWords say which release of Starling itself a member runs.
+func agentWords(w *node.NodeView) string {
+	for _, r := range w.Reports {
+		if r.Component == manifest.AgentComponent && r.Running != nil {
+			return strings.TrimSuffix(r.Running.Version+" "+r.Phase, " committed")
+		}
+	}
+	return "-"
+}
+
+// ShowResult is the output of "starling node show".
+type ShowResult struct {
+	Schema string `json:"schema"`
+	*node.NodeView
+	Explain *node.Explanation `json:"explain"`
+	Network *node.Links       `json:"network,omitempty"` // absent if the agent could not provide it
+}
+
+func nodeShow(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show NODE",
+		Short: "Show one member and the measured quality of its links",
+		Long: `Show a member's state, its software, and its links to other members.
+
+The first row of the table is this machine's measurement of its link to the member.
+The other rows are the member's own measurements. ROUND TRIP includes queueing delay.
+LOSS is the share of TCP packets to the peer that had to be retransmitted. UPLOAD and
+DOWNLOAD are the throughput of recent image transfers to and from the peer. Starling
+sends no test traffic, so a value is unknown until the link has carried enough data.`,
+		Example: `  starling node show r07
+  starling node show r07 --json
+  starling node show operator`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cl, err := c.Client()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			w, err := cl.Node(cmd.Context(), member.ID(args[0]))
+			if err != nil {
+				return err
+			}
+			x, err := cl.Explain(cmd.Context(), w.ID)
+			if err != nil {
+				return err
+			}
+			links, err := cl.Links(cmd.Context(), w.ID)
+			if err != nil { // for example, an older agent
+				c.Note("link measurements are not available: %v", err)
+			}
+			return c.Result(ShowResult{"starling.node/v1", w, x, links}, func() { sayNode(c, w, x, links) })
+		},
+	}
+}
+
+func sayNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
+	rows := [][]string{
+		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
+		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), cli.FormatAge(w.SinceSeconds), x.SeenBy)},
+		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
+	}
+	for _, r := range w.Reports {
+		rows = append(rows, reportRows(&r)...)
+	}
+	rows = append(rows, []string{"why", x.Text})
+	for _, other := range x.Details {
+		rows = append(rows, []string{"", other})
+	}
+	c.Table(rows)
+	c.Hint("%s", x.Next)
+	if links != nil {
+		c.Print("")
+		printLinks(c, links)
+	}
+}
+
+// reportRows are all that a robot's report of one component holds.
+func reportRows(r *node.ReportView) [][]string {
+	what := "runs " + r.Running.String()
+	phase := phaseWords(r)
+	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
+		what += fmt.Sprintf("; %s is at phase %s", r.Release, phase)
+	} else {
+		what += ", phase " + phase
+	}
+	if r.Result != "unknown" && r.Result != "" {
+		what += ", result " + r.Result
+	}
+	rows := [][]string{
+		{r.Component, fmt.Sprintf("%s; reported %s ago", what, cli.FormatAge(r.AgeSeconds))},
+		{"", fmt.Sprintf("healthy for %s; since its node started: %d crashes, %d failed probes", cli.FormatAge(int64(r.HealthySeconds)), r.Crashes, r.Failures)},
+		{"", "knows order " + orderNumber(r.Order)},
+	}
+	if r.Reason != "" {
+		rows = append(rows, []string{"", "its words: " + r.Reason})
+	}
+	return rows
+}
+
+// orderNumber is 42 of "g1/42": what comes before it counts the starts of the swarm.
+func orderNumber(order string) string { return order[strings.LastIndexByte(order, '/')+1:] }
+
+func nodeLabel(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "label NODE KEY=VALUE…",
+		Short: "Change a member's labels; KEY= takes one away",
+		Example: `  starling node label r07 site=north
+  starling node label r07 role=hil site=
+  starling node label r07 model=mk2 --json`,
+		Args: cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			labels, err := human.Labels(args[1:]...)
+			if err != nil {
+				return problem.Usage(err.Error())
+			}
+			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
+				return cl.SetLabels(ctx, member.ID(args[0]), labels)
+			}, func(out *api.Outcome) { c.Print("%s", out.Text) })
+		},
+	}
+}
+
+func nodeRevoke(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke NODE",
+		Short: "Take a stolen or retired member out of the swarm for good",
+		Long: `Take a member out of the roster and change the gossip key, so that it hears no
+more. It cannot be undone; the machine can join again as a new member, with a new
+invite: starling join INVITE --service --anew`,
+		Example: `  starling node revoke r07
+  starling node revoke r07 --yes
+  starling node revoke r07 --yes --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cl, err := c.Client()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			if _, err := cl.Node(cmd.Context(), member.ID(args[0])); err != nil {
+				return err
+			}
+			if err := c.Confirm("Revoke " + args[0] + " for good?"); err != nil {
+				return err
+			}
+			out, err := cl.Revoke(cmd.Context(), member.ID(args[0]))
+			if err != nil {
+				return err
+			}
+			if err := rolloutcmd.SkipRevoked(cmd.Context(), c, member.ID(args[0])); err != nil {
+				c.Note("%s is revoked; a rollout may wait for it until its time is over: %v", args[0], err)
+			}
+			return c.Result(out, func() {
+				c.Print("%s", out.Text)
+				for _, r := range out.Held {
+					c.Print("it held %s %s", r.Component, r.Running)
+				}
+			})
+		},
+	}
+}
+
+func nodeReach(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reach ADDRESS",
+		Short: "Find the others again through one whose address is known",
+		Long: `Have this machine's node ask the member at ADDRESS, a host or HOST:PORT, who is
+there. One is enough to find everybody. Members find each other by themselves where
+they were before, and anywhere on a local network; this is for networks that let no
+multicast through, when every address has changed.`,
+		Example: `  starling node reach 10.0.0.7
+  starling node reach laptop.local
+  starling node reach 10.0.0.7:7946 --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*node.Reached, error) {
+				return cl.Reach(ctx, args[0])
+			}, func(r *node.Reached) { c.Print("%s", r.Text) })
+		},
+	}
+}

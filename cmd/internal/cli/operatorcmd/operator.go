@@ -1,0 +1,312 @@
+package operatorcmd
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/joincmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// NewOperator returns "starling operator".
+func NewOperator(c *cli.Env) *cobra.Command {
+	return cli.Group("operator", "Let colleagues run the swarm, each with keys and a laptop of their own",
+		operatorInvite(c), operatorLs(c), operatorRm(c), operatorJoin(c), operatorAccept(c))
+}
+
+func operatorInvite(c *cli.Env) *cobra.Command {
+	o := invitecmd.Options{Role: "base", Uses: 1, NoVote: true}
+	cmd := &cobra.Command{
+		Use:   "invite NAME",
+		Short: "Invite a colleague",
+		Long: `Write an invite for a colleague. It takes three steps, and no secret key leaves a laptop:
+
+  here:    starling operator invite ana
+  there:   starling operator join ana.invite    makes her key, and prints a line
+  here:    starling operator accept ana KEY     that line; it takes the owner's key
+
+Until then her laptop is a member that can look, and do nothing.`,
+		Example: `  starling operator invite ana
+  starling operator invite ana --text
+  starling operator invite ana --expires 1d -o /media/stick/ana.invite`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return inviteOperator(cmd.Context(), c, args[0], o) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Expires, "expires", "7d", "how long it counts, up to 30d")
+	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which the other laptop reaches this node; may be repeated (default what it knows of itself)")
+	f.BoolVar(&o.Text, "text", false, "print it as one line of text, and write no file")
+	f.StringVarP(&o.Out, "out", "o", "", "the `file` to write (default NAME.invite)")
+	return cmd
+}
+
+func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Options) error {
+	if err := keystore.CheckName(name); err != nil {
+		return err
+	}
+	if o.Out == "" && !o.Text {
+		o.Out = name + ".invite"
+	}
+	if err := o.CheckOutput(); err != nil {
+		return err
+	}
+	o.Labels = []string{operator.PersonLabel + "=" + name}
+	q, err := o.Request()
+	if err != nil {
+		return err
+	}
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	p := keystore.PeopleOf(v.Trust, v.Roster)
+	if _, is := p.Find(p.Operator, name); is {
+		return problem.New(api.Refused, "for a laptop that is lost: starling restore; or: starling operator rm "+name+", and this again", "%s is an operator already", name)
+	}
+	if nodes := laptopsOf(v.Roster, name); len(nodes) > 0 {
+		return problem.New(api.Refused, "starling operator accept "+name+" KEY; or to begin again: starling node revoke "+string(nodes[0].ID), "a laptop of %s has joined already, as %s", name, nodes[0].ID)
+	}
+	i, err := v.Client.Invite(ctx, q)
+	if err != nil {
+		return err
+	}
+	out, err := o.Write(i)
+	if err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		c.Print("It lets one laptop in until %s, while the agent here runs. On that of %s:", i.Expires.Local().Format("2006-01-02 15:04"), name)
+		c.Print("  starling operator join %s", cmp.Or(out.Text, human.ShellQuote(out.File)))
+	})
+}
+
+// laptopsOf are the members that are a person's.
+func laptopsOf(r *member.Roster, name string) (all []member.Member) {
+	for _, m := range r.Members {
+		if !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// JoinResult is the output of "starling operator join".
+type JoinResult struct {
+	Schema string       `json:"schema"`
+	Swarm  string       `json:"swarm"`
+	Dir    string       `json:"dir"`
+	Name   string       `json:"name"`
+	Key    envelope.Key `json:"key"`
+}
+
+func operatorJoin(c *cli.Env) *cobra.Command {
+	var links setup.Network
+	cmd := &cobra.Command{
+		Use:   "join FILE | TEXT | -",
+		Short: "Follow an invite for a colleague, on your own laptop",
+		Long: `Make an operator's key on this laptop, under a passphrase of your own, join the swarm, and
+print the line with which an owner makes that key count. Typed again, it prints the line again.`,
+		Example: `  starling operator join ana.invite
+  starling operator join ana.invite --dir ./orchard
+  starling operator join ana.invite --passphrase-file secret.txt --json`,
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: cli.Endless,
+		RunE:        func(cmd *cobra.Command, args []string) error { return joinOperator(cmd.Context(), c, args, links) },
+	}
+	cli.NetworkFlags(&links, cmd)
+	profile := cmd.Flags().Lookup("profile")
+	profile.Usage, profile.DefValue, links.Profile = profile.Usage+" (default what the invite names)", "", ""
+	return cmd
+}
+
+func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Network) error {
+	i, _, err := invitecmd.Read(c, args)
+	if err != nil {
+		return err
+	}
+	name := i.Labels[operator.PersonLabel]
+	if !invitecmd.IsForOperator(i) {
+		return problem.New(api.Usage, "ask for one from: starling operator invite NAME", "this invite is for robots")
+	}
+	h, err := invitedHome(c, i, name, links)
+	if err != nil {
+		return err
+	}
+	if _, err := node.SwarmOf(h.Path("node")); err != nil {
+		cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
+		if err != nil {
+			return err
+		}
+		if _, err := joincmd.Join(ctx, c, cfg, i, false); err != nil {
+			return err
+		}
+	}
+	key, err := keystore.PublicKey(h.KeyFile(trust.RoleOperator))
+	if err != nil {
+		return err
+	}
+	return c.Result(JoinResult{"starling.operator/v1", i.Swarm, string(h), name, key}, func() {
+		c.Print("This laptop has joined %s. Send this line back, by a way that shows it is yours; it holds no secret:", i.Swarm)
+		c.Print("  starling operator accept %s %s", name, keystore.FormatKey(key))
+		c.Hint("starling agent%s", c.DirFlag(h))
+	})
+}
+
+// invitedHome makes the home of a colleague, or finds that of an earlier try.
+func invitedHome(c *cli.Env, i *join.Invite, name string, links setup.Network) (swarmdir.Dir, error) {
+	h, err := c.HomeFor(swarmdir.ShortName(i.Swarm))
+	if err != nil {
+		return "", err
+	}
+	if cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ()); err == nil && cfg.Swarm == i.Swarm && cfg.Name == name {
+		return h, nil
+	}
+	if h, err = c.NewHome(swarmdir.ShortName(i.Swarm)); err != nil {
+		return "", err
+	}
+	if links.Profile == "" {
+		links.Profile = i.Profile
+	}
+	text, err := links.YAML()
+	if err != nil {
+		return "", err
+	}
+	p, err := c.Keys().NewPassphrase()
+	if err != nil {
+		return "", err
+	}
+	return h, h.Create(func(half swarmdir.Dir) error {
+		if _, err := keystore.Generate(half.KeyFile(trust.RoleOperator), trust.RoleOperator, p); err != nil {
+			return err
+		}
+		return half.WriteOperatorConfig(i.Swarm, name, text)
+	})
+}
+
+func operatorAccept(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "accept NAME KEY",
+		Short: "Make the key of a colleague count who has joined",
+		Long: `Make a colleague an operator, by the line that starling operator join has printed there. From
+then on that key starts and stops rollouts, invites and revokes. It signs no release.` + keycmd.DraftHelp,
+		Example: `  starling operator accept ana 3f9a…
+  starling operator accept ana 3f9a… --yes
+  starling operator accept ana 3f9a… --yes --json`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return keycmd.AddKey(cmd.Context(), c, trust.RoleOperator, args[0], args[1:])
+		},
+	}
+}
+
+func operatorRm(c *cli.Env) *cobra.Command {
+	var stolen bool
+	cmd := &cobra.Command{
+		Use:   "rm NAME",
+		Short: "Take a colleague's operator's key out, and revoke that person's laptops",
+		Long: `Take an operator's key out of every role, and revoke that person's laptops and spare nodes;
+their invites let nobody in. The swarm starts anew, with the same deciding robots. An owner's
+key of the same person stays: starling key rm owner NAME.` + keycmd.DraftHelp,
+		Example: `  starling operator rm ana
+  starling operator rm ana --stolen
+  starling operator rm ana --yes --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return keycmd.RemoveKey(cmd.Context(), c, trust.RoleOperator, args[0], stolen)
+		},
+	}
+	keycmd.StolenFlag(cmd, &stolen)
+	return cmd
+}
+
+// OperatorList is the output of "starling operator ls".
+type OperatorList struct {
+	Schema    string           `json:"schema"`
+	Operators []listedOperator `json:"operators"`
+}
+
+type listedOperator struct {
+	Name    string      `json:"name"`
+	Roles   []string    `json:"roles"` // none: has joined, and is not accepted yet
+	Laptops []member.ID `json:"laptops"`
+}
+
+func operatorLs(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List the people of the swarm, their roles and their laptops",
+		Example: `  starling operator ls
+  starling operator ls --json
+  starling operator ls --dir ./orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := c.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer v.Client.Close()
+			out := OperatorList{"starling.operators/v1", operatorsOf(keystore.PeopleOf(v.Trust, v.Roster), v.Roster)}
+			return c.Result(out, func() {
+				rows := [][]string{{"NAME", "ROLES", "LAPTOPS"}}
+				for _, o := range out.Operators {
+					roles := strings.Join(o.Roles, " ")
+					if roles == "" {
+						roles = "none: waits for starling operator accept"
+					}
+					rows = append(rows, []string{o.Name, roles, cli.OrDash(cli.JoinIDs(o.Laptops))})
+				}
+				c.Table(rows)
+			})
+		},
+	}
+}
+
+func operatorsOf(p *keystore.People, roster *member.Roster) (all []listedOperator) {
+	by := map[string]*listedOperator{}
+	of := func(name string) *listedOperator {
+		if by[name] == nil {
+			by[name] = &listedOperator{Name: name, Roles: []string{}, Laptops: []member.ID{}}
+		}
+		return by[name]
+	}
+	for _, r := range keystore.Roles {
+		for _, name := range p.Names(r.Keys(&p.Keyring).Keys) {
+			of(name).Roles = append(of(name).Roles, r.Name)
+		}
+	}
+	for _, m := range roster.Members {
+		name := m.Labels[operator.PersonLabel]
+		if name == "" && m.Role == member.Operator && len(p.Operator) == 1 {
+			name = p.Name(p.Operator[0])
+		}
+		if name != "" && !m.Revoked && m.Role != member.Robot {
+			of(name).Laptops = append(of(name).Laptops, m.ID)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(by)) {
+		all = append(all, *by[name])
+	}
+	return all
+}

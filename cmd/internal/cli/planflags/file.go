@@ -1,0 +1,173 @@
+package planflags
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A plan may be kept as a file beside the code that it ships: its keys are the plan's flags. What is
+// typed counts more than the file, and the file more than a preset.
+
+// IsFile reports whether path names a YAML file with flags, rather than a signed plan.
+func IsFile(path string) bool {
+	ext := filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".txt")) // which Windows adds, and hides
+	return ext == ".yaml" || ext == ".yml"
+}
+
+// LoadFile sets the flags that a plan file names, unless they were given on the command line.
+func (k *Flags) LoadFile(path string) error {
+	if path == "" || k.lines != nil { // no file, or already read
+		return nil
+	}
+	data, err := bounded.ReadFile(path, "a plan file", yamlfile.MaxBytes)
+	if err != nil {
+		return fmt.Errorf("read the plan: %w", err)
+	}
+	all, err := yamlfile.Pairs(path, data)
+	if err != nil {
+		return problem.New(api.Usage, "correct the file", "%v", err)
+	}
+	may := Names()
+	f := k.Cmd.Flags()
+	k.lines = map[string]string{}
+	seen := map[string]int{}
+	for _, s := range all {
+		line := fmt.Sprintf("%s:%d", path, s.Line)
+		flag := f.Lookup(strings.ReplaceAll(human.Word(s.Key), "_", "-"))
+		if flag == nil || !may[flag.Name] {
+			hint := ""
+			if near := human.Nearest(s.Key, slices.Collect(maps.Keys(may))); may[near] {
+				hint = "; did you mean " + near + "?"
+			}
+			return problem.New(api.Usage, "starling rollout plan --write FILE.yaml writes one with all keys", "%s: there is no %q in a plan%s", line, s.Key, hint)
+		}
+		if first := seen[flag.Name]; first > 0 {
+			return problem.New(api.Usage, "remove one of them", "%s: %s appears twice, first on line %d", line, flag.Name, first)
+		}
+		if seen[flag.Name] = s.Line; flag.Changed {
+			continue
+		}
+		values := s.Values
+		if flag.Value.Type() != "stringArray" {
+			if err := checkList(flag.Name, values); err != nil {
+				return problem.New(api.Usage, "correct the file", "%s: %s: %v", line, s.Key, err)
+			}
+			values = []string{strings.Join(values, ",")}
+		}
+		k.lines[flag.Name] = line
+		for _, v := range values {
+			if is, ok := human.Bool(v); flag.Value.Type() == "bool" {
+				if !ok {
+					return problem.New(api.Usage, "correct the file", "%s: %s %q: want true or false", line, s.Key, v)
+				}
+				v = fmt.Sprint(is)
+			}
+			if err := f.Set(flag.Name, v); err != nil {
+				return problem.New(api.Usage, "correct the file", "%s: %s", line, cli.NotANumber.ReplaceAllString(err.Error(), ": want a number"))
+			}
+		}
+	}
+	return nil
+}
+
+// checkList refuses a list that changes its meaning when it is joined with commas: an empty "only"
+// would select all robots, and [2, 5%] would become 2.5%.
+func checkList(flag string, items []string) error {
+	if flag == "only" && len(items) == 0 {
+		return errors.New("the list selects no robots: name some, or remove the line to include all")
+	}
+	if isNames := flag == "only" || flag == "together" || flag == "canary" && !isShare(strings.Join(items, ",")); isNames {
+		return nil
+	}
+	for i := 1; i < len(items); i++ {
+		if decimalComma.MatchString(items[i-1] + "," + items[i]) {
+			return fmt.Errorf("%q and %q are separate items: give each a unit, or write a fraction with a point", items[i-1], items[i])
+		}
+	}
+	return nil
+}
+
+var decimalComma = regexp.MustCompile(`(^|=)[-+]?\d+,\d`)
+
+// Names returns the flags of a plan. Those that a plan file may set are true.
+func Names() map[string]bool {
+	cmd := &cobra.Command{}
+	(&Flags{}).Define(cmd)
+	out := map[string]bool{}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		out[f.Name] = f.Name != "component" && f.Name != "reason" && f.Name != "allow-blocked" && f.Name != "replace"
+	})
+	return out
+}
+
+// planText is a plan file with the flags as they are: those that somebody has chosen, and the others
+// as comments with what counts without them.
+func (k *Flags) planText() string {
+	var out strings.Builder
+	out.WriteString("# How releases are rolled out: starling ship PATH --version V --plan THIS-FILE\n# A flag that is typed counts more than its line here; a line with # has what counts without it.\n")
+	may := Names()
+	k.Cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !may[f.Name] {
+			return
+		}
+		_, usage := pflag.UnquoteUsage(f)
+		usage, _, _ = strings.Cut(usage, "; also --")
+		fmt.Fprintf(&out, "\n# %s\n", usage)
+		mark := "#"
+		if f.Changed {
+			mark = ""
+		}
+		fmt.Fprintf(&out, "%s%s: %s\n", mark, f.Name, planValue(f))
+	})
+	return out.String()
+}
+
+var wholeNumber = regexp.MustCompile(`^(0|[1-9][0-9]*)$`)
+
+// planValue formats a flag's value as YAML.
+func planValue(f *pflag.Flag) string {
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return yamlfile.QuoteList(list.GetSlice())
+	}
+	value := f.Value.String()
+	words := strings.ReplaceAll(value, ",", " ") // a comma needs no quotes outside brackets
+	if f.Value.Type() == "bool" || wholeNumber.MatchString(value) || yamlfile.Quote(words) == words {
+		return value
+	}
+	return yamlfile.Quote(value)
+}
+
+// WriteFile saves the flags as a file for --plan.
+func WriteFile(c *cli.Env, k *Flags, path string) error {
+	if !IsFile(path) {
+		return problem.Usage(fmt.Sprintf("--write %s: want a name that ends in .yaml", path))
+	}
+	if _, err := k.Plan(time.Now()); err != nil {
+		return err
+	}
+	if !safefile.Missing(path) {
+		return problem.New(api.Refused, "name another, or remove it", "%s is there already, and may have somebody's comments", path)
+	}
+	if err := safefile.Write(path, []byte(k.planText()), 0o644); err != nil {
+		return err
+	}
+	c.Note("%s has these flags: starling ship PATH --version V --plan %s", path, human.ShellQuote(path))
+	return nil
+}

@@ -1,0 +1,76 @@
+package planflags
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
+)
+
+// repeatRules lists the flags for which a later value does not simply replace an earlier one.
+var repeatRules = map[string]flagrules.Rule{
+	"canary":    repeatedCanary,
+	"max-rate":  repeatedRate,
+	"waves":     repeatedWaves,
+	"metrics":   flagrules.Always(flagrules.Join),
+	"only-when": flagrules.Always(flagrules.Join),
+	"demand":    flagrules.Always(flagrules.Pass),
+	"requires":  flagrules.Always(flagrules.Pass),
+
+	// A user who repeats one of these expects both values to count.
+	"hold-after": flagrules.Always(flagrules.Refuse),
+	"only":       flagrules.Always(flagrules.Refuse),
+	"plan":       flagrules.Always(flagrules.Refuse),
+	"together":   flagrules.Always(flagrules.Refuse),
+}
+
+// ApplyRepeatRules decides what happens if a flag of cmd is repeated. The flags in once must not
+// be.
+func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
+	rules := maps.Clone(repeatRules)
+	for _, name := range once {
+		rules[name] = flagrules.Always(flagrules.Refuse)
+	}
+	if f := cmd.Flags().Lookup("watch"); f != nil {
+		if w, ok := f.Value.(*watchFlag); ok { // its metrics accumulate, and its time is replaced
+			w.warn = warn
+			rules["watch"] = flagrules.Always(flagrules.Pass)
+		}
+	}
+	flagrules.Apply(cmd.Flags(), rules, warn)
+	flagrules.Apply(cmd.PersistentFlags(), rules, warn)
+}
+
+// repeatedCanary joins robot names. Two label selectors could mean "and" or "or".
+func repeatedCanary(earlier, later string) flagrules.Action {
+	switch {
+	case isShare(earlier):
+		return flagrules.Replace
+	case isShare(later), strings.Contains(earlier+later, "="):
+		return flagrules.Refuse
+	}
+	return flagrules.Join
+}
+
+// repeatedRate joins the limits of separate directions.
+func repeatedRate(earlier, later string) flagrules.Action {
+	switch directed := strings.Contains(earlier, "="); {
+	case directed != strings.Contains(later, "="):
+		return flagrules.Refuse
+	case directed:
+		return flagrules.Join
+	}
+	return flagrules.Replace
+}
+
+// repeatedWaves appends waves until the list reaches 100%, which no wave can follow.
+func repeatedWaves(earlier, _ string) flagrules.Action {
+	last := earlier[strings.LastIndexAny(earlier, ",;")+1:]
+	if percent, err := human.Percentage(last); err == nil && percent == 100 {
+		return flagrules.Replace
+	}
+	return flagrules.Join
+}

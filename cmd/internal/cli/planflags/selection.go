@@ -1,0 +1,48 @@
+package planflags
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// selectionFlags are the flags that select the robots of a plan.
+type selectionFlags struct {
+	operator.Selection // complete after parse
+
+	Requires       *releasecmd.Requirements // of the robots' drivers
+	only, together string
+	EmptyOnly      bool // --only was given without a value, as by an unset shell variable
+}
+
+func (w *selectionFlags) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&w.only, "only", "", "no other robots take part: those with a label (site=north), or by name (r03,r11); the others keep theirs until a later rollout includes them")
+	f.StringVar(&w.together, "together", "", "robots that switch at one moment, after all others, when every one of them is ready: site=hall-1, or by name")
+	f.BoolVar(&w.Replace, "replace", false, "the open rollout of the component ends here, and its canaries get this release first")
+	f.BoolVar(&w.InUse, "watch-in-use", false, "hours of watching count only while a robot works: its update lock is closed, or, without a lock, its program does not say that it charges")
+}
+
+// parse fills in the selectors. canary is the value of --canary, which may be a share instead.
+func (w *selectionFlags) parse(r *reader, canary string) {
+	if isShare(canary) {
+		canary = ""
+	}
+	w.Only, w.Together, w.Canaries = r.selector("--only", w.only), r.selector("--together", w.together), r.selector("--canary", canary)
+}
+
+func (r *reader) selector(flag, text string) operator.Selector {
+	s, err := operator.ParseSelector(text)
+	r.unclear(flag, err, "")
+	return s
+}
+
+// isShare reports whether text is meant as a percentage, even if it lacks the sign.
+func isShare(text string) bool {
+	_, err := strconv.ParseFloat(text, 64) // not human.Number: 1,2 names two robots
+	return err == nil || strings.ContainsAny(text, "%％") && !strings.Contains(text, "=")
+}

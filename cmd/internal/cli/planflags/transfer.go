@@ -1,0 +1,69 @@
+package planflags
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/rollout"
+)
+
+const (
+	rateWant = "a rate such as 200KiB/s, of at least 4KiB/s, or one for each way: up=200KiB/s,down=1MiB/s,peer=50KiB/s"
+	whenWant = "charging, still and idle, or some of them, with commas between"
+)
+
+// transfer is what a plan asks of transfers: see rollout.Transfer.
+func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
+	if maxRate != "" && !strings.Contains(maxRate, "=") {
+		t.UpBytesPerSec = r.rate(maxRate, maxRate)
+		t.DownBytesPerSec = t.UpBytesPerSec
+	} else if maxRate != "" {
+		ways := map[string]*int64{"up": &t.UpBytesPerSec, "down": &t.DownBytesPerSec, "peer": &t.PeerBytesPerSec}
+		for _, part := range splitList(maxRate) {
+			way, rate, _ := strings.Cut(part, "=")
+			to := ways[human.Word(way)]
+			if to == nil || *to != 0 {
+				r.bad("--max-rate", maxRate, rateWant)
+				return t
+			}
+			*to = r.rate(maxRate, rate)
+		}
+	}
+	if onlyWhen != "" {
+		var names []string
+		for _, name := range strings.Split(onlyWhen, ",") {
+			names = append(names, human.Word(name))
+		}
+		var err error
+		if t.OnlyWhen, err = rollout.ConditionsOf(names); err != nil {
+			r.bad("--only-when", onlyWhen, whenWant)
+		}
+	}
+	return t
+}
+
+// rate reads "200KiB/s", which is text or a part of it; "/s" may be left out.
+func (r *reader) rate(text, part string) int64 {
+	n, err := human.Rate(part)
+	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {
+		r.unclear("--max-rate", err, rateWant)
+	} else if n < rollout.MinRateBytesPerSec {
+		r.bad("--max-rate", text, rateWant)
+		return 0
+	}
+	return n
+}
+
+// TransferWarning describes what --only-when requires of the robots' applications, or returns "".
+func TransferWarning(p *rollout.Plan) string {
+	said := slices.DeleteFunc(p.Transfer.OnlyWhen.Names(), func(name string) bool { return name == "idle" })
+	if len(said) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("a robot whose application does not say that it is %s fetches nothing (starling condition set), and is deferred after %s (--install-deadline)",
+		strings.Join(said, " and "), human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second))
+}

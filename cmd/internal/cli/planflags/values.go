@@ -1,0 +1,187 @@
+package planflags
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/rollout"
+)
+
+// A reader reads flags and keeps the first complaint.
+type reader struct {
+	err   error
+	lines map[string]string // by flag, without its dashes, the line of the file that says it
+}
+
+func (r *reader) bad(flag, text, want string) {
+	r.complain(flag, fmt.Sprintf("%q: want %s", text, want))
+}
+
+// unclear says what is wrong with a value, which err is about, and what is wanted; "" is what err says.
+func (r *reader) unclear(flag string, err error, want string) {
+	if e, ok := errors.AsType[*human.Error](err); ok {
+		r.complain(flag, fmt.Sprintf("%q %s: want %s", e.Text, e.Why, cmp.Or(want, e.Write)))
+	}
+}
+
+func (r *reader) complain(flag, text string) {
+	if r.err != nil {
+		return
+	}
+	if line := r.lines[strings.TrimPrefix(flag, "--")]; line != "" {
+		flag = line + ": " + flag
+	}
+	r.err = problem.Usage(flag + " " + text)
+}
+
+func (r *reader) seconds(flag, text string) uint32 {
+	d, err := human.Duration(text)
+	if err != nil {
+		r.unclear(flag, err, "")
+		return 0
+	}
+	s := math.Ceil(d.Seconds())
+	if d < 0 || s > math.MaxUint32 {
+		r.bad(flag, text, "a time such as 90s, 2h or 14d")
+		return 0
+	}
+	return uint32(s)
+}
+
+// robotHours reads a number of hours, or a time.
+func (r *reader) robotHours(text string) uint32 {
+	if number := human.Trim(text); strings.Trim(number, "0123456789.,") == "" && number != "" {
+		text = number + "h"
+	}
+	return r.seconds("--robot-hours", text)
+}
+
+// permille reads "5%" or "2.5 %".
+func (r *reader) permille(flag, text string) uint16 {
+	v, err := human.Percentage(text)
+	if err != nil {
+		r.unclear(flag, err, "")
+		return 0
+	}
+	tenths := math.Round(v * 10)
+	if v < 0 || v > 100 || math.Abs(tenths-v*10) > 1e-9 {
+		r.bad(flag, text, "a share of 0% to 100%, to a tenth")
+		return 0
+	}
+	return uint16(tenths)
+}
+
+// waves reads shares with commas between, or with semicolons where the commas are in them.
+func (r *reader) waves(text string) (out []uint16) {
+	between := ","
+	if strings.Contains(text, ";") {
+		between = ";"
+	}
+	shares := strings.Split(text, between)
+	for i, w := range shares {
+		if i+1 < len(shares) && human.Trim(w) != "" && !strings.Contains(w, "%") {
+			r.bad("--waves", text, fmt.Sprintf("a %% behind each share, and a point within one: %s%%,%s or %[1]s.%[2]s", human.Trim(w), human.Trim(shares[i+1])))
+		}
+		out = append(out, r.permille("--waves", w))
+	}
+	return out
+}
+
+// batch reads a share or a number.
+func (r *reader) batch(p *rollout.Plan, text string) {
+	if strings.Contains(human.Trim(text), "%") {
+		p.BatchPermille = r.permille("--batch", text)
+		return
+	}
+	n, err := strconv.ParseUint(human.Trim(text), 10, 16)
+	if err != nil || n == 0 {
+		r.bad("--batch", text, "a share such as 25%, or a number of robots above 0")
+		return
+	}
+	p.BatchPermille, p.BatchMax = 0, uint16(n)
+}
+
+// listItem matches one item of a comma-separated list, including a decimal comma: up=1,5MiB.
+var listItem = regexp.MustCompile(`(=\s*[+-]?\d+,\d{1,2} ?[%\pL]|[^,])*`)
+
+func splitList(text string) []string { return listItem.FindAllString(text, -1) }
+
+// floorEnd matches the count that ends one floor of a comma-separated list.
+var floorEnd = regexp.MustCompile(`(:\s*\d+)\s*,`)
+
+// floors parses "role=fire:2" or "role=fire:2,site=yard:1".
+func (r *reader) floors(text string) (out []rollout.Floor) {
+	for floor := range strings.SplitSeq(floorEnd.ReplaceAllString(human.Trim(text), "$1\n"), "\n") {
+		label, count, _ := cutLast(floor, ":")
+		least, badCount := strconv.ParseUint(strings.TrimSpace(count), 10, 16)
+		labels, err := human.Labels(label)
+		if badCount != nil || err != nil || len(labels) != 1 {
+			r.bad("--floor", text, "LABEL=VALUE:N, such as role=fire:2, with one label for each count; put a value with a comma in double quotes")
+			return nil
+		}
+		for key, value := range labels {
+			out = append(out, rollout.Floor{Label: key, Value: value, MinAvailable: uint16(least)})
+		}
+	}
+	return out
+}
+
+func (r *reader) holdAfter(p *rollout.Plan, stage string) {
+	switch human.Word(stage) {
+	case "":
+	case "canary":
+		p.CanaryGate.OnPass = rollout.Hold
+	case "wave":
+		p.WaveGate.OnPass = rollout.Hold
+	default:
+		r.bad("--hold-after", stage, "canary or wave")
+	}
+}
+
+func choose[T any](r *reader, flag, text string, from map[string]T) T {
+	v, ok := from[human.Word(text)]
+	if !ok {
+		r.bad(flag, text, strings.Join(slices.Sorted(maps.Keys(from)), ", "))
+	}
+	return v
+}
+
+func cutLast(s, sep string) (before, after string, found bool) {
+	if i := strings.LastIndex(s, sep); i >= 0 {
+		return s[:i], s[i+len(sep):], true
+	}
+	return s, "", false
+}
+
+// rising refuses shares of waves that are not rising to all, in the words of the flag.
+func rising(flag string, waves []uint16) error {
+	for i, w := range waves {
+		if w == 0 || (i > 0 && w <= waves[i-1]) {
+			return problem.Usage(fmt.Sprintf("--waves %s: each share counts the waves before it, so they must grow: %s cannot follow %s", flag, cli.FormatPermille(int(w)), before(waves, i)))
+		}
+	}
+	if last := waves[len(waves)-1]; last != 1000 {
+		return problem.Usage(fmt.Sprintf("--waves %s: the last wave must reach 100%%, or %s of the robots would never get the release", flag, cli.FormatPermille(1000-int(last))))
+	}
+	if len(waves) > rollout.MaxWaves {
+		return problem.Usage(fmt.Sprintf("--waves %s: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
+	}
+	return nil
+}
+
+func before(waves []uint16, i int) string {
+	if i == 0 {
+		return "the start"
+	}
+	return cli.FormatPermille(int(waves[i-1]))
+}

@@ -1,0 +1,197 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// FormatDay formats the local date of t.
+func FormatDay(t time.Time) string { return t.Local().Format(time.DateOnly) }
+
+// Plural formats a number and a noun, such as "1 day" or "2 days".
+func Plural(n int, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprint(n, " ", what)
+}
+
+// DidYouMean returns a suggestion to append to an error, or "" if no name is similar.
+func DidYouMean(name string, names []string) string {
+	if near := human.Nearest(name, names); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}
+
+// PrintJSON writes v as one JSON document.
+func (c *Env) PrintJSON(v any) {
+	e := json.NewEncoder(c.Out)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		plain.Fprintf(c.Err, "error: print the answer: %v\n", err)
+	}
+}
+
+// PrintJSONLine writes v as one line of JSON, for streams.
+func (c *Env) PrintJSONLine(v any) {
+	e := json.NewEncoder(c.Out)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		plain.Fprintf(c.Err, "error: print the answer: %v\n", err)
+	}
+}
+
+// Result prints v as JSON if --json is set, and otherwise calls text.
+func (c *Env) Result(v any, text func()) error {
+	if c.JSON {
+		c.PrintJSON(v)
+	} else {
+		text()
+	}
+	return nil
+}
+
+// Print writes a line to standard output. Like Hint, Note and Table, it escapes control characters
+// in its arguments.
+func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\n", args...) }
+
+// Hint prints the suggested next step, unless --quiet or --json is set.
+func (c *Env) Hint(format string, args ...any) {
+	if !c.Quiet && !c.JSON {
+		plain.Fprintf(c.Out, "→ "+format+"\n", args...)
+	}
+}
+
+// Note prints progress or a warning to standard error, unless --quiet is set.
+func (c *Env) Note(format string, args ...any) {
+	if !c.Quiet {
+		plain.Fprintf(c.Err, format+"\n", args...)
+	}
+}
+
+// Table prints rows in aligned columns. The first row is the header.
+func (c *Env) Table(rows [][]string) {
+	w := tabwriter.NewWriter(c.Out, 0, 4, 3, ' ', 0)
+	for _, r := range rows {
+		cells := make([]string, len(r))
+		for i, cell := range r {
+			cells[i] = human.Printable(cell)
+		}
+		fmt.Fprintln(w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
+	}
+	// Writing to memory and then to the terminal: an error shows when the process ends.
+	_ = w.Flush()
+}
+
+// Color colors text if the output is a terminal. The meaning must not depend on the color.
+func (c *Env) Color(code, text string) plain.Safe {
+	text = human.Printable(text)
+	f, ok := c.Out.(*os.File)
+	if c.NoColor || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" || !ok || !term.IsTerminal(int(f.Fd())) {
+		return plain.Safe(text)
+	}
+	return plain.Safe("\x1b[" + code + "m" + text + "\x1b[0m")
+}
+
+// The colours in use.
+const (
+	Red    = "31"
+	Green  = "32"
+	Yellow = "33"
+)
+
+// FormatAge formats seconds with one unit, such as 14s, 3m, 2h or 5d.
+func FormatAge(seconds int64) string {
+	switch {
+	case seconds < 120:
+		return fmt.Sprintf("%ds", seconds)
+	case seconds < 2*3600:
+		return fmt.Sprintf("%dm", seconds/60)
+	case seconds < 48*3600:
+		return fmt.Sprintf("%dh", seconds/3600)
+	}
+	return fmt.Sprintf("%dd", seconds/86400)
+}
+
+// FormatPermille formats per mille as a percentage, such as "12.5 %" for 125.
+func FormatPermille(permille int) string {
+	if permille%10 == 0 {
+		return fmt.Sprintf("%d %%", permille/10)
+	}
+	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
+}
+
+// OrDash returns s, or a dash if s is empty.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// Query sends one request to the agent, and prints the response as JSON or with say.
+func Query[T any](ctx context.Context, c *Env, question func(*api.Client, context.Context) (T, error), say func(T)) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	out, err := question(cl, ctx)
+	if err != nil {
+		return err
+	}
+	return c.Result(out, func() { say(out) })
+}
+
+// FormatCounts describes how far the robots of a rollout are, who has observed that, and how old
+// the data is.
+func FormatCounts(n *node.RolloutCounts) string {
+	if n == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%d of %d robots run it", n.Committed, n.Robots-n.Apart)
+	if n.Apart > 0 {
+		text += fmt.Sprintf(", %d do not take part", n.Apart)
+	}
+	for _, w := range []struct {
+		n    int
+		name string
+	}{{n.Switching, "switch"}, {n.Fetching, "get ready"}, {n.Failed, "failed"}, {n.Deferred, "deferred"}} {
+		if w.n > 0 {
+			text += fmt.Sprintf(", %d %s", w.n, w.name)
+		}
+	}
+	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, FormatAge(n.OldestSeconds))
+}
+
+// JoinIDs joins member IDs with spaces.
+func JoinIDs(all []member.ID) string {
+	out := make([]string, len(all))
+	for i, id := range all {
+		out[i] = string(id)
+	}
+	return strings.Join(out, " ")
+}
+
+// FormatEstimate formats an estimated duration. From ten minutes on it omits the seconds.
+func FormatEstimate(d time.Duration) string {
+	if d >= 10*time.Minute {
+		return human.FormatDuration(d.Round(time.Minute))
+	}
+	return human.FormatDuration(d.Round(time.Second))
+}

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Terminal returns standard input, and whether it is a terminal.
+func (c *Env) Terminal() (*os.File, bool) {
+	f, ok := c.In.(*os.File)
+	return f, ok && term.IsTerminal(int(f.Fd()))
+}
+
+// prompt asks at the terminal f and reads the answer. Whoever interrupts the command ends
+// it there, and gets the terminal back as it was.
+func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) ([]byte, error) {
+	was, err := term.GetState(int(f.Fd()))
+	if err != nil {
+		return nil, fmt.Errorf("ask at the terminal: %w", err)
+	}
+	defer c.time.pause()()
+	fmt.Fprint(c.Err, plain.Lines(question))
+	type answer struct {
+		text []byte
+		err  error
+	}
+	answered := make(chan answer, 1)
+	go func() { // after an interrupt it ends with the process: nothing else ends the read
+		text, err := read()
+		answered <- answer{text, err}
+	}()
+	select {
+	case a := <-answered:
+		return a.text, a.err
+	case <-c.Signal.Done():
+		fmt.Fprintln(c.Err)
+		if err := term.Restore(int(f.Fd()), was); err != nil {
+			return nil, fmt.Errorf("give the terminal back: %w; type: stty sane", err)
+		}
+		return nil, problem.Declined()
+	}
+}
+
+// ErrNoTerminal means that a passphrase is needed, but none was given and there is no terminal.
+var ErrNoTerminal = problem.New(api.Usage, "set STARLING_PASSPHRASE, or name a file with --passphrase-file", "the keys are sealed under a passphrase, and there is no terminal to ask on")
+
+// AskPassphrase reads a passphrase from the terminal.
+func (c *Env) AskPassphrase(prompt string) ([]byte, error) {
+	f, ok := c.Terminal()
+	if !ok {
+		return nil, ErrNoTerminal
+	}
+	p, err := c.prompt(f, prompt+": ", func() ([]byte, error) {
+		p, err := term.ReadPassword(int(f.Fd()))
+		fmt.Fprintln(c.Err)
+		return p, err
+	})
+	if errors.Is(err, io.EOF) {
+		return nil, problem.Declined()
+	}
+	return p, err
+}
+
+// AskOptional prompts for a line. It returns "" without a terminal, and with --yes, --quiet or
+// --json.
+func (c *Env) AskOptional(question string) (string, error) {
+	f, ok := c.Terminal()
+	if !ok || c.Yes || c.Quiet || c.JSON {
+		return "", nil
+	}
+	return c.ReadLine(f, question)
+}
+
+// ReadLine prompts at the terminal f and reads one line. The end of the input ends the line.
+func (c *Env) ReadLine(f *os.File, question string) (string, error) {
+	text, err := c.prompt(f, question, func() ([]byte, error) {
+		text, err := bufio.NewReader(c.In).ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			err = nil
+		}
+		return text, err
+	})
+	return strings.TrimSpace(string(text)), err
+}
+
+// Confirm asks a yes-or-no question unless --yes is set, and returns an error unless the answer is
+// yes.
+func (c *Env) Confirm(question string) error {
+	if c.Yes {
+		return nil
+	}
+	f, ok := c.Terminal()
+	if !ok {
+		return problem.New(api.Usage, "add --yes", "there is no terminal to ask on: %s", question)
+	}
+	answer, err := c.ReadLine(f, question+" [y/N] ")
+	if err != nil {
+		return err
+	}
+	if a := strings.ToLower(answer); a != "y" && a != "yes" {
+		return problem.Declined()
+	}
+	return nil
+}
+
+// ConfirmChange prints the lines that describe a change, and asks for confirmation.
+func (c *Env) ConfirmChange(lines []string, question string) error {
+	if !c.JSON {
+		for _, l := range lines {
+			c.Print("  %s", l)
+		}
+	}
+	return c.Confirm(question)
+}

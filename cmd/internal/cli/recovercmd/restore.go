@@ -1,0 +1,374 @@
+package recovercmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// RestoreResult is the output of "starling restore".
+type RestoreResult struct {
+	Schema   string `json:"schema"`
+	Swarm    string `json:"swarm"`
+	Dir      string `json:"dir"`
+	Operator string `json:"operator"`           // the member that this machine is
+	Replaces string `json:"replaces,omitempty"` // the member that it revokes
+	OwnerKey bool   `json:"owner_key"`          // is here
+}
+
+// restoreOptions are the flags of restore.
+type restoreOptions struct {
+	secret   string // file with the backup's passphrase
+	replaces string
+	links    setup.Network
+}
+
+// NewRestore returns "starling restore".
+func NewRestore(c *cli.Env) *cobra.Command {
+	var o restoreOptions
+	cmd := &cobra.Command{
+		Use:   "restore [FILE | KEYS]",
+		Short: "Take the place of an operator's laptop that is lost",
+		Long: `Make this machine the operator's node in place of one that is lost, which it revokes as soon
+as it is among the others.
+
+FILE is what starling key backup wrote; it needs nothing else. KEYS is a bare copy of the
+folder keys. That needs a member of the swarm, too, which brings the new node in: name its
+agent's socket with --addr, forwarded from there:
+  ssh -fNL /tmp/r07.sock:/var/lib/starling/api.sock root@r07
+Without an argument KEYS is the folder keys in the swarm's directory.
+
+Invites that the lost laptop wrote let nobody in any more: write new ones.`,
+		Example: `  starling restore /media/stick/orchard.backup
+  starling restore ./keys --addr unix:/tmp/r07.sock
+  starling restore orchard.backup --advertise 10.0.0.9 --json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return runRestore(cmd.Context(), c, args, &o) },
+	}
+	cli.BackupPassphraseFlag(cmd, &o.secret)
+	cmd.Flags().StringVar(&o.replaces, "replaces", "", "the `NODE` that is lost, where it cannot be told; none revokes nobody")
+	cli.NetworkFlags(&o.links, cmd)
+	cmd.Flags().Lookup("profile").DefValue, o.links.Profile = "", "" // that of the lost laptop
+	return cmd
+}
+
+func runRestore(ctx context.Context, c *cli.Env, args []string, o *restoreOptions) error {
+	if len(args) == 1 {
+		info, err := os.Stat(args[0])
+		if err != nil {
+			return fmt.Errorf("read the backup: %w", err)
+		}
+		if !info.IsDir() {
+			return restoreFile(c, args[0], o)
+		}
+	}
+	return restoreKeys(ctx, c, args, o)
+}
+
+// restoreFile makes a new home of a backup, without asking anybody.
+func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
+	b, err := c.Keys().OpenBackup(file, o.secret)
+	if err != nil {
+		return err
+	}
+	h, err := c.NewHome(swarmdir.ShortName(b.Swarm))
+	if err != nil {
+		return err
+	}
+	if o.replaces == "" {
+		o.replaces = string(b.Replaces)
+	}
+	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: b.Swarm, Dir: string(h), OwnerKey: len(b.Owner) > 0}
+	err = h.Create(func(half swarmdir.Dir) error {
+		for role, key := range map[string][]byte{trust.RoleOwner: b.Owner, trust.RoleOperator: b.Operator} {
+			if err := keystore.Save(half, role, key); err != nil {
+				return err
+			}
+		}
+		heir := &node.Heir{Swarm: b.Swarm, Root: b.Root, Key: ed25519.NewKeyFromSeed(b.Spare), Documents: b.Documents}
+		return inherit(half, heir, b.Config, o, out)
+	})
+	if err != nil {
+		return err
+	}
+	warnUnknownLost(c, h, out)
+	return c.Result(out, func() {
+		sayRestored(c, out, h)
+		c.Print("The keys here have the backup's passphrase.")
+	})
+}
+
+// inherit makes the node's state and its configuration.
+func inherit(h swarmdir.Dir, heir *node.Heir, config string, o *restoreOptions, out *RestoreResult) error {
+	if o.replaces != "none" {
+		heir.Replaces, out.Replaces = member.ID(o.replaces), o.replaces
+	}
+	id, err := node.Restore(h.Path("node"), heir)
+	if err != nil {
+		return err
+	}
+	out.Operator = string(id)
+	text, err := o.config(config, heir.Swarm, out.Operator)
+	if err != nil {
+		return err
+	}
+	return safefile.Write(h.Path(swarmdir.OperatorFile), []byte(text), 0o600)
+}
+
+// config is operator.yaml on another machine: what was set stays, but for who it is, and for
+// addresses, which were the lost one's.
+func (o restoreOptions) config(old, swarm, name string) (string, error) {
+	text, err := o.editConfig(old, swarm, name)
+	parsed, invalid := config.Parse([]byte(old))
+	if err != nil || old == "" || invalid != nil { // the agent reports an invalid file
+		return text, err
+	}
+	// Editing by lines keeps the comments, but misses keys in an unusual layout. It always works
+	// on the canonical form, so that is the reference.
+	parsed.Profile = human.Word(parsed.Profile)
+	canonical, err := o.editConfig(string(setup.ConfigFormat.Encode(parsed)), swarm, name)
+	if err != nil {
+		return "", err
+	}
+	want, err := config.Parse([]byte(canonical))
+	if err == nil && setup.ParsesAs(text, want) {
+		return text, nil
+	}
+	return canonical, err
+}
+
+func (o restoreOptions) editConfig(old, swarm, name string) (string, error) {
+	if old == "" {
+		old = fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\ndir: node\nbase: true\n", config.Word(swarm))
+	}
+	if m := profileLine.FindStringSubmatch(old); o.links.Profile == "" && m != nil {
+		o.links.Profile = m[1]
+	} else if o.links.Profile == "" {
+		o.links.Profile = node.DefaultProfile
+	}
+	links, err := o.links.YAML()
+	if err != nil {
+		return "", err
+	}
+	drop := []string{"name", "profile", "advertise"}
+	if o.links.Listen != "" || !anyHost.MatchString(old) {
+		drop = append(drop, "listen")
+	}
+	for _, key := range drop {
+		old = regexp.MustCompile(`(?m)^`+key+`:.*\n(?:[ \t]+.*\n)*`).ReplaceAllString(old, "")
+	}
+	return strings.TrimRight(old, "\n") + "\nname: " + config.Word(name) + "\n" + links, nil
+}
+
+var (
+	profileLine = regexp.MustCompile(`(?m)^profile: *([a-z]+)`)
+	// anyHost is a section listen that names ports and no address.
+	anyHost = regexp.MustCompile(`(?m)^listen:(?:.*\n[ \t]+)?.*"(?:0\.0\.0\.0|\[::\])?:[0-9]+"`)
+)
+
+// warnUnknownLost tells of a name that may be mistyped. It is not refused: the member may be younger than the backup.
+func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
+	if out.Replaces == "" {
+		return
+	}
+	const check = "the lost laptop stays a member: when the agent runs, see starling node ls, then starling node revoke NAME"
+	r, err := node.RosterOf(h.Path("node"))
+	if err != nil {
+		c.Note("warning: %v; if %s is mistyped, %s", err, out.Replaces, check)
+	} else if !slices.ContainsFunc(r.Members, func(m member.Member) bool { return string(m.ID) == out.Replaces }) {
+		c.Note("warning: no member known here is called %s; if that is mistyped, %s", out.Replaces, check)
+	}
+}
+
+func sayRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
+	c.Print("this machine is %s of swarm %s now: %s", out.Operator, out.Swarm, out.Dir)
+	if out.Replaces != "" {
+		c.Print("%s, which is lost, is revoked as soon as the node here is among the others; invites that it wrote let nobody in", out.Replaces)
+	} else {
+		c.Print("Nobody is revoked. A laptop that is lost is a stranger's: starling node revoke NAME")
+	}
+	if !out.OwnerKey {
+		c.Print("The owner's key is not here. To sign releases, put its copy at %s", h.KeyFile(trust.RoleOwner))
+	}
+	c.Print("For the day this laptop is lost, too, write a new file when the agent runs: starling key backup%s FILE", c.DirFlag(h))
+	c.Hint("starling agent%s", c.DirFlag(h))
+}
+
+// restoreKeys brings a new node into the swarm with a bare copy of the keys, by a member that
+// --addr names. What it has written it goes on from when it is called again.
+func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptions) error {
+	if c.Addr == "" {
+		return problem.New(api.Usage, "name the socket of a robot's agent, forwarded with ssh -L: --addr unix:SOCKET; starling restore --help shows how",
+			"with keys alone, a member of the swarm must bring this machine in")
+	}
+	keys, h, err := keysAndHome(c, args)
+	if err != nil {
+		return err
+	}
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	operator, err := c.Keys().Open(keys, trust.RoleOperator)
+	if err != nil {
+		return err
+	}
+	if err := keycmd.CheckOperatorKey(v, operator); err != nil {
+		return err
+	}
+	if h == "" {
+		if h, err = homeOf(c, keys, swarmdir.ShortName(v.Status.Swarm)); err != nil {
+			return err
+		}
+	}
+	if err := keystore.Copy(h, keys); err != nil {
+		return err
+	}
+	key, err := memberKey(c, h)
+	if err != nil {
+		return err
+	}
+	if o.replaces == "" {
+		if o.replaces, err = lostOperator(v, envelope.KeyOf(key), v.Trust.Holder(envelope.KeyOf(operator))); err != nil {
+			return err
+		}
+	}
+	if err := v.AwaitQuorum(ctx); err != nil {
+		return err
+	}
+	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: v.Status.Swarm, Dir: string(h), OwnerKey: !safefile.Missing(h.KeyFile(trust.RoleOwner))}
+	if err := bringIn(ctx, v, h, operator, key, o, out); err != nil {
+		return err
+	}
+	warnUnknownLost(c, h, out)
+	return c.Result(out, func() { sayRestored(c, out, h) })
+}
+
+// bringIn has the swarm know this machine's node, and the node the swarm.
+func bringIn(ctx context.Context, v *operator.Operator, h swarmdir.Dir, operator, key ed25519.PrivateKey, o *restoreOptions, out *RestoreResult) error {
+	if _, err := v.Enroll(ctx, operator, envelope.KeyOf(key), false); err != nil {
+		return problem.OlderAgent(err, "/v1/publish")
+	}
+	hand, err := v.Client.Handover(ctx)
+	if err != nil {
+		return problem.OlderAgent(err, "/v1/handover")
+	}
+	config, err := config.ReadFile(h.Path(swarmdir.OperatorFile))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if len(config) == 0 && o.links.Profile == "" {
+		o.links.Profile = hand.Profile
+	}
+	heir := &node.Heir{Swarm: v.Status.Swarm, Root: v.Trust.Root(), Key: key, Documents: hand.Documents}
+	return inherit(h, heir, string(config), o, out)
+}
+
+// memberKey is the key of the node here: that of an earlier try, or a new one. What the disk has
+// damaged of the node before is put aside.
+func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
+	key, err := node.MemberKey(h.Path("node"))
+	if _, other := node.SwarmOf(h.Path("node")); err == nil && errors.Is(other, node.ErrNotJoined) {
+		return key, nil
+	} else if err == nil && other == nil {
+		return nil, problem.New(api.Refused, "starling agent"+c.DirFlag(h), "the node in %s is a member already", h)
+	} else if err = errors.Join(err, other); !errors.Is(err, node.ErrDamaged) {
+		return nil, err
+	}
+	kept, err := node.Leave(h.Path("node"))
+	if err != nil {
+		return nil, err
+	}
+	c.Note("what is left of the node's state is kept in %s", kept)
+	return node.MemberKey(h.Path("node"))
+}
+
+// keysAndHome are where the copy of the keys is, as a home, and the home to make whole; the
+// latter is empty if it is a new one.
+func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
+	if len(args) == 1 {
+		dir, err := filepath.Abs(args[0])
+		if err != nil {
+			return "", "", err
+		}
+		if keys = swarmdir.Dir(dir); !safefile.Missing(keys.Path("operator.key")) {
+			if filepath.Base(dir) != "keys" {
+				return "", "", problem.New(api.Usage, "mv "+human.ShellQuote(dir)+" "+human.ShellQuote(filepath.Join(filepath.Dir(dir), "keys")), "a copy of the keys must lie in a folder named keys")
+			}
+			keys = swarmdir.Dir(filepath.Dir(dir))
+		}
+	} else if keys, err = c.Home(); err != nil {
+		return "", "", err
+	}
+	if safefile.Missing(keys.KeyFile(trust.RoleOperator)) {
+		return "", "", problem.New(api.Usage, "name the copy of the folder keys: starling restore KEYS --addr …", "no operator's key in %s", keys.Path("keys"))
+	}
+	if own := c.GivenHome(); own != "" {
+		return keys, own, nil
+	}
+	if !safefile.Missing(keys.Path(swarmdir.OperatorFile)) || len(args) == 0 {
+		return keys, keys, nil
+	}
+	return keys, "", nil
+}
+
+// homeOf is a new home for a copy of the keys, or that of an earlier try which did not come to its
+// end: these keys are all that it holds.
+func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
+	h, err := c.HomeFor(name)
+	if err != nil {
+		return "", err
+	}
+	mine, err := keystore.ReadFile(h.KeyFile(trust.RoleOperator))
+	if err != nil || !safefile.Missing(h.Path(swarmdir.OperatorFile)) || !safefile.Missing(h.Path(swarmdir.RobotFile)) {
+		return c.NewHome(name)
+	}
+	if given, err := keystore.ReadFile(keys.KeyFile(trust.RoleOperator)); err != nil || !bytes.Equal(mine, given) {
+		return c.NewHome(name)
+	}
+	return h, nil
+}
+
+// lostOperator is the only operator's node of a person, which this one replaces.
+func lostOperator(v *operator.Operator, own envelope.Key, person string) (string, error) {
+	var names []string
+	for _, m := range v.Roster.Members {
+		if m.Role == member.Operator && !m.Revoked && m.Key != own && m.Labels[node.SpareLabel] == "" && cmp.Or(m.Labels[operator.PersonLabel], person) == person {
+			names = append(names, string(m.ID))
+		}
+	}
+	switch len(names) {
+	case 0:
+		return "none", nil
+	case 1:
+		return names[0], nil
+	}
+	return "", problem.New(api.Usage, "add --replaces "+names[0]+", or --replaces none", "the swarm has %d operator's nodes: %s. Which one is lost?", len(names), strings.Join(names, ", "))
+}

@@ -1,0 +1,139 @@
+package releasecmd
+
+import (
+	"context"
+	"debug/buildinfo"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/deb"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Stage converts compose files and Starling packages into temporary directories that can be built.
+// done removes them.
+func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done func(), err error) {
+	noteSlips(c, args, o)
+	if o.Component != manifest.AgentComponent || len(args) == 0 {
+		if len(args) > 1 {
+			return func() {}, problem.New(api.Usage, "one for each kind of robot: --variant NAME=PATH,LABEL=VALUE; for packages of Starling: --component agent", "want one PATH")
+		}
+		return o.stageComposed(ctx, args)
+	}
+	dir, err := safefile.TempDir("starling-agent-")
+	if err != nil {
+		return func() {}, err
+	}
+	done = func() { _ = os.RemoveAll(dir) } // what is left lies where the system clears up
+	err = o.stageAgents(args, dir)
+	if errors.Is(err, errNoAgent) && len(args) == 1 { // a robot's own software may be called so
+		done()
+		c.Note("%s is neither a package of Starling nor a starlingd: it is for robots whose robot.yaml has a component agent", args[0])
+		return o.stageComposed(ctx, args)
+	}
+	return done, err
+}
+
+var errNoAgent = errors.New("neither a package of Starling nor a starlingd")
+
+// stageAgents makes one variant of each package or program, for its platform.
+func (o *BuildFlags) stageAgents(paths []string, dir string) error {
+	seen := map[string]string{}
+	for i, path := range paths {
+		image := filepath.Join(dir, strconv.Itoa(i))
+		platform, err := stageAgent(path, image)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		if seen[platform] != "" {
+			return problem.New(api.Usage, "name one for each kind of processor", "%s and %s are both for %s", seen[platform], path, platform)
+		}
+		seen[platform] = path
+		v := o.variant(strings.ReplaceAll(platform, "/", "-"), image, manifest.AgentDriver, map[string]string{member.PlatformLabel: platform})
+		v.Requires = append(o.requires.all(), manifest.AgentDriver)
+		o.agents = append(o.agents, v)
+	}
+	if len(o.variants) > 0 || o.run != "" || o.settings != "" || o.driver != bundle.DefaultDriver {
+		return problem.Usage("a release of Starling itself has no --variant, --run, --settings or --driver")
+	}
+	return nil
+}
+
+// stageAgent puts the starlingd of a package, or that program itself, into a new directory.
+func stageAgent(path, dir string) (platform string, err error) {
+	packed := deb.Is(path)
+	if safefile.Missing(path) && !bundle.IsArchive(path) {
+		return "", problem.New(api.Usage, "check the path", "there is no %s", path)
+	}
+	if !packed && agentPlatform(path) == "" {
+		return "", errNoAgent
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return "", err
+	}
+	program := filepath.Join(dir, manifest.AgentProgram)
+	err = durable.Replace(program, 0o755, func(out *os.File) error {
+		if !packed {
+			_, err := io.Copy(out, in)
+			return err
+		}
+		err := deb.Extract(out, in, setup.PackagedDaemon)
+		if err != nil && !errors.Is(err, deb.ErrNoFile) && !errors.As(err, new(*fs.PathError)) {
+			return problem.New(api.Usage, "copy or build it again", "%s is cut off or damaged: %v", path, err)
+		}
+		return err
+	})
+	if platform = agentPlatform(program); errors.Is(err, deb.ErrNoFile) || err == nil && platform == "" {
+		err = errNoAgent
+	}
+	return platform, err
+}
+
+// agentPlatform is what a starlingd was built for; empty if the file is none.
+func agentPlatform(path string) string {
+	info, err := buildinfo.ReadFile(path)
+	if err != nil || !strings.HasSuffix(info.Path, "/cmd/"+manifest.AgentProgram) {
+		return ""
+	}
+	built := map[string]string{}
+	for _, s := range info.Settings {
+		built[s.Key] = s.Value
+	}
+	return built["GOOS"] + "/" + built["GOARCH"]
+}
+
+// packageName is how a package of Starling is called.
+var packageName = regexp.MustCompile(`^starling_([^_]+)_[a-z0-9]+\.deb$`)
+
+// noteSlips says what a package's name and the flags disagree on.
+func noteSlips(c *cli.Env, paths []string, o *BuildFlags) {
+	for _, path := range paths {
+		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {
+		case m == nil:
+		case o.Component != manifest.AgentComponent:
+			c.Note("warning: %s becomes the robots' %s; to update Starling itself add --component agent", path, o.Component)
+		case o.Version != "" && m[1] != o.Version:
+			c.Note("warning: %s is version %s, and the swarm will call it %s", path, m[1], o.Version)
+		}
+	}
+}

@@ -1,0 +1,374 @@
+package releasecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// BuildFlags are the flags of "starling release build", which "starling ship" has too.
+type BuildFlags struct {
+	Version, Component, run, notes, source, Out, key, driver string
+	variants, from, fallbacks, Needs                         []string
+	settings                                                 string
+	locks                                                    []string
+	saidBefore                                               *string // the revision of a release that is built again; nil is none
+	requires                                                 *Requirements
+	staged                                                   stagedProjects       // see stageComposed
+	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
+	Built                                                    *manifest.Release    // the release in out, if ship was given a .star file
+	Robots                                                   []member.Member      // that the images must run on; only ship knows them
+	Counter, floor                                           uint64
+	plain, follow                                            bool
+	Carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
+}
+
+// imageFlags say what the images are made of.
+func (o *BuildFlags) imageFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringArrayVar(&o.variants, "variant", nil, "`NAME=PATH[,LABEL=VALUE…][,driver=D]` for robots with these labels, such as mk1=./arm,model=mk1,platform=linux/arm64; may be repeated")
+	f.StringVar(&o.run, "run", "", "the `command` that starts the program, as in a shell in the image (default the file run in it, if there is one); that of a colcon workspace finds its packages")
+	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "what installs it: container for an image that podman or docker runs, data for files without a program")
+	f.StringVar(&o.settings, "settings", "", "a `FILE.yaml` with the program's probes, limits and environment (default "+operator.SettingsFiles[0]+" in the directory, or beside the compose file)")
+	f.BoolVar(&o.follow, "follow-links", false, "what links out of a directory lead to goes into the image, as a copy: colcon build --symlink-install, a Python venv")
+}
+
+// Define defines the flags on cmd.
+func (o *BuildFlags) Define(cmd *cobra.Command) {
+	o.imageFlags(cmd)
+	o.requires = RequiresFlag(cmd)
+	f := cmd.Flags()
+	f.StringVar(&o.Version, "version", "", "the release's version, such as 1.5.0")
+	f.StringVar(&o.Component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	f.StringArrayVar(&o.from, "from", nil, "a version that can be updated to this one directly; may be repeated (default any)")
+	f.StringArrayVar(&o.fallbacks, "fallback", nil, "a release that robots may go back to: a signed version, or its .star `file`; may be repeated")
+	f.StringArrayVar(&o.Needs, "needs", nil, "another component's release, `COMPONENT/VERSION` or its .star file, that a robot must run first, or a newer one; may be repeated")
+	f.Uint64Var(&o.Counter, "counter", 0, "rises with each release (default one more than the newest that the agent knows)")
+	f.Uint64Var(&o.floor, "security-floor", 0, "the lowest counter that may run once this release is everywhere")
+	f.StringVar(&o.notes, "notes", "", "one line for people")
+	f.StringVar(&o.source, "source", "", "the revision that is built, for the provenance (default the commit of the git repository that PATH lies in)")
+	f.StringArrayVar(&o.locks, "lock", nil, "a lock `FILE` of Go, Cargo, pip or npm, whose dependencies the release names; may be repeated, or be none (default those from PATH up to the top of its repository)")
+	f.BoolVar(&o.plain, "plain", false, "store chunks uncompressed: a larger file, made a little sooner; the release is the same")
+	f.StringVar(&o.key, "builder-key", "", "the builder's key `file` (default builder.key in the user's configuration, made at its first use)")
+}
+
+func releaseBuild(c *cli.Env) *cobra.Command {
+	var o BuildFlags
+	cmd := &cobra.Command{
+		Use:   "build [PATH]",
+		Short: "Build a release of a directory, archive or container image into one .star file",
+		Long: `Build a release of what is at PATH for all robots, or of one --variant per kind of
+robot, and sign where it came from with the builder's key. It needs no swarm, no
+network and no owner's key. Equal trees give equal files.
+
+PATH is a directory, a file, or an archive, which is taken for the tree in it: a tar file,
+also compressed (gzip, bzip2, xz, zstd, lz4, lzip, lzma), a zip file, or a container image, as
+an OCI image layout ("docker buildx build --output type=oci,dest=app.tar") or as "docker save"
+writes it. Of an image for several platforms, a variant takes that of its label
+platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
+		Example: `  starling release build ./build --version 1.5.0 -o nav-1.5.0.star
+  starling release build --variant mk1=./arm,model=mk1 --variant mk2=app.tar,platform=linux/amd64 --version 1.5.0 -o nav-1.5.0.star
+  starling release build ./build --version 1.5.0 --counter 7 --run "bin/nav --safe" --fallback 1.4.2 --needs models/2.1 -o nav-1.5.0.star`,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			done, err := Stage(cmd.Context(), c, args, &o)
+			defer done()
+			if err != nil {
+				return err
+			}
+			rel, warnings, err := build(cmd.Context(), c, args, &o)
+			if err != nil {
+				return err
+			}
+			return c.Result(viewBuilt(o.Out, rel, warnings), func() {
+				sayRelease(c, rel, nil)
+				c.Hint("starling release sign %s", human.ShellQuote(o.Out))
+			})
+		},
+	}
+	o.Define(cmd)
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "the .star `file` to write (default COMPONENT-VERSION.star)")
+	return cmd
+}
+
+// build makes the .star file o.out and returns the release and what is odd in it.
+func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*manifest.Release, []string, error) {
+	spec, err := buildSpec(ctx, c, args, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	if o.Out == "" {
+		o.Out = o.Component + "-" + o.Version + ".star"
+	}
+	key, err := keystore.BuilderKey(o.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	var rel *manifest.Release
+	var warnings []string
+	var bar *cli.Progress
+	release := func() {} // closes the images that carry has opened
+	prepare := func(found *operator.Inspection) error {
+		for _, v := range spec.Variants {
+			project := o.staged.in(v.Path)
+			if err := checkProcessor(&v, cmp.Or(project.source, v.Path), cmp.Or(project.Platform, found.Platforms[v.Name]), o.Robots); err != nil {
+				return err
+			}
+		}
+		gathered, err := o.gather(ctx, spec)
+		if err != nil {
+			return err
+		}
+		warnings = o.staged.warnings(spec.Variants)
+		for _, w := range found.Warnings {
+			warnings = append(warnings, w.String())
+		}
+		warnings = append(warnings, gathered...)
+		if o.Carry != nil {
+			if release, err = o.Carry(spec); err != nil {
+				return err
+			}
+		}
+		for _, w := range warnings {
+			c.Note("warning: %s", w)
+		}
+		bar = c.StartProgress("build " + o.Component + " " + o.Version)
+		return nil
+	}
+	err = safefile.Replacing(safefile.Resolve(o.Out), safefile.HiddenPrefix, func() (err error) {
+		rel, err = operator.Build(ctx, spec, operator.BuildOptions{File: o.Out, Key: key, Prepare: prepare, Progress: func(done, total int64) { bar.Update(done, total) }})
+		return err
+	})
+	if release(); bar != nil {
+		bar.Done()
+	}
+	return rel, warnings, err
+}
+
+// buildSpec is what the flags ask for, with what must be looked up.
+func buildSpec(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*bundle.Spec, error) {
+	spec, err := o.Spec(args)
+	if err != nil {
+		return nil, err
+	}
+	return spec, lookUpHistory(ctx, c, o, spec)
+}
+
+// Spec returns the build that the flags request, without looking anything up in the swarm.
+func (o *BuildFlags) Spec(args []string) (*bundle.Spec, error) {
+	if o.Version == "" {
+		return nil, problem.New(api.Usage, "name it: --version 1.0; starling release ls shows those that are taken", "a release needs a version")
+	}
+	if !manifest.ValidVersion(o.Version) {
+		return nil, problem.Usage(fmt.Sprintf("--version %q: want 1 to 32 of letters, digits and . + - _", o.Version))
+	}
+	if !manifest.ValidName(o.Component) {
+		return nil, problem.Usage(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", o.Component))
+	}
+	if err := o.formNeeds(); err != nil {
+		return nil, err
+	}
+	spec := &bundle.Spec{
+		Component: o.Component, Version: o.Version, Counter: o.Counter, From: o.from, SecurityFloor: o.floor, Notes: o.notes, Source: o.source,
+		Plain: o.plain, FollowLinks: o.follow,
+	}
+	if spec.Variants = slices.Clone(o.agents); len(o.agents) > 0 {
+		return spec, nil
+	}
+	if len(args) == 1 && len(o.variants) > 0 || len(args)+len(o.variants) == 0 {
+		return nil, problem.New(api.Usage, "name the directory to ship: starling ship ./build --version "+human.ShellQuote(o.Version), "want either one PATH for all robots, or one --variant per kind of robot")
+	}
+	var err error
+	spec.Variants, err = o.variantSpecs(args)
+	return spec, err
+}
+
+// variantSpecs are one variant for each path, and those of the flags. Their paths are there.
+func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err error) {
+	run, err := SplitCommand(o.run)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range args {
+		out = append(out, o.variant("all", path, o.driver, nil))
+	}
+	for _, text := range o.variants {
+		v, err := o.parseVariant(text)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, v)
+	}
+	for i := range out {
+		out[i].Run, out[i].Requires = run, o.requires.all()
+		composeOf(&out[i])
+		home := out[i].Path
+		if out[i].Driver == manifest.ComposeDriver {
+			home, out[i].Path = filepath.Dir(home), cmp.Or(o.staged[composeSourceOf(&out[i])].dir, home)
+		}
+		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(home))); err != nil {
+			return nil, err
+		}
+	}
+	for _, v := range out {
+		if bundle.IsArchive(v.Path) { // it may end in a tag
+			continue
+		}
+		if err := refuseRelease(v); err != nil {
+			return nil, err
+		}
+		if _, err := os.Stat(v.Path); errors.Is(err, fs.ErrNotExist) {
+			return nil, problem.New(api.Usage, "check the path", "there is no %s", v.Path)
+		} else if err != nil {
+			return nil, fmt.Errorf("variant %s: %w", v.Name, err)
+		}
+	}
+	return out, nil
+}
+
+// parseVariant reads name=PATH,label=value,…
+func (o *BuildFlags) parseVariant(text string) (bundle.VariantSpec, error) {
+	bad := problem.Usage(fmt.Sprintf("--variant %q: want NAME=PATH[,LABEL=VALUE…], such as mk1=./arm,model=mk1", text))
+	parts := strings.SplitN(text, ",", 2)
+	name, path, ok := strings.Cut(parts[0], "=")
+	if !ok || name == "" || path == "" {
+		return bundle.VariantSpec{}, bad
+	}
+	match, err := human.Labels(parts[1:]...)
+	if err != nil {
+		return bundle.VariantSpec{}, problem.Usage(fmt.Sprintf("%v; %v", bad, err))
+	}
+	if slices.Contains(slices.Collect(maps.Values(match)), "") {
+		return bundle.VariantSpec{}, bad
+	}
+	driver := cmp.Or(match["driver"], o.driver)
+	delete(match, "driver")
+	return o.variant(name, path, driver, match), nil
+}
+
+func (o *BuildFlags) variant(name, path, driver string, match map[string]string) bundle.VariantSpec {
+	return bundle.VariantSpec{Name: name, Match: match, Path: path, Driver: driver}
+}
+
+// lookUpHistory fills in the counter, the fallbacks and the needs, as far as they must be looked up.
+func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.Spec) error {
+	var v *operator.Operator
+	ask := func() error {
+		if v != nil {
+			return nil
+		}
+		var err error
+		v, err = c.Connect(ctx)
+		return err
+	}
+	defer func() {
+		if v != nil {
+			v.Client.Close()
+		}
+	}()
+	for _, f := range o.fallbacks {
+		r, err := fallbackFile(f)
+		if errors.Is(err, errNoFile) {
+			if err = ask(); err == nil {
+				l, findErr := v.FindRelease(o.Component, f)
+				r, err = l.Ref, findErr
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("--fallback %s: %w", f, err)
+		}
+		spec.Fallbacks = append(spec.Fallbacks, r)
+	}
+	needs, err := o.lookUpNeeds(func(component, version string) (trust.Listed, error) {
+		if err := ask(); err != nil {
+			return trust.Listed{}, err
+		}
+		return v.FindRelease(component, version)
+	})
+	if err != nil {
+		return err
+	}
+	spec.Needs = needs
+	if spec.Counter > 0 {
+		return nil
+	}
+	if err := ask(); err != nil {
+		return problem.New(api.Usage, "add --counter N: 1 for the first release, one more for each after it", "no --counter, and no agent to ask for the newest: %s", problem.Of(err).Reason)
+	}
+	spec.Counter = 1
+	for _, l := range v.Trust.Releases() {
+		if l.Component == o.Component {
+			if l.Ref.Version == o.Version {
+				return problem.New(api.Refused, "build it under a new --version", "%s %s is signed already, with counter %d", o.Component, o.Version, l.Ref.Counter)
+			}
+			spec.Counter = max(spec.Counter, l.Ref.Counter+1)
+		}
+	}
+	return nil
+}
+
+// errNoFile says that a fallback is a version and no file.
+var errNoFile = errors.New("not a .star file")
+
+func fallbackFile(name string) (manifest.Ref, error) {
+	if !strings.HasSuffix(name, ".star") {
+		return manifest.Ref{}, errNoFile
+	}
+	rel, err := releaseIn(name)
+	if err != nil {
+		return manifest.Ref{}, err
+	}
+	return rel.Ref(), nil
+}
+
+// BuildOrResume builds the release. If before is not zero, that release was signed by an earlier
+// attempt, and the build must reproduce it; otherwise the signed file is left alone.
+func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags, before manifest.Ref) (*manifest.Release, error) {
+	if before == (manifest.Ref{}) {
+		rel, _, err := build(ctx, c, args, o)
+		return rel, err
+	}
+	again := *o
+	again.Counter, again.Out = before.Counter, o.Out+".again"
+	if o.source == "" { // the repository may have moved on, and the bytes not
+		again.saidBefore = sourceIn(o.Out, before)
+	}
+	defer os.Remove(again.Out)
+	rel, _, err := build(ctx, c, args, &again)
+	if err != nil {
+		return nil, err
+	}
+	if rel.Ref() != before {
+		return nil, AlreadySigned(o, before)
+	}
+	c.Note("%s %s was signed before, and not rolled out: going on from there", o.Component, o.Version)
+	return rel, os.Rename(again.Out, o.Out)
+}
+
+// AlreadySigned returns the error for a version that has been signed with other content.
+func AlreadySigned(o *BuildFlags, r manifest.Ref) error {
+	return problem.New(api.Refused, "build it with a new --version, or roll out that one: starling rollout start "+o.Version,
+		"%s %s is signed already (%s)", o.Component, o.Version, r.Digest.Short())
+}

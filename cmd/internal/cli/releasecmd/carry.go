@@ -1,0 +1,144 @@
+package releasecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// CarryOver adds to spec the active images of the kinds of robots that the build leaves out. Those
+// robots keep their image, and a new robot of the same kind gets it too. done closes the images.
+func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Operator, spec *bundle.Spec) (done func(), err error) {
+	var open []*store.Image
+	done = func() {
+		for _, i := range open {
+			i.Close() //nolint:errcheck // open for reading only
+		}
+	}
+	from := v.Swarm().Active(spec.Component)
+	if from.IsZero() {
+		return done, nil
+	}
+	active, _, err := v.FetchRelease(ctx, from)
+	if err != nil {
+		return done, err
+	}
+	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
+		img, err := openImage(ctx, v, h, k.variant.Manifest)
+		if k.variant.Name == "" || err != nil {
+			c.Note("warning: the build has nothing for %s: they keep %s, and one that joins later gets nothing%s", k.who(), from.Version, k.why(err))
+			continue
+		}
+		open = append(open, img)
+		spec.Variants = append(spec.Variants, bundle.VariantSpec{
+			Name: k.variant.Name, Match: k.variant.Match, Path: img.Dir(), Image: img, Driver: k.variant.Driver, Run: k.variant.Run,
+			Requires: slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.variant.Requires, spec.Variants[0].Requires)))),
+		})
+		c.Note("the build has nothing for %s: their image of %s goes along, and nothing stops there", k.who(), from.Version)
+	}
+	return done, nil
+}
+
+// openImage opens an image that the node of this machine keeps.
+func openImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d manifest.Digest) (*store.Image, error) {
+	cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	m, err := v.Manifest(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(cfg.Dir, "images", d.String())
+	if _, err := os.Stat(dir); err != nil {
+		return nil, errors.New("its image is not here")
+	}
+	return store.Open(store.Config{Dir: dir, Manifest: m, ReadOnly: true})
+}
+
+// A kind is robots that one variant of the active release is for, and none of the next. Without a
+// name no variant can be for just them.
+type kind struct {
+	variant manifest.Variant
+	robots  []string
+}
+
+func (k *kind) who() string { return strings.Join(human.Shorten(k.robots, 4), ", ") }
+
+func (k *kind) why(err error) string {
+	if err != nil {
+		return fmt.Sprintf(" (%v)", err)
+	}
+	return "; label them, so that a variant can be for them: starling node label"
+}
+
+// leftOut are the robots whose kind is not in a build, by the variants that they run.
+func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []kind {
+	var out []kind
+	names := map[string]bool{}
+	for _, v := range next {
+		names[v.Name] = true
+	}
+	for _, m := range robots {
+		old := active.For(m.Labels)
+		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return within(v.Robots(), m.Labels) }) {
+			continue
+		}
+		v := *old
+		v.Match = justThese(old.Match, m.Labels, next)
+		if i := slices.IndexFunc(out, func(k kind) bool { return k.variant.Manifest == v.Manifest && maps.Equal(k.variant.Match, v.Match) }); i >= 0 {
+			out[i].robots = append(out[i].robots, string(m.ID))
+			continue
+		}
+		if names[v.Name] {
+			v.Name = fmt.Sprintf("kept-%d", len(out)+1)
+		}
+		if v.Match == nil {
+			v.Name = ""
+		}
+		names[v.Name] = true
+		out = append(out, kind{v, []string{string(m.ID)}})
+	}
+	return out
+}
+
+// justThese are the labels of a variant for robots like one that none of the next variants is for:
+// it has a value for each label that those go by, so that no two variants fit one robot. It is nil
+// if the robot lacks such a label.
+func justThese(match, robot map[string]string, next []bundle.VariantSpec) map[string]string {
+	out := map[string]string{}
+	maps.Copy(out, match)
+	for _, v := range next {
+		for label := range v.Match {
+			if out[label] = robot[label]; out[label] == "" {
+				return nil
+			}
+		}
+	}
+	return out
+}
+
+// within reports whether a robot with these labels matches a variant.
+func within(match, labels map[string]string) bool {
+	for k, want := range match {
+		if labels[k] != want {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,3 @@
+// Package releasecmd implements "starling release", and the build flags that "starling ship"
+// shares.
+package releasecmd

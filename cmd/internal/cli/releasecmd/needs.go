@@ -1,0 +1,69 @@
+package releasecmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// formNeeds refuses what names no release of another component, before anybody is asked.
+func (o *BuildFlags) formNeeds() error {
+	for _, text := range o.Needs {
+		if strings.HasSuffix(text, ".star") {
+			continue
+		}
+		comp, version, ok := strings.Cut(text, "/")
+		if !ok || !manifest.ValidName(comp) || !manifest.ValidVersion(version) {
+			return problem.New(api.Usage, "starling release ls", "--needs %s: want COMPONENT/VERSION, or a .star file", text)
+		}
+	}
+	return nil
+}
+
+// lookUpNeeds are the needs that the flags name; find looks among the signed releases.
+func (o *BuildFlags) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
+	var out []manifest.Need
+	for _, text := range o.Needs {
+		var n manifest.Need
+		if strings.HasSuffix(text, ".star") {
+			rel, err := releaseIn(text)
+			if err != nil {
+				return nil, fmt.Errorf("--needs %s: %w", text, err)
+			}
+			n = manifest.Need{Component: rel.Component, Counter: rel.Counter}
+		} else {
+			l, err := find(cli.SplitRelease(text, ""))
+			if err != nil {
+				return nil, fmt.Errorf("--needs %s: %w", text, err)
+			}
+			n = manifest.Need{Component: l.Component, Counter: l.Ref.Counter}
+		}
+		switch {
+		case n.Component == o.Component:
+			return nil, problem.New(api.Usage, "to say which versions can be updated to it: --from", "--needs %s: that is a release of %s itself", text, o.Component)
+		case slices.ContainsFunc(out, func(m manifest.Need) bool { return m.Component == n.Component }):
+			return nil, problem.Usage(fmt.Sprintf("--needs %s: %s is named twice, and the newer release is enough", text, n.Component))
+		}
+		out = append(out, n)
+	}
+	if len(out) > manifest.MaxNeeds {
+		return nil, problem.Usage(fmt.Sprintf("--needs: %d components, the limit is %d", len(out), manifest.MaxNeeds))
+	}
+	return out, nil
+}
+
+// releaseIn is the release in a .star file.
+func releaseIn(file string) (*manifest.Release, error) {
+	b, err := bundle.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	return b.Release(), b.Close()
+}

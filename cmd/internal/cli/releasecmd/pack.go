@@ -1,0 +1,62 @@
+package releasecmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/node"
+)
+
+func releasePack(c *cli.Env) *cobra.Command {
+	var component string
+	cmd := &cobra.Command{
+		Use:   "pack OLD NEW",
+		Short: "Make and serve packs that take robots from one release to another with fewer bytes",
+		Long: `Let the agent make, sign and serve a pack for each variant: what robots that run OLD
+fetch in place of the chunks of NEW. The agent must serve both. starling ship and
+starling rollout start do it by themselves for the release that the swarm runs; this
+is for robots that run another one. Nothing is installed by it, and robots that know
+nothing of packs fetch chunks.`,
+		Example: `  starling release pack 1.4.2 1.5.0
+  starling release pack models/2026-04 models/2026-05
+  starling release pack 1.4.2 1.5.0 --json`,
+		Args:        cobra.ExactArgs(2),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			v, err := c.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer v.Client.Close()
+			var refs [2]manifest.Digest
+			var versions [2]string
+			for i, name := range args {
+				comp, version := cli.SplitRelease(name, component)
+				l, err := v.FindRelease(comp, version)
+				if err != nil {
+					return err
+				}
+				refs[i], versions[i] = l.Ref.Digest, version
+			}
+			var packs *node.Packs
+			err = c.AwaitWork(cmd.Context(), v.Client, "pack", versions[0]+" to "+versions[1], func() (err error) {
+				packs, err = v.Client.Pack(cmd.Context(), refs[0], refs[1])
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return c.Result(packs, func() {
+				rows := [][]string{{"VARIANT", "IMAGE", "NEW", "AS CHUNKS", "FETCHED", ""}}
+				for _, p := range packs.Packs {
+					rows = append(rows, []string{p.Variant, human.FormatBytes(p.Image), human.FormatBytes(p.Missing), human.FormatBytes(p.Wire), human.FormatBytes(p.Fetch), p.Text})
+				}
+				c.Table(rows)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	return cmd
+}

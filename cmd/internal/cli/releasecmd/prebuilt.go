@@ -1,0 +1,102 @@
+package releasecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+var compressedRelease = regexp.MustCompile(`(?i)\.star\.(gz|bz2|xz|zst|zip)$`)
+
+// UsePrebuilt makes o refer to the release in args, if that is a single .star file. It verifies the
+// whole file, so that a damaged copy is never signed.
+func (o *BuildFlags) UsePrebuilt(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return nil
+	}
+	path := args[0]
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil
+	}
+	b, err := bundle.Open(path)
+	if err != nil {
+		// Other formats use the suffix too, such as Starlark.
+		isPayload := errors.Is(err, bundle.ErrNotBundle) && (o.run != "" || cmd.Flags().Changed("driver"))
+		if !isPayload && compressedRelease.MatchString(path) {
+			return problem.New(api.Usage, "decompress it, and ship the .star file", "%s is named like a compressed release", path)
+		}
+		if isPayload || !strings.EqualFold(filepath.Ext(path), ".star") {
+			return nil
+		}
+		return err
+	}
+	defer b.Close()
+	if flags := o.contradicting(cmd.Flags(), b); len(flags) > 0 {
+		return problem.New(api.Usage, "remove these flags, or build a new release: starling ship PATH --version V",
+			"%s is the finished release %s, which %s cannot change",
+			path, b.Release().Target(), strings.Join(flags, " and "))
+	}
+	rel := b.Release()
+	o.Built, o.Out, o.Component, o.Version = rel, path, rel.Component, rel.Version
+	return b.Verify(cmd.Context())
+}
+
+// contradicting returns the build flags that were set, except those that agree with the release.
+func (o *BuildFlags) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flags []string) {
+	rel := b.Release()
+	provenance, _ := b.Provenance()
+	run, runErr := SplitCommand(o.run)
+	agrees := map[string]bool{
+		"component":      o.Component == rel.Component,
+		"version":        o.Version == rel.Version,
+		"counter":        o.Counter == rel.Counter,
+		"security-floor": o.floor == rel.SecurityFloor,
+		"notes":          o.notes == rel.Notes,
+		"source":         o.source == provenance.Source,
+		"from":           slices.Equal(o.from, rel.From),
+		"requires":       o.requires.Check(rel) == nil,
+		"driver": !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool {
+			return v.Driver != o.driver
+		}),
+		"run": runErr == nil && !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool {
+			return !slices.Equal(v.Run, run)
+		}),
+	}
+	build := &cobra.Command{}
+	new(BuildFlags).Define(build)
+	set.Visit(func(f *pflag.Flag) {
+		if (f.Name == "out" || build.Flags().Lookup(f.Name) != nil) && !agrees[f.Name] {
+			flags = append(flags, "--"+f.Name)
+		}
+	})
+	return flags
+}
+
+// IsPublished reports whether the swarm has the owner's signature on rel, and that signature needs
+// no renewal. Shipping rel then needs neither the owner's key nor write access to its file.
+func IsPublished(ctx context.Context, v *operator.Operator, rel *manifest.Release, now time.Time) (bool, error) {
+	l, ok := v.Trust.Release(rel.Component, rel.Version)
+	if !ok || l.Ref != rel.Ref() || v.Trust.Expires().Sub(now) < renewWithin {
+		return false, nil
+	}
+	all, err := v.Client.Releases(ctx)
+	if err != nil {
+		return false, fmt.Errorf("list the signed releases: %w", err)
+	}
+	return all.Trust.Published, nil
+}

@@ -1,0 +1,265 @@
+package releasecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/locks"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// builtTime is how long the swarm is asked for what a release says of its build.
+const builtTime = 10 * time.Second
+
+// A buildView is what a release says of its build, verified.
+type buildView struct {
+	Version  string       `json:"version"`
+	Revision string       `json:"revision"` // empty if it does not say
+	Dirty    bool         `json:"dirty"`
+	Builder  string       `json:"builder"` // the key that has signed this
+	Tool     string       `json:"tool"`
+	Locks    []locks.File `json:"locks"`
+	// Unverified is why revision and builder are not known, Unread why the locks are not.
+	Unverified string `json:"unverified,omitempty"`
+	Unread     string `json:"unread,omitempty"`
+}
+
+func (b *buildView) setProvenance(p *bundle.Provenance, builder envelope.Key) {
+	b.Revision, b.Dirty, b.Builder, b.Tool = locks.Plain(p.Source), isDirty(p.Source), builder.String(), locks.Plain(p.Tool)
+}
+
+// setLocks takes the records of all images; read returns that of one. They differ only where an image
+// was taken along from the release before.
+func (b *buildView) setLocks(rel *manifest.Release, read func(image manifest.Digest) ([]byte, error)) {
+	b.Locks = []locks.File{}
+	for _, v := range rel.Variants {
+		data, err := read(v.Manifest)
+		record := &locks.Record{}
+		if err == nil && data != nil {
+			record, err = locks.Decode(data)
+		}
+		if err != nil {
+			b.Locks, b.Unread = []locks.File{}, problem.Of(err).Reason
+			return
+		}
+		known := len(b.Locks)
+		for _, f := range record.Files {
+			if !slices.ContainsFunc(b.Locks[:known], func(g locks.File) bool { return g.Path == f.Path && g.SHA256 == f.SHA256 }) {
+				b.Locks = append(b.Locks, f)
+			}
+		}
+	}
+}
+
+// buildIn is what a .star file says of its build.
+func buildIn(file *bundle.Bundle) *buildView {
+	b := &buildView{Version: file.Release().Version}
+	b.setProvenance(file.Provenance())
+	b.setLocks(file.Release(), func(d manifest.Digest) ([]byte, error) {
+		img, err := file.Image(d)
+		if err != nil {
+			return nil, err
+		}
+		return bundle.Locks(img)
+	})
+	return b
+}
+
+// FetchBuild returns what a release of the swarm states about its build, as far as this machine can
+// verify it.
+func FetchBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release) *buildView {
+	ctx, cancel := context.WithTimeout(ctx, builtTime)
+	defer cancel()
+	b := &buildView{Version: rel.Version}
+	if data, err := v.Client.Document(ctx, join.ProvenanceDocument, rel.Provenance.String()); err != nil {
+		b.Unverified = "its provenance is not here: " + problem.Of(err).Reason
+	} else if p, builder, err := bundle.OpenProvenance(data, rel); err != nil {
+		b.Unverified = "its provenance does not verify: " + err.Error()
+	} else {
+		b.setProvenance(p, builder)
+	}
+	b.setLocks(rel, func(d manifest.Digest) ([]byte, error) {
+		return imageFile(ctx, v, c.Home, d, bundle.LocksFile, bundle.MaxLocksBytes)
+	})
+	return b
+}
+
+// imageFile reads a file from an image of the swarm; nil if the image has no such file.
+func imageFile(ctx context.Context, v *operator.Operator, findHome func() (swarmdir.Dir, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
+	m, err := v.Manifest(ctx, d)
+	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
+		return nil, err
+	}
+	h, err := findHome()
+	if err != nil {
+		return nil, err
+	}
+	img, err := openImage(ctx, v, h, d)
+	if err != nil {
+		return nil, err
+	}
+	defer img.Close()
+	return bundle.ReadFile(img, name, limit)
+}
+
+// build is what one of two releases says of its build.
+func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildView {
+	if s.file != nil {
+		return buildIn(s.file)
+	}
+	return FetchBuild(ctx, c, s.agent, s.rel)
+}
+
+// BuildChange describes a build, and what has changed since the previous one.
+type BuildChange struct {
+	Now    *buildView     `json:"now"`
+	Before *buildView     `json:"before,omitempty"`
+	Pins   []locks.Change `json:"dependencies"`
+}
+
+// changeOf compares two builds; before may be nil. Dependencies are compared only if both say theirs.
+func changeOf(before, now *buildView) *BuildChange {
+	out := &BuildChange{Now: now, Before: before, Pins: []locks.Change{}}
+	if before != nil && len(before.Locks) > 0 && len(now.Locks) > 0 {
+		out.Pins = locks.Compare(before.Locks, now.Locks)
+	}
+	return out
+}
+
+// VerifyBuild rejects a release that does not meet d, and returns the changes since the release
+// from, which may be zero. star is the release's file if the agent does not have it yet.
+func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *Demand) (*BuildChange, error) {
+	var before, now *buildView
+	if star == "" {
+		now = FetchBuild(ctx, c, v, rel)
+	} else {
+		file, err := bundle.Open(star)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		now = buildIn(file)
+	}
+	if err := d.Check(rel.Component, now); err != nil {
+		return nil, err
+	}
+	if !from.IsZero() {
+		within, cancel := context.WithTimeout(ctx, builtTime)
+		defer cancel()
+		if old, _, err := v.FetchRelease(within, from); err != nil {
+			before = &buildView{Version: from.Version, Locks: []locks.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not here"}
+		} else {
+			before = FetchBuild(ctx, c, v, old)
+		}
+	}
+	return changeOf(before, now), nil
+}
+
+func (b *buildView) revisionWords() string {
+	text := b.Revision
+	if commit := strings.TrimSuffix(text, dirtyMark); len(commit) >= 40 && strings.Trim(commit, "0123456789abcdef") == "" {
+		text = commit[:12] + text[len(commit):]
+	}
+	if b.Unverified != "" {
+		return "not known"
+	}
+	return cmp.Or(text, "not said")
+}
+
+func (b *buildView) builderWords() string {
+	if b.Unverified != "" {
+		return "not known"
+	}
+	return b.Builder[:8]
+}
+
+// PlanDependencies is how many changed dependencies a plan lists.
+const PlanDependencies = 10
+
+// PrintBuild prints a build and its changes, with at most the given number of dependencies.
+func PrintBuild(c *cli.Env, x *BuildChange, most int) {
+	if x == nil {
+		return
+	}
+	now, before := x.Now, cmp.Or(x.Before, x.Now)
+	revision, builder := now.revisionWords(), now.builderWords()
+	if was := before.revisionWords(); before.Revision != now.Revision {
+		revision = was + " → " + revision
+	}
+	if before.Builder != now.Builder {
+		builder = before.builderWords() + " → " + builder
+	}
+	c.Print("build: revision %s, builder %s", revision, builder)
+	warn := func(format string, args ...any) {
+		c.Print("%s %s", c.Color(cli.Yellow, "!"), fmt.Sprintf(format, args...))
+	}
+	if now.Dirty {
+		warn("%s was built from a tree with changes that no commit has", now.Version)
+	}
+	if before.Builder != now.Builder && before.Builder != "" && now.Builder != "" {
+		warn("%s has another builder than %s", now.Version, before.Version)
+	}
+	if now.Unverified != "" {
+		warn("%s: %s", now.Version, now.Unverified)
+	}
+	for _, b := range slices.Compact([]*buildView{before, now}) {
+		if b.Unread != "" {
+			warn("what %s pins is not known: %s", b.Version, b.Unread)
+		}
+		for _, f := range b.Locks {
+			if f.Fault != "" {
+				warn("what %s of %s pins is not known, and is not compared: %s", f.Path, b.Version, f.Fault)
+			}
+		}
+	}
+	if len(now.Locks) == 0 && now.Unread == "" && len(before.Locks) > 0 {
+		warn("%s names no lock files, and %s did", now.Version, before.Version)
+	}
+	sayPins(c, x, most)
+}
+
+func sayPins(c *cli.Env, x *BuildChange, most int) {
+	var files []string
+	for _, f := range x.Now.Locks {
+		if n := len(f.Unpinned); n > 0 {
+			files = append(files, fmt.Sprintf("%s (%d, %d not pinned)", f.Path, len(f.Packages), n))
+		} else if f.Fault == "" {
+			files = append(files, fmt.Sprintf("%s (%d)", f.Path, len(f.Packages)))
+		}
+	}
+	if len(files) == 0 {
+		return
+	}
+	count, rows := map[string]int{}, [][]string{}
+	for _, p := range x.Pins {
+		if count[p.What()]++; len(rows) < most {
+			versions := slices.DeleteFunc([]string{strings.Join(p.From, ", "), strings.Join(p.To, ", ")}, func(s string) bool { return s == "" })
+			rows = append(rows, []string{"  " + p.What(), p.Kind, p.Name, strings.Join(versions, " → ")})
+		}
+	}
+	text := "dependencies in " + strings.Join(human.Shorten(files, 8), ", ")
+	switch b := x.Before; {
+	case b == nil || b.Unread != "":
+	case len(b.Locks) == 0:
+		text += "; " + b.Version + " names none to compare with"
+	default:
+		text += fmt.Sprintf("; since %s: %d added, %d removed, %d changed", b.Version, count["added"], count["removed"], count["changed"])
+	}
+	c.Print("%s", text)
+	c.Table(rows)
+	if more := len(x.Pins) - len(rows); more > 0 {
+		c.Print("  and %d more: starling release diff lists all", more)
+	}
+}

@@ -1,0 +1,75 @@
+package releasecmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// What a plan requires of the robots' drivers stands in the release: there every robot looks before it fetches,
+// also one that catches up when the rollout is over.
+
+// Abilities are the values that --requires accepts.
+var Abilities = []string{"revert", "atomic", "ab", "no-reboot", "limits"}
+
+// Requirements is the sorted value of --requires.
+type Requirements []string
+
+// RequiresFlag defines --requires on cmd, or returns the existing flag, which a build and a plan
+// share.
+func RequiresFlag(cmd *cobra.Command) *Requirements {
+	if f := cmd.Flags().Lookup("requires"); f != nil {
+		return f.Value.(*Requirements)
+	}
+	r := &Requirements{}
+	cmd.Flags().Var(r, "requires", "robots put the release off unless their driver offers all of these `abilities`: "+strings.Join(Abilities, ", "))
+	return r
+}
+
+// all is nil for a command without the flag.
+func (r *Requirements) all() []string {
+	if r == nil || len(*r) == 0 {
+		return nil
+	}
+	return *r
+}
+
+// String implements pflag.Value.
+func (r *Requirements) String() string { return strings.Join(r.all(), ",") }
+
+// Type implements pflag.Value.
+func (r *Requirements) Type() string { return "string" }
+
+// Set implements pflag.Value.
+func (r *Requirements) Set(text string) error {
+	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+		word = strings.ReplaceAll(human.Word(word), "_", "-")
+		if !slices.Contains(Abilities, word) {
+			return fmt.Errorf("want some of %s", strings.Join(Abilities, ", "))
+		}
+		if i, there := slices.BinarySearch(*r, word); !there {
+			*r = slices.Insert(*r, i, word)
+		}
+	}
+	return nil
+}
+
+// Check returns an error unless all variants of a release have the requirements.
+func (r *Requirements) Check(rel *manifest.Release) error {
+	for _, v := range rel.Variants {
+		for _, word := range r.all() {
+			if !slices.Contains(v.Requires, word) {
+				return problem.New(api.Refused, "build it with that, under a new version: starling ship PATH --version V --requires "+r.String(),
+					"the plan requires %s, and %s %s was built without: robots look for it in the release", word, rel.Component, rel.Version)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package releasecmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// settingsIn is that file in a directory; empty is none.
+func settingsIn(dir string) string {
+	for _, name := range operator.SettingsFiles {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return filepath.Join(dir, name)
+		}
+	}
+	return ""
+}
+
+// giveSettings gives a variant the settings in a file; empty is none.
+func giveSettings(v *bundle.VariantSpec, file string) error {
+	if file == "" {
+		return nil
+	}
+	data, err := bounded.ReadFile(file, "a settings file", yamlfile.MaxBytes)
+	if err != nil {
+		return problem.New(api.Usage, "name a YAML file with --settings", "read the release's settings: %v", err)
+	}
+	s, err := config.ParseRelease(file, data)
+	if err != nil {
+		return problem.New(api.Usage, "correct the file", "%s", strings.ReplaceAll(err.Error(), config.ErrConfig.Error()+": ", ""))
+	}
+	if err = suit(&s, v.Driver); err == nil {
+		v.Settings, err = s.Encode()
+	}
+	if err == nil && s.Measure != nil {
+		v.Measure, err = s.Measure.Encode()
+	}
+	if err != nil {
+		return problem.New(api.Usage, "correct the file", "%s: %v", file, err)
+	}
+	return nil
+}
+
+// An imageReader reads a file from an image. It returns nil if the image has no such file.
+type imageReader func(image manifest.Digest, name string) ([]byte, error)
+
+// showSettings prints the settings of each variant as a YAML document.
+func showSettings(c *cli.Env, release *ReleaseResult, read imageReader) error {
+	for i, v := range release.Variants {
+		text, err := settingsText(v.Image, read)
+		if err != nil {
+			return fmt.Errorf("read the settings of variant %s: %w", v.Name, err)
+		}
+		release.Variants[i].Settings = string(text)
+	}
+	return c.Result(release, func() {
+		for _, v := range release.Variants {
+			c.Print("--- # variant %s", v.Name)
+			for line := range strings.Lines(v.Settings) {
+				c.Print("%s", strings.TrimSuffix(line, "\n"))
+			}
+		}
+	})
+}
+
+func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
+	var s manifest.Settings
+	data, err := read(image, manifest.SettingsFile)
+	if err == nil && data != nil {
+		s, err = manifest.ParseSettings(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if data, err = read(image, manifest.MeasureFile); err == nil && data != nil {
+		s.Measure = new(manifest.Measure)
+		*s.Measure, err = manifest.ParseMeasure(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return config.PrintRelease(s)
+}
+
+// suit refuses settings that a driver would not heed.
+func suit(s *manifest.Settings, driver string) error {
+	switch {
+	case s.Beside && driver != manifest.ContainerDriver:
+		return errors.New("beside is for --driver container: everything else stops before its successor starts")
+	case s.Confines() && driver == manifest.ComposeDriver:
+		return errors.New("each service has its own limits, user, groups and devices: write them in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
+	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:
+		return fmt.Errorf("limits, user, groups and devices are for programs that the node runs, and with driver %s it runs none", driver)
+	}
+	return nil
+}

@@ -1,0 +1,321 @@
+package releasecmd
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// ReleaseResult describes a release in the output of "starling release build", "show" and "verify".
+type ReleaseResult struct {
+	Schema    string           `json:"schema"`
+	File      string           `json:"file,omitempty"`
+	Release   node.ReleaseName `json:"release"`
+	Variants  []variantView    `json:"variants"`
+	From      []string         `json:"from"`
+	Fallbacks []string         `json:"fallbacks"`
+	Needs     []needView       `json:"needs"`
+	Floor     uint64           `json:"security_floor"`
+	Notes     string           `json:"notes"`
+	Warnings  []string         `json:"warnings"`
+	// Builder and Source are from the provenance; Root is the trust root that
+	// signed it, empty if nobody has. Both are known of files only.
+	Builder string `json:"builder,omitempty"`
+	Source  string `json:"source,omitempty"`
+	Root    string `json:"trust_root,omitempty"`
+	Stands  string `json:"stands,omitempty"` // "active", …; known of the agent only
+	// Packs are in the file; verify counts those only that the operator has signed.
+	Packs int `json:"packs,omitempty"`
+	// Build is what the release says of its build.
+	Build *buildView `json:"build,omitempty"`
+}
+
+// A needView is another component that a robot must run first, at this counter or above.
+type needView struct {
+	Component string `json:"component"`
+	Counter   uint64 `json:"counter"`
+}
+
+// A variantView is the form of a release for one kind of robot.
+type variantView struct {
+	Name   string            `json:"name"`
+	Match  map[string]string `json:"match"`
+	Bytes  uint64            `json:"bytes"`
+	Image  manifest.Digest   `json:"image"`
+	Driver string            `json:"driver"`
+	Run    []string          `json:"run"`
+	// Settings is YAML; only "release show --settings" sets it.
+	Settings string `json:"settings,omitempty"`
+}
+
+func viewBuilt(file string, r *manifest.Release, warnings []string) *ReleaseResult {
+	v := &ReleaseResult{
+		Schema: "starling.release/v1", File: file, From: append([]string{}, r.From...), Fallbacks: []string{}, Needs: []needView{}, Floor: r.SecurityFloor, Notes: r.Notes,
+		Release:  node.ReleaseName{Component: r.Component, Version: r.Version, Counter: r.Counter, Digest: r.Digest()},
+		Warnings: append([]string{}, warnings...),
+	}
+	for _, f := range r.Fallbacks {
+		v.Fallbacks = append(v.Fallbacks, f.Version)
+	}
+	for _, n := range r.Needs {
+		v.Needs = append(v.Needs, needView{n.Component, n.Counter})
+	}
+	for _, w := range r.Variants {
+		v.Variants = append(v.Variants, variantView{w.Name, w.Match, w.Bytes, w.Manifest, w.Driver, append([]string{}, w.Run...), ""})
+	}
+	return v
+}
+
+// sayRelease shows a release. t says the versions of what it needs; it may be nil.
+func sayRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
+	c.Print("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
+	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
+	for _, v := range r.Variants {
+		match := human.FormatLabels(v.Match)
+		if match == "" {
+			match = "every robot"
+		}
+		rows = append(rows, []string{v.Name, match, human.FormatBytes(int64(v.Bytes)), v.Manifest.Short(), cli.OrDash(strings.Join(v.Run, " "))})
+	}
+	c.Table(rows)
+	for _, v := range r.Variants {
+		if slices.Contains(v.Requires, manifest.SettingsRequirement) {
+			c.Print("%s has settings of its own; robots whose starling is older put it off", v.Name)
+		}
+		if slices.Contains(v.Requires, manifest.ThresholdsRequirement) {
+			c.Print("%s has thresholds that fail a trial; robots whose starling knows none put it off", v.Name)
+		}
+		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(Abilities, w) }); len(asked) > 0 {
+			c.Print("%s requires %s", v.Name, strings.Join(asked, ", "))
+		}
+	}
+	if len(r.From) > 0 {
+		c.Print("replaces only %s", strings.Join(r.From, ", "))
+	}
+	for _, f := range r.Fallbacks {
+		c.Print("may go back to %s", f)
+	}
+	for _, n := range r.Needs {
+		c.Print("needs %s, or a newer one", operator.DescribeNeed(t, n))
+	}
+	if r.Notes != "" {
+		c.Print("notes: %s", r.Notes)
+	}
+}
+
+func releaseShow(c *cli.Env) *cobra.Command {
+	var component string
+	var settings bool
+	cmd := &cobra.Command{
+		Use:   "show RELEASE|FILE.star",
+		Short: "Show one release, signed or in a file",
+		Example: `  starling release show 1.5.0
+  starling release show nav-1.5.0.star
+  starling release show models/2026-05 --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if strings.HasSuffix(args[0], ".star") {
+				return showFile(c, args[0], settings)
+			}
+			v, err := c.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer v.Client.Close()
+			comp, version, err := cli.ParseRelease(args[0], component)
+			if err != nil {
+				return err
+			}
+			l, err := v.FindRelease(comp, version)
+			if err != nil {
+				return err
+			}
+			rel, _, err := v.FetchRelease(cmd.Context(), l.Ref)
+			if err != nil {
+				return err
+			}
+			all, err := v.Client.Releases(cmd.Context())
+			if err != nil {
+				return err
+			}
+			out := viewBuilt("", rel, nil)
+			out.Root, out.Build = v.Trust.Root().String(), FetchBuild(cmd.Context(), c, v, rel)
+			for i := range all.Releases {
+				if all.Releases[i].Digest == l.Ref.Digest {
+					out.Stands = standsWords(&all.Releases[i])
+				}
+			}
+			if settings {
+				return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
+					return imageFile(cmd.Context(), v, c.Home, d, name, manifest.MaxSettingsBytes)
+				})
+			}
+			return c.Result(out, func() {
+				sayRelease(c, rel, v.Trust)
+				PrintBuild(c, changeOf(nil, out.Build), 0)
+				c.Print("in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	cmd.Flags().BoolVar(&settings, "settings", false, "print each variant's settings as they were understood, without secrets")
+	return cmd
+}
+
+func showFile(c *cli.Env, path string, settings bool) error {
+	b, err := bundle.Open(path)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	rel := b.Release()
+	out := viewBuilt(path, rel, nil)
+	p, key := b.Provenance()
+	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildIn(b)
+	if md := b.Metadata(); len(md) > 0 {
+		if t, err := trust.DecodeBundle(md); err == nil {
+			out.Root = manifest.Sum(t.Roots[0]).String()
+		}
+	}
+	if settings {
+		return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
+			img, err := b.Image(d)
+			if err != nil {
+				return nil, err
+			}
+			return bundle.ReadFile(img, name, manifest.MaxSettingsBytes)
+		})
+	}
+	return c.Result(out, func() {
+		sayRelease(c, rel, nil)
+		c.Print("built by %s with %s %s", key.Short(), out.Build.Tool, out.Build.Revision)
+		PrintBuild(c, changeOf(nil, out.Build), 0)
+		if out.Packs > 0 {
+			c.Print("packs that lead to it: %d", out.Packs)
+		}
+		if out.Root == "" {
+			c.Print("not signed by an owner")
+			c.Hint("starling release sign %s", human.ShellQuote(path))
+			return
+		}
+		c.Print("says it is signed under trust root %s", out.Root)
+		c.Hint("starling release verify %s --root %s", human.ShellQuote(path), out.Root)
+	})
+}
+
+func releaseVerify(c *cli.Env) *cobra.Command {
+	var root string
+	var d Demand
+	cmd := &cobra.Command{
+		Use:   "verify FILE.star",
+		Short: "Check every byte of a .star file, and who signed it",
+		Long: `Read all of a .star file and check every chunk and pack, the provenance, and the
+owner's signatures under the trust root given, else that of the swarm here. Without either,
+it says which root the file names: compare it with what you know.`,
+		Example: `  starling release verify nav-1.5.0.star
+  starling release verify nav-1.5.0.star --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
+  starling release verify nav-1.5.0.star --json`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			b, err := bundle.Open(args[0])
+			if err != nil {
+				return err
+			}
+			defer b.Close()
+			p := c.StartProgress("verify " + filepath.Base(args[0]))
+			err = b.VerifyTelling(cmd.Context(), p.Update)
+			p.Done()
+			if err != nil {
+				return err
+			}
+			pin, err := c.TrustRoot(root)
+			if err != nil {
+				return err
+			}
+			return verified(c, args[0], b, pin, &d)
+		},
+	}
+	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits; starling init and starling status print it")
+	d.Define(cmd)
+	return cmd
+}
+
+// verified says what was found in a bundle that is whole.
+func verified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
+	rel := b.Release()
+	_, key := b.Provenance()
+	out := viewBuilt(path, rel, nil)
+	out.Schema, out.Builder = "starling.verified/v1", key.String()
+	trusted := "nobody has signed it yet"
+	if md := b.Metadata(); len(md) > 0 {
+		t, err := trust.DecodeBundle(md)
+		if err != nil {
+			return err
+		}
+		against := manifest.Sum(t.Roots[0])
+		if pin != nil {
+			against = *pin
+		}
+		set, err := trust.Open(against, t, nil, time.Time{})
+		if err != nil {
+			return err
+		}
+		if _, err := set.VerifyRelease(b.ReleaseBytes()); err != nil {
+			return err
+		}
+		out.Root, out.Packs = against.String(), signedPacks(b, against, set.Roles().Plan)
+		trusted = "signed by the owner under trust root " + out.Root
+		if pin == nil {
+			trusted = "signed under trust root " + out.Root + ", which you must know to be yours"
+		}
+	} else if pin != nil {
+		return problem.New(api.BadSignature, "starling release sign "+human.ShellQuote(path), "%s is whole, but no owner has signed it", path)
+	}
+	out.Build = buildIn(b)
+	if err := d.Check(rel.Component, out.Build); err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		c.Print("%s: every byte is what the release promises", path)
+		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
+		c.Print("built by %s", key)
+		PrintBuild(c, changeOf(nil, out.Build), 0)
+		c.Print("%s", trusted)
+		if n := len(b.Packs()); n > 0 {
+			c.Print("packs that lead to it: %d, of which the operator has signed %d; robots use no others", n, out.Packs)
+		}
+		if out.Root == "" {
+			c.Hint("starling release sign %s", human.ShellQuote(path))
+		}
+	})
+}
+
+// signedPacks counts the packs of a bundle that robots use under this trust root.
+func signedPacks(b *bundle.Bundle, root manifest.Digest, keys envelope.Keys) (n int) {
+	for _, p := range b.Packs() {
+		x, err := delta.OpenNoticeOf(p.Notice(), root, keys, b.Release())
+		if err != nil {
+			continue
+		}
+		if img, err := p.Image(); err == nil && x.Fits(img.Manifest()) == nil {
+			n++
+		}
+	}
+	return n
+}

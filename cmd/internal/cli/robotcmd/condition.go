@@ -1,0 +1,114 @@
+package robotcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// NewCondition returns "starling condition".
+func NewCondition(c *cli.Env) *cobra.Command {
+	return cli.Group("condition", "Say whether this robot is charging or still, for transfer.only_when", conditionSet(c), conditionShow(c))
+}
+
+func conditionShow(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show",
+		Short: "Show what must hold for this robot to fetch images, and what does",
+		Example: `  starling condition show
+  starling condition show --json
+  starling condition show --addr unix:/run/starling/api.sock`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runCondition(cmd.Context(), c, nil) },
+	}
+}
+
+func conditionSet(c *cli.Env) *cobra.Command {
+	var life string
+	cmd := &cobra.Command{
+		Use:   "set NAME=yes|no ...",
+		Short: "Say how this robot is; it counts until the time is over",
+		Long: `Say whether this robot is charging or still. Its application calls this again and
+again: an answer that has expired counts as no. Images are fetched only while all of
+transfer.only_when holds. The third condition, idle, holds while the update lock is open:
+starling lock.`,
+		Example: `  starling condition set charging=yes
+  starling condition set charging=yes still=no --for 1m
+  starling condition set still=yes --for 30s --json`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d, err := cli.ParseDuration("--for", life)
+			if err != nil {
+				return err
+			}
+			if d <= 0 || d > install.MaxLease {
+				return problem.Usage(fmt.Sprintf("--for %q: want a time such as 1m, at most a day", life))
+			}
+			q := node.ConditionsRequest{Words: map[node.Condition]bool{}, Seconds: d.Seconds()}
+			for _, a := range args {
+				name, word, _ := strings.Cut(a, "=")
+				if name == "" || word != "yes" && word != "no" {
+					return problem.Usage(fmt.Sprintf("%q: want charging=yes, charging=no, still=yes or still=no", a))
+				}
+				if _, twice := q.Words[node.Condition(name)]; twice {
+					return problem.Usage(fmt.Sprintf("%s is said twice: say it once", name))
+				}
+				q.Words[node.Condition(name)] = word == "yes"
+			}
+			return runCondition(cmd.Context(), c, &q)
+		},
+	}
+	cmd.Flags().StringVar(&life, "for", "1m", "how long it counts, at most a day")
+	return cmd
+}
+
+// runCondition says how the robot is, if there is something to say, and shows how it
+// stands then.
+func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	var all *node.Conditions
+	if q != nil {
+		all, err = cl.SetConditions(ctx, *q)
+	} else {
+		all, err = cl.Conditions(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return c.Result(all, func() { sayConditions(c, all) })
+}
+
+func sayConditions(c *cli.Env, all *node.Conditions) {
+	rows := [][]string{{"CONDITION", "NEEDED", "HOLDS", "FOR"}}
+	for _, v := range all.All {
+		left := "-"
+		if v.Said {
+			left = fmt.Sprintf("%.0f s", v.LeftSeconds)
+		}
+		rows = append(rows, []string{string(v.Name), yesNo(v.Needed), yesNo(v.Holds), left})
+	}
+	c.Table(rows)
+	if all.Hold {
+		c.Print("%s", all.Text)
+	} else {
+		c.Print("nothing is fetched: %s", all.Text)
+	}
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}

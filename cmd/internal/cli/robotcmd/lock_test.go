@@ -1,0 +1,26 @@
+package robotcmd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
+	for _, tt := range []struct{ mode, action, want string }{
+		{"", "hold", "there is none"}, {"", "release", "there is none"}, {"permit", "hold", "its mode is permit"}, {"hold", "permit", "its mode is hold"},
+		{"hold", "hold", ""}, {"permit", "permit", ""}, {"hold", "release", ""},
+	} {
+		err := lockTakes(&cli.Env{}, &node.GateView{Component: "nav", Mode: tt.mode}, tt.action)
+		if tt.want == "" {
+			require.NoError(t, err, "%+v", tt)
+			continue
+		}
+		require.ErrorContains(t, err, tt.want, "%+v", tt)
+		require.Contains(t, api.ProblemOf(err).Next, "nav: {gate: {mode: ")
+	}
+}

@@ -1,0 +1,3 @@
+// Package rolloutcmd implements "starling rollout" and "starling rollback" on top of package
+// operator.
+package rolloutcmd

@@ -1,0 +1,53 @@
+package rolloutcmd
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+func TestWhenAPlanCanBeDone(t *testing.T) {
+	now := time.Date(2026, 12, 21, 20, 15, 0, 0, time.Local) // a Monday
+	for _, tt := range []struct {
+		takes time.Duration
+		inUse bool
+		want  string
+	}{
+		{2*time.Minute + 20*time.Second, false, "2m20s at the earliest"},
+		{23 * time.Hour, false, "23h at the earliest"},
+		{24 * time.Hour, false, "1 day at the earliest: Tuesday, 2026-12-22 20:15"},
+		{26*time.Hour + 46*time.Minute, false, "1 day 3 hours at the earliest: Tuesday, 2026-12-22 23:01"},
+		{49 * time.Hour, false, "2 days 1 hour at the earliest: Wednesday, 2026-12-23 21:15"},
+		{8 * time.Hour, true, "8h of work at the earliest"},
+		{26*time.Hour + 46*time.Minute, true, "26h46m of work at the earliest: 4 working days of 8 hours"},
+	} {
+		require.Equal(t, tt.want, earliest(tt.takes, tt.inUse, now))
+	}
+}
+
+func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
+	slow := operator.Cost{Limit: 100 << 10, MinSeconds: 10_485}
+	require.Equal(t, ", but the transfer takes at least 2h55m", butSending(5*time.Minute, &slow))
+	require.Empty(t, butSending(4*time.Hour, &slow))
+	measured := operator.Cost{Rate: 100 << 10, Links: 1, Seconds: 11_535}
+	require.Equal(t, ", but the transfer takes about 3h12m", butSending(5*time.Minute, &measured))
+	unknown := operator.Cost{Shared: true}
+	require.Empty(t, butSending(0, &unknown))
+}
+
+// Where only hours of work count, a plan may end before its last robots can have their turn.
+func TestAPlanThatEndsTooSoonForWorkingDays(t *testing.T) {
+	plan := &rollout.Plan{Created: 1000, Expires: 1000 + 3*24*3600, Choice: rollout.Choice{InUse: true}}
+	p := func(opens time.Duration) *rollout.Preview {
+		return &rollout.Preview{Stages: []rollout.StagePreview{{Stage: order.Canary}, {Stage: order.Wave, Opens: opens}, {Stage: order.Soak, Opens: 100 * time.Hour}}}
+	}
+	require.Empty(t, endsBefore(plan, p(31*time.Hour)))
+	require.Equal(t, "the last robots have their turn after 4 working days of 8 hours at the earliest, and the plan ends after 3 days: --expires 8d", endsBefore(plan, p(33*time.Hour)))
+	plan.Choice.InUse = false
+	require.Empty(t, endsBefore(plan, p(33*time.Hour)))
+}

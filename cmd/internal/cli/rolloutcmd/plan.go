@@ -1,0 +1,163 @@
+package rolloutcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// A Plan is a draft with the details that only the command line shows.
+type Plan struct {
+	*operator.Draft
+	Built     *releasecmd.BuildChange
+	file      string // the .star file, if the release is not published yet
+	emptyOnly bool   // --only was given without a value
+}
+
+// allWarnings returns the draft's warnings and those about the flags.
+func (p *Plan) allWarnings(v *operator.Operator) []string {
+	out := []string{}
+	if p.emptyOnly {
+		out = append(out, "--only is empty, so all robots take part")
+	}
+	out = append(out, p.Warnings(v)...)
+	out = append(out, planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan), endsBefore(p.Plan, p.Preview))
+	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
+}
+
+func rolloutPlan(c *cli.Env) *cobra.Command {
+	k := &planflags.Flags{}
+	var out, write string
+	cmd := &cobra.Command{
+		Use:   "plan RELEASE",
+		Short: "Show what a rollout would do, in robots and hours, before anything is signed",
+		Long: `Show what a rollout of RELEASE would be in this swarm: which robots, in which
+order, what the checks can show with so few of them, which robots have no room for it, and
+when it could be done at the earliest. A plan that can never be satisfied is refused.
+
+Which robots go first is drawn by lot for each plan, or yours to say (--canary); those that
+are off come late. -o signs and keeps this very plan, for rollout start --plan FILE.
+
+--write, which needs no RELEASE, puts the flags into a file with a comment on each. Keep it beside
+your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
+		Example: `  starling rollout plan 1.5.0 --canary 10% --watch 4h --max-rate 200KiB/s --only-when charging,still
+  starling rollout plan --careful --write field.yaml
+  starling rollout plan models/2026-05 --batch 2 --floor role=fire:2 -o may.plan`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if write != "" {
+				if err := planflags.WriteFile(c, k, write); err != nil || len(args) == 0 {
+					return err
+				}
+			} else if len(args) == 0 {
+				return problem.Usage("want: starling rollout plan RELEASE; or --write FILE.yaml, for a plan of your own")
+			}
+			var save func([]byte) error
+			next := "starling rollout start " + human.ShellQuote(args[0]) + ", with the same flags"
+			if out != "" {
+				save = func(signed []byte) error { return safefile.Write(out, signed, 0o644) }
+				next = "starling rollout start --plan " + human.ShellQuote(out)
+			}
+			if err := ShowPlan(cmd.Context(), c, args[0], k, save); err != nil {
+				return err
+			}
+			c.Hint("%s", next)
+			return nil
+		},
+	}
+	k.Define(cmd)
+	cmd.Flags().StringVarP(&out, "out", "o", "", "sign the plan and write it to this `file`")
+	cmd.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan")
+	cmd.Flags().StringVar(&write, "write", "", "write the flags, with what each means, to this `FILE.yaml`, for --plan")
+	return cmd
+}
+
+// ShowPlan prints the plan for a release. If save is not nil, it signs the plan and passes it to save.
+func ShowPlan(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, save func(signed []byte) error) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	p, err := DraftVersion(ctx, c, v, release, k)
+	if err != nil {
+		return err
+	}
+	if save != nil {
+		signed, err := v.SignPlan(p.Draft)
+		if err != nil {
+			return err
+		}
+		if err := save(signed); err != nil {
+			return err
+		}
+	}
+	return c.Result(p.view(v), func() { PrintPlan(c, v, p) })
+}
+
+// DraftVersion plans the rollout of a published release, and verifies its build.
+func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags) (*Plan, error) {
+	now, err := cli.PlanTime(v, c)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := k.Plan(now)
+	if err != nil {
+		return nil, err
+	}
+	planflags.NotePreset(c, k)
+	q := operator.PlanRequest{Plan: plan}
+	plan.Component, q.Version = cli.SplitRelease(name, plan.Component)
+	p, err := Draft(ctx, k, v, q)
+	if err == nil {
+		p.Built, err = releasecmd.VerifyBuild(ctx, c, v, p.Release, "", plan.From, &k.Demand)
+	}
+	return p, err
+}
+
+// Draft plans a rollout with the selection and the requirements of the flags.
+func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q operator.PlanRequest) (*Plan, error) {
+	q.Selection = k.Selection
+	p, err := v.Plan(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return &Plan{Draft: p, file: q.File, emptyOnly: k.EmptyOnly}, k.Requires.Check(p.Release)
+}
+
+// OpenPlan drafts the rollout of a signed plan. path names the plan in errors.
+func OpenPlan(ctx context.Context, c *cli.Env, v *operator.Operator, path string, data []byte, k *planflags.Flags) (*Plan, error) {
+	plan, sealed, err := rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if err := v.CheckBootstrapped(); err != nil {
+		return nil, err
+	}
+	if left := time.Until(time.Unix(plan.Expires, 0)); left < 0 {
+		return nil, fmt.Errorf("%s: %w %s ago", path, rollout.ErrExpired, cli.FormatAge(int64(-left.Seconds())))
+	}
+	if from := v.Swarm().Active(plan.Component); from != plan.From && plan.Choice.Replaces == 0 {
+		return nil, problem.New(api.Refused, "make a new plan: starling rollout plan "+plan.Release.Version,
+			"%s was made when %s was active, now it is %s", path, plan.From, from)
+	}
+	p, err := v.Plan(ctx, operator.PlanRequest{Plan: plan, Signed: sealed, Selection: operator.Selection{Replace: k.Replace}})
+	if err != nil {
+		return nil, err
+	}
+	built, err := releasecmd.VerifyBuild(ctx, c, v, p.Release, "", plan.From, &k.Demand)
+	return &Plan{Draft: p, Built: built}, err
+}

@@ -1,0 +1,169 @@
+package rolloutcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// PlanResult is the output of "starling rollout plan".
+type PlanResult struct {
+	Schema        string                  `json:"schema"`
+	Swarm         string                  `json:"swarm"`
+	Component     string                  `json:"component"`
+	Release       string                  `json:"release"`
+	From          string                  `json:"from"`
+	Plan          *rollout.Plan           `json:"plan"`
+	Digest        string                  `json:"digest"`
+	Robots        int                     `json:"robots"`
+	Canaries      []string                `json:"canaries"`
+	NotApplicable []string                `json:"not_applicable"`
+	Apart         []string                `json:"apart"`    // that the plan leaves out
+	Together      []string                `json:"together"` // that switch at one moment
+	BatchSize     int                     `json:"batch_size"`
+	Stages        []stageView             `json:"stages"`
+	Seconds       int64                   `json:"earliest_seconds"`
+	WorkingDays   int                     `json:"earliest_working_days,omitempty"` // of 8 hours, where only hours of work count
+	Bytes         uint64                  `json:"bytes"`                           // of all robots' images together
+	Build         *releasecmd.BuildChange `json:"build,omitempty"`
+	Cost          operator.Cost           `json:"cost"`
+	Warnings      []string                `json:"warnings"`
+}
+
+type stageView struct {
+	Stage         string   `json:"stage"`
+	Wave          uint8    `json:"wave,omitempty"`
+	Robots        []string `json:"robots"`
+	Batches       int      `json:"batches"`
+	Largest       int      `json:"largest_batch"`
+	MayFail       int      `json:"may_fail"`
+	SoakSeconds   int64    `json:"soak_seconds"`
+	ExposeSeconds int64    `json:"exposure_seconds"`
+	OpensSeconds  int64    `json:"opens_seconds"` // after the start, at the earliest
+	EndsSeconds   int64    `json:"ends_seconds"`
+}
+
+func (p *Plan) view(v *operator.Operator) *PlanResult {
+	names := func(s member.Set) []string { return append([]string{}, v.Roster.Names(s)...) }
+	out := &PlanResult{
+		Schema: "starling.plan/v1", Swarm: p.Plan.Swarm, Component: p.Plan.Component, Release: p.Plan.Release.Version, From: p.Plan.From.Version,
+		Plan: p.Plan, Digest: p.Plan.Seal().Digest().String(), Robots: p.Preview.Robots, Canaries: names(p.Preview.Canaries),
+		NotApplicable: names(p.Preview.NotApplicable), Apart: names(p.Preview.Apart), Together: names(p.Plan.Choice.Together), BatchSize: p.Preview.BatchSize, Stages: []stageView{}, Bytes: p.bytes(v), Cost: p.Cost,
+		Seconds: int64(p.Preview.Earliest / time.Second), Warnings: p.allWarnings(v), Build: p.Built,
+	}
+	if p.Plan.Choice.InUse {
+		out.WorkingDays = workingDays(p.Preview.Earliest)
+	}
+	for _, s := range p.Preview.Stages {
+		out.Stages = append(out.Stages, stageView{
+			Stage: s.Stage.String(), Wave: s.Wave, Robots: names(s.Robots), Batches: s.Batches, Largest: s.Largest, MayFail: s.Limit,
+			SoakSeconds: int64(s.Soak / time.Second), ExposeSeconds: int64(s.Exposure / time.Second),
+			OpensSeconds: int64(s.Opens / time.Second), EndsSeconds: int64(s.Ends / time.Second),
+		})
+	}
+	return out
+}
+
+// bytes is what all robots would install together, before any delta.
+func (p *Plan) bytes(v *operator.Operator) uint64 {
+	var sum uint64
+	for _, m := range v.Roster.Robots() {
+		if w := p.Release.For(m.Labels); w != nil && !p.Preview.Apart.Has(int(m.Index)) {
+			sum += w.Bytes
+		}
+	}
+	return sum
+}
+
+// PrintPlan prints the stages, the warnings and the cost of a plan.
+func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
+	from := p.Plan.From.Version
+	switch {
+	case from == "" && slices.ContainsFunc(p.Release.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver }):
+		from = "as installed"
+	case from == "" && v.Status.Adopted > 0:
+		from = "their own programs"
+	case from == "":
+		from = "nothing"
+	}
+	c.Print("%s %s → %s   %d robots, %s, %s in all (each robot fetches only what it lacks)",
+		p.Plan.Component, from, p.Plan.Release.Version, p.Preview.Robots, atOnce(p.Preview), human.FormatBytes(int64(p.bytes(v))))
+	releasecmd.PrintBuild(c, p.Built, releasecmd.PlanDependencies)
+	rows := [][]string{{"STAGE", "ROBOTS", "BATCHES", "MAY FAIL", "WATCHED FOR", "OPENS AFTER", "NAMES"}}
+	if p.Plan.Sim {
+		rows = append(rows, []string{"simulation", "-", "-", "-", "-", "", "waits for its result: netsim rehearse, or starling report sign --stage sim"})
+	}
+	for _, s := range p.Preview.Stages {
+		name := sight.StageWords(s.Stage.String(), s.Wave)
+		names := strings.Join(human.Shorten(v.Roster.Names(s.Robots), 8), " ")
+		if s.Stage == order.Soak {
+			names = "all"
+		}
+		soak := human.FormatDuration(s.Soak)
+		if s.Exposure > 0 {
+			soak += fmt.Sprintf(", %s together", human.FormatDuration(s.Exposure))
+		}
+		rows = append(rows, []string{name, fmt.Sprint(s.Robots.Count()), fmt.Sprint(s.Batches), fmt.Sprint(s.Limit), soak, human.FormatDuration(s.Opens), names})
+	}
+	c.Table(rows)
+	if t := p.Plan.Choice.Together; t.Count() > 0 {
+		c.Print("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.Roster.Names(t), 8), " "))
+	}
+	c.Print("done after %s%s; the plan ends %s", earliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), butSending(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
+	if !p.Plan.Transfer.IsZero() {
+		c.Print("images, while it is open: %s", p.Plan.Transfer)
+	}
+	if len(p.Plan.Metrics) > 0 {
+		c.Print("%s", metricsWords(p.Plan))
+	}
+	for _, w := range p.allWarnings(v) {
+		c.Print("%s %s", c.Color(cli.Yellow, "!"), w)
+	}
+	star := p.file
+	if star == "" {
+		star = p.Plan.Component + "-" + p.Plan.Release.Version + ".star"
+	}
+	sayCost(c, &p.Cost, star)
+}
+
+// atOnce says how many robots switch together at most: the plan may allow more than there are in a stage,
+// and those that vote go alone.
+func atOnce(p *rollout.Preview) string {
+	most := 0
+	for _, s := range p.Stages {
+		most = max(most, s.Largest)
+	}
+	if most <= 1 {
+		return "one by one"
+	}
+	return fmt.Sprintf("%d at once", most)
+}
+
+// deadlineWarning is about a robot whose last word is that it has armed: the shorter deadline says what it is taken for.
+func deadlineWarning(p *rollout.Plan) string {
+	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
+		return ""
+	}
+	return fmt.Sprintf("a robot that dies in its switch may be passed by after %s (--install-deadline), and counts as failed only after %s (--silence-deadline): to stop there, make the first no shorter",
+		human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), human.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
+}
+
+// metricsWords say what a plan watches.
+func metricsWords(p *rollout.Plan) string {
+	var all []string
+	for _, w := range p.Metrics {
+		all = append(all, w.String())
+	}
+	return "compared after each watch time, and held if worse: " + strings.Join(all, ", ")
+}

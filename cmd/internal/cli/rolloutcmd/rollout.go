@@ -1,0 +1,237 @@
+package rolloutcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// NewRollout returns "starling rollout". watch becomes its subcommand.
+func NewRollout(c *cli.Env, watch *cobra.Command) *cobra.Command {
+	return cli.Group("rollout", "Plan, start, watch, hold and explain rollouts",
+		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, watchcmd.NewWait(c),
+		pauseOrResume(c, rollout.VerbPause, "Hold a rollout: nothing new starts until it is resumed"),
+		pauseOrResume(c, rollout.VerbResume, "Let a held rollout go on; robots that stood in its way are excused"),
+		rolloutSkip(c), rolloutExplain(c), NewRollback(c))
+}
+
+func rolloutLs(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ls",
+		Short: "List the rollouts that this machine knows of, the newest first",
+		Example: `  starling rollout ls
+  starling rollout ls --json
+  starling rollout ls --dir ./orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var skipped uint64
+			list := func(cl *api.Client, ctx context.Context) (*node.Rollouts, error) {
+				s, err := cl.Status(ctx)
+				if err != nil {
+					return nil, err
+				}
+				if s.Order != nil {
+					skipped = uint64(s.Order.Generation) - 1
+				}
+				return cl.Rollouts(ctx)
+			}
+			return cli.Query(cmd.Context(), c, list, func(all *node.Rollouts) {
+				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "WHY"}}
+				for i := range all.Rollouts {
+					r := &all.Rollouts[i]
+					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, sight.StageWords(r.Stage, r.Wave), whyWords(r)})
+				}
+				c.Table(rows)
+				c.Print("%d were ever started, as %s knows", all.Started-min(skipped, all.Started), all.SeenBy)
+				if skipped > 0 {
+					c.Print("this is start %d of the swarm: %s", skipped+1, skipsNumbers)
+				}
+			})
+		},
+	}
+}
+
+// whyWords is why a rollout has its status.
+func whyWords(r *node.RolloutView) string {
+	if r.Reason == "" && r.Status == "done" {
+		return "every stage passed"
+	}
+	return cli.OrDash(r.Reason)
+}
+
+func rolloutShow(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show [ID]",
+		Short: "Show one rollout and its history; without ID the last",
+		Example: `  starling rollout show
+  starling rollout show 3
+  starling rollout show 3 --json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := detail(cmd.Context(), c, args)
+			if err != nil {
+				return err
+			}
+			return c.Result(r, func() {
+				c.Print("%s", r.Text)
+				c.Table([][]string{
+					{"release", releaseWords(&r.RolloutView)},
+					{"status", r.Status + ", stage " + sight.StageWords(r.Stage, r.Wave)},
+					{"switching", cli.OrDash(strings.Join(r.Open, " "))},
+					{"robots", cli.OrDash(cli.FormatCounts(r.Counts))},
+				})
+				for _, d := range r.Details {
+					c.Print("%s", d)
+				}
+				for _, e := range r.Events {
+					c.Print("%s  %s", e.Time.Local().Format("2006-01-02 15:04:05"), e.Text)
+				}
+			})
+		},
+	}
+}
+
+// releaseWords are a rollout's release and the one before it, which the history does not tell.
+func releaseWords(r *node.RolloutView) string {
+	text := r.Component + " " + r.Release.String()
+	if r.Counts == nil {
+		return text
+	}
+	return text + ", before it " + r.From.String()
+}
+
+// detail asks for a rollout with its history.
+func detail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutDetail, error) {
+	id, err := cli.ParseRolloutID(args)
+	if err != nil {
+		return nil, err
+	}
+	cl, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	if id == 0 {
+		s, err := cl.Status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		r := operator.LatestRollout(s, 0)
+		if r == nil {
+			_, err := (&operator.Operator{Status: s}).FindRollout(ctx, 0)
+			return nil, err
+		}
+		id = r.ID
+	}
+	return cl.Rollout(ctx, id)
+}
+
+func rolloutExplain(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "explain [ROBOT]",
+		Short: "Say why the last rollout, or a robot, stands as it does, and what to do",
+		Example: `  starling rollout explain
+  starling rollout explain r07
+  starling rollout explain r07 --json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cl, err := c.Client()
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			robot := member.ID("")
+			if len(args) == 1 {
+				robot = member.ID(args[0])
+			}
+			x, err := cl.Explain(cmd.Context(), robot)
+			if err != nil {
+				return err
+			}
+			return c.Result(x, func() {
+				c.Print("%s", x.Text)
+				for _, d := range x.Details {
+					c.Print("  %s", d)
+				}
+				c.Print("as seen by %s at %s", x.SeenBy, x.Time.Local().Format("15:04:05"))
+				c.Hint("%s", x.Next)
+			})
+		},
+	}
+}
+
+func pauseOrResume(c *cli.Env, verb rollout.Verb, short string) *cobra.Command {
+	var reason string
+	var unproven bool
+	cmd := &cobra.Command{
+		Use:   string(verb) + " [ID]",
+		Short: short,
+		Example: fmt.Sprintf(`  starling rollout %[1]s
+  starling rollout %[1]s 3 --reason "harvest today"
+  starling rollout %[1]s --json`, verb),
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := cli.ParseRolloutID(args)
+			if err != nil {
+				return err
+			}
+			if verb == rollout.VerbPause {
+				return Pause(cmd.Context(), c, id, reason)
+			}
+			return Resume(cmd.Context(), c, id, operator.ResumeOptions{Reason: reason, WithoutCanary: unproven})
+		},
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
+	if verb == rollout.VerbResume {
+		cmd.Flags().BoolVar(&unproven, "without-canary", false, "go on though no canary has run the release")
+	}
+	return cmd
+}
+
+// Pause holds a rollout and prints its state. An id of 0 is the only open rollout.
+func Pause(ctx context.Context, c *cli.Env, id uint64, reason string) error {
+	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
+}
+
+// Resume continues a held rollout and prints its state. An id of 0 is the only open rollout.
+func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions) error {
+	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
+}
+
+// control connects, runs an operation on a rollout, and prints the rollout's state.
+func control(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	r, err := operation(v)
+	if err != nil {
+		return err
+	}
+	return printState(c, r)
+}
+
+// printState prints the state of a rollout after a command has changed it.
+func printState(c *cli.Env, r *node.RolloutView) error {
+	return c.Result(watchcmd.NewRolloutResult(r), func() {
+		c.Print("%s", r.Text)
+		switch {
+		case r.Status == "held":
+			c.Hint("to go on: starling rollout resume; to take it back: starling rollback")
+		case !r.Final:
+			c.Hint("starling rollout watch %d", r.ID)
+		}
+	})
+}

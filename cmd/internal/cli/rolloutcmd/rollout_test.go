@@ -1,0 +1,74 @@
+package rolloutcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+func TestTheHistoryDoesNotTellWhichWave(t *testing.T) {
+	require.Equal(t, "wave 2", sight.StageWords("wave", 2))
+	require.Equal(t, "wave", sight.StageWords("wave", 0))
+}
+
+func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
+	r := &node.RolloutView{Component: "arm", Release: node.ReleaseName{Version: "2.0"}}
+	require.Equal(t, "arm 2.0", releaseWords(r))
+	r.Counts = &node.RolloutCounts{}
+	require.Equal(t, "arm 2.0, before it nothing", releaseWords(r))
+}
+
+func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
+	require.Equal(t, "every stage passed", whyWords(&node.RolloutView{Status: "done"}))
+	require.Equal(t, "-", whyWords(&node.RolloutView{Status: "running"}))
+	require.Equal(t, "canary failed", whyWords(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
+}
+
+// While another component's rollout is shown, robots themselves say when they have gone back.
+func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
+	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
+	shown, looks := node.Status{Joined: true, Rollout: &node.RolloutView{ID: 13, Component: "maps", Status: "running"}}, 0
+	path := cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
+		var out any = shown
+		switch q.URL.Path {
+		case "/v1/watch":
+			data, err := json.Marshal(shown)
+			require.NoError(t, err)
+			_, err = fmt.Fprintf(w, "data: %s\n\n", data)
+			require.NoError(t, err)
+			return
+		case "/v1/rollouts/12":
+			out = node.RolloutDetail{RolloutView: node.RolloutView{ID: 12, Component: "app", Release: bad, Status: "reverted", Final: true}}
+		case "/v1/nodes":
+			runs := &bad
+			if looks++; looks > 3 {
+				runs = &old
+			}
+			out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: "alive", Reports: []node.ReportView{{Component: "app", Running: runs}}}}}
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(out))
+	})
+	cl := api.Dial(path)
+	defer cl.Close()
+	var out, errOut bytes.Buffer
+	c := &cli.Env{Out: &out, Err: &errOut}
+	r, err := (&operator.Operator{Client: cl, Status: &shown}).AwaitIntent(t.Context(), rollout.Intent{Verb: rollout.VerbRollback, Rollout: 12})
+	require.NoError(t, err)
+	require.NoError(t, watchBack(t.Context(), c, cl, r))
+	require.Equal(t, "no robot runs 1.1 any more\n", errOut.String())
+	require.Greater(t, looks, 3)
+}

@@ -1,0 +1,114 @@
+package rolloutcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+func rolloutStart(c *cli.Env) *cobra.Command {
+	k := &planflags.Flags{}
+	var file string
+	cmd := &cobra.Command{
+		Use:   "start [RELEASE | --plan FILE]",
+		Short: "Start a rollout, after showing its plan and asking",
+		Long: `Sign a plan for RELEASE, or take the one that rollout plan -o wrote, and start it.
+Without --yes the plan is shown first, and you are asked. From then on the swarm
+carries it through by itself, also when this laptop is gone.`,
+		Example: `  starling rollout start 1.5.0
+  starling rollout start 1.5.0 --canary 10% --watch 30m --yes
+  starling rollout start --plan may.plan`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if planflags.IsFile(file) {
+				k.File, file = file, ""
+			}
+			if (len(args) == 1) == (file != "") {
+				return problem.Usage("want either a RELEASE and flags, or --plan FILE without flags of a plan")
+			}
+			if h, err := c.Home(); err == nil {
+				c.Keys().OpenAhead(h, trust.RoleOperator)
+			}
+			return ConfirmAndStart(cmd.Context(), c, func(ctx context.Context, v *operator.Operator) (*Plan, error) {
+				if file == "" {
+					return DraftVersion(ctx, c, v, args[0], k)
+				}
+				data, err := bounded.ReadFile(file, "a signed plan", cli.MaxSignedBytes)
+				if err != nil {
+					return nil, fmt.Errorf("read the plan: %w", err)
+				}
+				return OpenPlan(ctx, c, v, file, data, k)
+			})
+		},
+	}
+	k.Define(cmd)
+	cmd.Flags().StringVar(&file, "plan", "", "a signed plan, from rollout plan -o `FILE`; or with a RELEASE a FILE.yaml with flags of the plan")
+	return cmd
+}
+
+// NoteFrozen warns that no robot will take a release while updates are frozen.
+func NoteFrozen(c *cli.Env, v *operator.Operator) {
+	if v.Status.Halted {
+		c.Note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.Status.Halt)
+	}
+}
+
+// ConfirmAndStart shows the plan that draft returns, asks for confirmation, and starts the rollout.
+func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context, *operator.Operator) (*Plan, error)) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	p, err := draft(ctx, v)
+	if err != nil {
+		return err
+	}
+	NoteFrozen(c, v)
+	r, err := Start(ctx, c, v, p.Draft, operator.StartOptions{Confirm: func() error {
+		if c.Yes {
+			for _, w := range p.allWarnings(v) {
+				c.Note("warning: %s", w)
+			}
+		} else if !c.JSON {
+			PrintPlan(c, v, p)
+		}
+		return c.Confirm(fmt.Sprintf("Start the rollout of %s %s?", p.Plan.Component, p.Plan.Release.Version))
+	}})
+	if err != nil {
+		return err
+	}
+	return c.Result(watchcmd.NewRolloutResult(r), func() {
+		c.Print("rollout %d of %s %s has started", r.ID, r.Component, &r.Release)
+		c.Hint("starling rollout watch %d", r.ID)
+	})
+}
+
+// Start starts a drafted rollout. It shows the progress of a rollback that must come first.
+func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Draft, o operator.StartOptions) (*node.RolloutView, error) {
+	o.AwaitRollback = func(ctx context.Context, id uint64) error {
+		r, err := watchcmd.Follow(ctx, c, v.Client, id, nil)
+		if err == nil {
+			watchcmd.HintMissing(c, r) // these robots get the new release when they can
+		}
+		return err
+	}
+	r, err := v.Start(ctx, p, o)
+	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && !c.JSON {
+		c.Note("the swarm has started anew since the last rollout: %s", skipsNumbers)
+	}
+	return r, err
+}
+
+// skipsNumbers explains the gaps between the numbers of rollouts.
+const skipsNumbers = "each new start skips a number, so that no command from before it counts after it"

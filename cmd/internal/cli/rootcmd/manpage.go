@@ -1,0 +1,122 @@
+package rootcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
+
+// manPage is a command's help in the words of man(7).
+func manPage(cmd *cobra.Command, date string) string {
+	var p roff
+	fmt.Fprintf(&p, ".TH %s 1 %s Starling\n.nh\n.ad l\n.SH NAME\n", strings.ToUpper(pageName(cmd)), date)
+	p.prose(pageName(cmd) + " - " + cmd.Short)
+	p.WriteString(".SH SYNOPSIS\n")
+	p.prose(cmd.UseLine())
+	p.WriteString(".SH DESCRIPTION\n")
+	for i, paragraph := range strings.Split(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short+".")), "\n\n") {
+		if i > 0 {
+			p.WriteString(".PP\n")
+		}
+		if lines := "\n" + paragraph; strings.Contains(lines, "\n ") || strings.Contains(lines, "\n\t") {
+			p.verbatim(paragraph)
+		} else {
+			p.prose(paragraph)
+		}
+	}
+	if cmd.HasAvailableSubCommands() {
+		p.WriteString(".SH COMMANDS\n")
+	}
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			p.item(pageName(sub)+"(1)", sub.Short)
+		}
+	}
+	p.flags(cmd.LocalFlags())
+	if cmd.Example != "" {
+		p.WriteString(".SH EXAMPLES\n")
+		p.verbatim(cmd.Example)
+	}
+	if cmd.HasParent() {
+		p.WriteString(".SH SEE ALSO\n.BR starling (1)\nfor the options and exit codes of all commands.\n")
+		return p.String()
+	}
+	var codes strings.Builder
+	WriteExitCodes(&codes)
+	p.WriteString(".SH EXIT STATUS\n")
+	p.verbatim(strings.TrimRight(codes.String(), "\n"))
+	p.WriteString(".SH SEE ALSO\n.BR starlingd (8)\n")
+	return p.String()
+}
+
+type roff struct{ strings.Builder }
+
+// roffLine is the longest line of running text that mandoc likes.
+const roffLine = 76
+
+func roffText(text string) string {
+	var b strings.Builder
+	for i, r := range text {
+		switch {
+		case r == '-':
+			b.WriteString(`\-`)
+		case r == '\\' || r == '\'' || r == '`' || r == '.' && i == 0 || r > unicode.MaxASCII:
+			b.WriteString(cmp.Or(map[rune]string{'\\': `\e`, '\'': `\(aq`, '`': `\(ga`, '.': `\&.`}[r], fmt.Sprintf(`\[u%04X]`, r)))
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+func (p *roff) prose(text string) {
+	line := ""
+	for word := range strings.FieldsSeq(text) {
+		if word = roffText(word); line != "" && len(line)+len(word) > roffLine {
+			fmt.Fprintln(p, line[1:])
+			line = ""
+		}
+		line += " " + word
+	}
+	fmt.Fprintln(p, strings.TrimSpace(line))
+}
+
+func (p *roff) verbatim(text string) {
+	p.WriteString(".nf\n")
+	for line := range strings.Lines(text) {
+		fmt.Fprintln(p, roffText(strings.TrimRight(line, " \n")))
+	}
+	p.WriteString(".fi\n")
+}
+
+func (p *roff) item(name, text string) {
+	fmt.Fprintf(p, ".TP\n\\fB%s\\fR\n", roffText(name))
+	p.prose(text)
+}
+
+func (p *roff) flags(all *pflag.FlagSet) {
+	if all.HasAvailableFlags() {
+		p.WriteString(".SH OPTIONS\n")
+	}
+	all.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, text := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+			text += " (default " + f.DefValue + ")"
+		}
+		p.item(name, text)
+	})
+}

@@ -1,0 +1,85 @@
+package rootcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/democmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/drillcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/inspectcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/joincmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/nodecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/operatorcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/recovercmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/reportcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/robotcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+)
+
+// New returns the whole command tree.
+func New(c *cli.Env) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "starling",
+		Short: "Ship software to a swarm of robots that has no server",
+		Long: `Starling ships software to a swarm of robots that has no server. One laptop signs
+a release. The swarm agrees on it, tries it on a few robots, watches them, and
+carries it to the rest, or takes it back.
+
+The way in:
+  starling init NAME                  make a swarm on this laptop
+  starling agent                      run its node
+  starling invite                     write an invite, carry it to a robot
+  sudo starling join FILE --service   on the robot
+  starling ship PATH --version 1.0`,
+		Example: `  starling status
+  starling ship ./build --version 1.5.0
+  starling rollout explain`,
+		SilenceErrors: true, SilenceUsage: true,
+		RunE: cli.HelpOrUnknown,
+	}
+	c.AddGlobalFlags(root)
+	act := uicmd.Actions(c)
+	root.AddCommand(
+		swarmcmd.NewInit(c), swarmcmd.NewBegin(c), swarmcmd.NewSwarm(c),
+		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
+		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
+		releasecmd.NewRelease(c), shipcmd.NewShip(c), reportcmd.NewReport(c), benchcmd.NewBench(c),
+		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
+		inspectcmd.NewStatus(c), inspectcmd.NewMetrics(c), inspectcmd.NewLogs(c), inspectcmd.NewAlerts(c),
+		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c),
+		robotcmd.NewProgram(c), robotcmd.NewLock(c), robotcmd.NewCondition(c), robotcmd.NewStore(c), robotcmd.NewDriver(c),
+		keycmd.NewKey(c), operatorcmd.NewOperator(c), recovercmd.NewRestore(c), recovercmd.NewRecover(c),
+		uicmd.NewUI(c), uicmd.NewRecord(c),
+		democmd.NewDemo(c), democmd.NewTry(), drillcmd.NewDrill(c),
+		versionCommand(c), exitCodesCommand(), systemFilesCommand(),
+	)
+	eachCommand(root, func(cmd *cobra.Command) { completeNames(c, cmd) })
+	eachCommand(root, func(cmd *cobra.Command) {
+		planflags.ApplyRepeatRules(cmd, onceFlags, func(warning string) { c.FlagWarnings = append(c.FlagWarnings, warning) })
+	})
+	root.SetHelpCommand(helpCommand(root))
+	return root
+}
+
+// onceFlags may be given only once: a user who repeats one of them expects both values to count.
+var onceFlags = []string{"adopt", "check", "group", "model", "replaces", "role", "settings", "site"}
+
+// eachCommand visits cmd and all below it that help shows.
+func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			eachCommand(sub, visit)
+		}
+	}
+}

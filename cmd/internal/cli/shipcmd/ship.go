@@ -1,0 +1,291 @@
+package shipcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// NewShip returns "starling ship".
+func NewShip(c *cli.Env) *cobra.Command {
+	o, k := &releasecmd.BuildFlags{}, &planflags.Flags{}
+	var detach bool
+	cmd := &cobra.Command{
+		Use:   "ship [PATH] --version V",
+		Short: "Build, sign, seed and roll out a directory, and watch it; asks once",
+		Long: `Do in one go what release build, release sign, release import, rollout start and
+rollout watch do. The plan is shown, and you are asked once. It ends when the
+rollout is over or held; Ctrl-C leaves the watch, and the rollout goes on.
+
+If PATH is a .star file, that release is signed if necessary, imported and rolled out.
+It needs no --version, and flags that would change it are refused.
+
+In a swarm that has not started yet the release becomes what robots run first; where
+robots run programs that were adopted, it waits for the start instead.
+
+With --component agent it updates Starling itself: name its package, or a starlingd,
+for each kind of processor. Programs go on meanwhile.`,
+		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --bench
+  starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
+  starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.UsePrebuilt(cmd, args); err != nil {
+				return err
+			}
+			k.Component = o.Component
+			return runShip(cmd.Context(), c, args, o, k, detach)
+		},
+	}
+	o.Define(cmd)
+	k.Define(cmd)
+	cmd.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan, kept beside the code; rollout plan --write makes one")
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "keep the .star `file` (default COMPONENT-VERSION.star in the swarm's directory)")
+	cmd.Flags().BoolVar(&detach, "detach", false, "end when the rollout has started")
+	return cmd
+}
+
+func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.BuildFlags, k *planflags.Flags, detach bool) error {
+	h, err := c.Home()
+	if err != nil {
+		return err
+	}
+	spec := &bundle.Spec{}
+	if o.Built == nil {
+		done, err := releasecmd.Stage(ctx, c, args, o)
+		defer done()
+		if err != nil {
+			return err
+		}
+		// What would stop it later is found before anything is signed.
+		if spec, err = o.Spec(args); err != nil {
+			return err
+		}
+		if err := releasecmd.CheckDirectories(ctx, spec); err != nil {
+			return err
+		}
+	}
+	if _, err := k.Plan(time.Now()); err != nil {
+		return err
+	}
+	planflags.NotePreset(c, k)
+	if o.Out == "" {
+		o.Out = h.Path(o.Component + "-" + o.Version + ".star")
+	}
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	if err := v.CheckLevel(k.Selection, k.Metrics != ""); err != nil {
+		return err
+	}
+	o.Robots = v.Roster.Robots()
+	before, now, err := awaitTurn(ctx, c, v, o, k.Replace)
+	if err != nil {
+		return err
+	}
+	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // a build may take long
+		return err
+	}
+	o.Carry = func(s *bundle.Spec) (func(), error) { return releasecmd.CarryOver(ctx, c, h, v, s) }
+	rel := o.Built
+	if rel == nil {
+		if rel, err = releasecmd.BuildOrResume(ctx, c, args, o, before); err != nil {
+			return err
+		}
+		c.Note("built %s", rel.Describe())
+	}
+	built, err := releasecmd.VerifyBuild(ctx, c, v, rel, o.Out, v.Swarm().Active(rel.Component), &k.Demand)
+	if err != nil {
+		return err
+	}
+	rolloutcmd.NoteFrozen(c, v)
+	if v.Status.Order == nil {
+		return shipFirst(ctx, c, o)
+	}
+	plan, err := k.Plan(now)
+	if err != nil {
+		return err
+	}
+	p, err := rolloutcmd.Draft(ctx, k, v, operator.PlanRequest{Plan: plan, File: o.Out})
+	if err != nil {
+		return err
+	}
+	if p.Built = built; !c.JSON {
+		rolloutcmd.PrintPlan(c, v, p)
+	}
+	r, err := rolloutcmd.Start(ctx, c, v, p.Draft, operator.StartOptions{
+		Confirm: func() error {
+			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.Preview.Robots))
+		},
+		Publish: func(ctx context.Context) error { return signAndImport(ctx, c, v, o, now) },
+	})
+	if err != nil {
+		return err
+	}
+	if detach {
+		return c.Result(watchcmd.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
+	}
+	r, err = watchcmd.Follow(ctx, c, v.Client, r.ID, []string{"held"})
+	if err != nil {
+		return err
+	}
+	watchcmd.HintNext(c, r)
+	return watchcmd.OutcomeOf(r)
+}
+
+// awaitTurn returns when a rollout of what o names could begin, with the date to sign it with
+// and what mayShip returns.
+func awaitTurn(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
+	if before, err = mayShip(ctx, v, o, replace); err != nil {
+		return before, now, err
+	}
+	if v.Status.Order == nil {
+		if err := awaitStart(ctx, c, v.Status, v.Client.Watch); err != nil {
+			return before, now, err
+		}
+		if err := v.Refresh(ctx); err != nil {
+			return before, now, err
+		}
+	}
+	if err := v.AwaitQuorum(ctx); err != nil {
+		return before, now, err
+	}
+	now, err = cli.PlanTime(v, c)
+	return before, now, err
+}
+
+// mayShip finds what would refuse the rollout after everything was signed. It returns the
+// release if an earlier ship has signed it and was ended before its rollout; else zero.
+func mayShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
+	if err := v.CheckCanStart(o.Component, replace); err != nil {
+		return before, err
+	}
+	l, ok := v.Trust.Release(o.Component, o.Version)
+	if !ok {
+		return before, nil
+	}
+	if o.Built != nil && o.Built.Ref() != l.Ref {
+		return before, releasecmd.AlreadySigned(o, l.Ref)
+	}
+	if err := v.Swarm().CheckNotRollingOut(o.Component, l.Ref.Digest); err != nil {
+		return before, err
+	}
+	active := v.Swarm().Active(o.Component)
+	if active == l.Ref {
+		return before, problem.New(api.Refused, "ship the next one under a new --version", "%s %s is what the swarm runs already; robots that missed it catch up", o.Component, o.Version)
+	}
+	tried, err := v.IsBlocked(ctx, l.Ref.Digest)
+	if err != nil {
+		return before, err
+	}
+	if tried {
+		return before, problem.New(api.Refused, "build it with a new --version; to let this very one out again: starling rollout start "+o.Version+" --allow-blocked --reason TEXT",
+			"%s %s was taken back before, and is blocked", o.Component, o.Version)
+	}
+	if l.Ref.Counter <= active.Counter || (o.Counter != 0 && o.Counter != l.Ref.Counter) {
+		return before, releasecmd.AlreadySigned(o, l.Ref)
+	}
+	return l.Ref, nil
+}
+
+// shipFirst makes the release what robots run first.
+func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags) error {
+	if err := c.Confirm(fmt.Sprintf("Sign %s %s as what this swarm starts with?", o.Component, o.Version)); err != nil {
+		return err
+	}
+	out, err := releasecmd.Sign(ctx, c, o.Out)
+	if err != nil {
+		return err
+	}
+	if err := importFile(ctx, c, o.Out); err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		c.Print("%s %s is signed and served here: robots install it when they join, and when the swarm has started", o.Component, o.Version)
+		c.Hint("starling invite; for a swarm of fewer than four robots, when they have joined: starling begin")
+	})
+}
+
+func signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, now time.Time) error {
+	file := o.Out
+	if o.Built != nil {
+		if published, err := releasecmd.IsPublished(ctx, v, o.Built, now); err != nil {
+			return err
+		} else if published {
+			return importFile(ctx, c, file)
+		}
+	}
+	out, err := releasecmd.Sign(ctx, c, file)
+	if err != nil {
+		return err
+	}
+	c.Note("signed; %s", out.Text)
+	if !out.Published {
+		return problem.New(api.NoQuorum, "when enough deciding robots are on: starling release import "+human.ShellQuote(file)+", then starling rollout start "+out.Release.Version,
+			"the release is signed, but the swarm does not have it yet: %s", out.Text)
+	}
+	return importFile(ctx, c, file)
+}
+
+func importFile(ctx context.Context, c *cli.Env, file string) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	out, err := c.Import(ctx, cl, file)
+	if err != nil {
+		return err
+	}
+	c.Note("%s", out.Text)
+	return nil
+}
+
+// startTime is how long ship waits for the first generation: the operator's node starts it
+// half a minute after enough robots are there.
+const startTime = 2 * time.Minute
+
+// awaitStart returns when the swarm has started, if robots run the programs that they had
+// before Starling. What a swarm starts with all robots install at once; there a release must
+// come to a canary first. s is the status now, all are those from here on.
+func awaitStart(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
+	if s.Order != nil || s.Adopted == 0 {
+		return nil
+	}
+	c.Note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin", s.Quorum.Text)
+	short, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	for now, err := range all(short) {
+		if err != nil {
+			return err
+		}
+		if s = now; s.Order != nil {
+			return nil
+		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return problem.Ended(ctx, "nothing was done")
+	}
+	return problem.New(api.NoQuorum, "switch on robots that are off, or let more in; for a smaller swarm: starling begin; then run it again",
+		"nothing was done, for the swarm has not started: %s", s.Quorum.Text)
+}

@@ -1,0 +1,163 @@
+package swarmcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// NewSwarm returns "starling swarm".
+func NewSwarm(c *cli.Env) *cobra.Command {
+	return cli.Group("swarm", "Let the swarm use what a newer starling brings", swarmUpgrade(c))
+}
+
+func swarmUpgrade(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "upgrade",
+		Short: "Let the swarm use what a newer starling brings, once every machine has it",
+		Long: `Let the swarm use what a newer starling brings, once every machine has it: rollouts of
+several components beside each other, with --only, --replace, --together and skip; rollouts
+that compare metrics.
+
+There is no way back: from then on a machine with an older starling keeps what it runs, and
+takes nothing but a newer starling, as component agent. So all members must have the newer one
+first, operators' laptops too; starling status names those that do not. Who was not heard of
+for a month is not waited for: the command names them, and asks.
+
+It waits for the end of a rollout, and until the swarm has decided it.`,
+		Example: `  starling swarm upgrade
+  starling swarm upgrade --yes --timeout 10m
+  starling swarm upgrade --yes --json`,
+		Args:        cobra.NoArgs,
+		Annotations: cli.Endless,
+		RunE:        func(cmd *cobra.Command, _ []string) error { return upgrade(cmd.Context(), c) },
+	}
+}
+
+// upgrade goes from one feature level to the next until the swarm is at the newest that this
+// machine's node reads.
+func upgrade(ctx context.Context, c *cli.Env) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	v := &operator.Operator{Client: cl}
+	for {
+		if v.Status, err = cl.Status(ctx); err != nil {
+			return err
+		}
+		if !v.Status.Joined {
+			return problem.New(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.Status.Text)
+		}
+		if err := v.CheckBootstrapped(); err != nil {
+			return err
+		}
+		l, o := v.Status.FeatureLevel, v.Status.Order
+		switch {
+		case o.Level > o.BuildLevel:
+			return problem.New(api.Refused, "update starling on this machine", "the swarm is at feature level %d, and this machine reads up to %d", o.Level, o.BuildLevel)
+		case l == nil && o.BuildLevel < order.Level:
+			return problem.New(api.Refused, "end the agent, and start it again: starling agent", "the agent is older than this command: it reads feature levels up to %d, and the command up to %d", o.BuildLevel, order.Level)
+		case l == nil:
+			out := &api.Outcome{Schema: api.DoneSchema, Text: fmt.Sprintf("the swarm is at feature level %d, the newest that starling has here", o.Level)}
+			return c.Result(out, func() { c.Print("%s", out.Text) })
+		case !v.Status.Self.Operator:
+			return node.ErrNotOperator
+		}
+		if err := levelWaits(v.Status); err != nil {
+			return err
+		}
+		if l.Asks {
+			if err := confirmLevel(c, l); err != nil {
+				return err
+			}
+		}
+		if err := v.AwaitQuorum(ctx); err != nil {
+			return err
+		}
+		if err := awaitLevel(ctx, c, v, l); err != nil {
+			return err
+		}
+	}
+}
+
+// levelWaits is a refusal that names the members which do not read the next feature level.
+func levelWaits(s *node.Status) error {
+	if s.FeatureLevel == nil || len(s.FeatureLevel.WaitsFor) == 0 {
+		return nil
+	}
+	next := "update starling there"
+	if i := slices.IndexFunc(s.Warnings, func(w node.Warning) bool { return w.Code == "level_waits" }); i >= 0 {
+		next = s.Warnings[i].Next
+	}
+	return problem.New(api.Refused, next, "nothing was done: %s", s.FeatureLevel.Text)
+}
+
+// confirmLevel says what a feature level brings and takes, and asks.
+func confirmLevel(c *cli.Env, l *node.LevelView) error {
+	left := ""
+	if len(l.LeftBehind) > 0 {
+		left = fmt.Sprintf("not heard of for a month, and left behind if starling is older there: %s", cli.JoinIDs(l.LeftBehind))
+	}
+	if c.Yes {
+		if left != "" {
+			c.Note("warning: %s", left)
+		}
+		return nil
+	}
+	if !c.JSON {
+		if l.Brings != "" {
+			c.Print("Feature level %d brings %s.", l.Next, l.Brings)
+		}
+		c.Print("There is no way back: from then on a machine with an older starling keeps what it runs,")
+		c.Print("and takes nothing but a newer starling, as component agent.")
+		if left != "" {
+			c.Print("%s %s", c.Color(cli.Yellow, "!"), left)
+		}
+	}
+	return c.Confirm(fmt.Sprintf("Go to feature level %d?", l.Next))
+}
+
+// awaitLevel asks for the level when no rollout is under way, if it does not come by itself, and
+// returns when this machine has heard that the swarm is there.
+func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.LevelView) error {
+	asked, told := false, false
+	for s, err := range v.Client.Watch(ctx) {
+		if err != nil {
+			return err
+		}
+		if s.Order != nil && s.Order.Level >= l.Next {
+			return nil
+		}
+		if err := levelWaits(s); err != nil && !asked {
+			return err
+		}
+		if r := s.Rollout; r != nil && !r.Final {
+			if !told {
+				c.Note("waiting for the end of rollout %d, which is %s", r.ID, r.Status)
+			}
+			told = true
+			continue
+		}
+		if l.Asks && !asked {
+			if _, err := v.Client.RaiseLevel(ctx, l.Next); err != nil {
+				return err
+			}
+			asked = true
+		}
+	}
+	if !asked {
+		return problem.Ended(ctx, "feature level %d was not asked for", l.Next)
+	}
+	return problem.Ended(ctx, "feature level %d is decided, and this machine has not heard it yet", l.Next)
+}

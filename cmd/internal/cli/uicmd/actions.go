@@ -1,0 +1,92 @@
+package uicmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/action"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// act performs an action for the web page or the terminal tree; see action.Func. A wrong passphrase
+// yields ui.ErrPassphrase, and any other error is an *api.Problem.
+func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (action.Result, error) {
+	var out bytes.Buffer
+	sub := &cli.Env{
+		In: strings.NewReader(""), Out: &out, Err: &out, Signal: ctx, Machine: c.Machine, CommandLine: q.String(),
+		Dir: c.Dir, Addr: c.Addr, Yes: true, NoColor: true,
+	}
+	if len(passphrase) > 0 {
+		sub.Keys().Passphrase = passphrase
+		h, err := sub.Home()
+		if err == nil { // it must be correct even while the key is unlocked
+			_, err = sub.Keys().Unseal(h, trust.RoleOperator)
+		}
+		if errors.Is(err, trust.ErrPassphrase) {
+			return action.Result{}, ui.ErrPassphrase
+		} else if err != nil {
+			return action.Result{}, problem.Of(err)
+		}
+	} else {
+		sub.PassphraseFile = c.PassphraseFile
+	}
+	plan, err := perform(ctx, sub, q)
+	result := action.Result{Text: strings.TrimSpace(out.String()), Plan: plan}
+	if err != nil {
+		return result, sub.ExplainUnreachable(problem.Of(sub.ExplainRevoked(ctx, err)))
+	}
+	return result, nil
+}
+
+// perform runs the operation that q requests. For action.Plan, it returns the signed plan.
+func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, err error) {
+	if q.Rollout == 0 && (q.Kind == action.Pause || q.Kind == action.Resume || q.Kind == action.Rollback) {
+		return nil, problem.Usage(`rollout "0": want its number, as in starling rollout ls`)
+	}
+	if q.Kind != action.Rollback { // like the command, a rollback has no time limit
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cli.CallTimeout)
+		defer cancel()
+	}
+	c.Quiet = q.Kind == action.Plan || q.Kind == action.Start
+	switch q.Kind {
+	case action.Freeze:
+		return nil, freezecmd.Freeze(ctx, c, q.Reason)
+	case action.Unfreeze:
+		return nil, freezecmd.Unfreeze(ctx, c, "")
+	case action.Pause:
+		return nil, rolloutcmd.Pause(ctx, c, q.Rollout, q.Reason)
+	case action.Resume:
+		return nil, rolloutcmd.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
+	case action.Rollback:
+		return nil, rolloutcmd.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
+	case action.Plan:
+		err := rolloutcmd.ShowPlan(ctx, c, q.Release, planflags.Preset(q.Preset), func(signed []byte) error {
+			plan = signed
+			return nil
+		})
+		return plan, err
+	case action.Start:
+		return nil, rolloutcmd.ConfirmAndStart(ctx, c, func(ctx context.Context, v *operator.Operator) (*rolloutcmd.Plan, error) {
+			return rolloutcmd.OpenPlan(ctx, c, v, "the plan", q.Plan, planflags.Preset(""))
+		})
+	}
+	return nil, problem.Usage(fmt.Sprintf("no action %q", q.Kind))
+}
+
+// Actions returns the function that performs the actions of the web page and the terminal tree.
+func Actions(c *cli.Env) action.Func {
+	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+		return act(ctx, c, passphrase, q)
+	}
+}

@@ -1,0 +1,72 @@
+package uicmd
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+)
+
+// RecordResult is the output of "starling record".
+type RecordResult struct {
+	Schema  string `json:"schema"`
+	File    string `json:"file"`
+	Seconds int64  `json:"seconds"`
+	Events  int    `json:"events"`
+}
+
+// NewRecord returns "starling record".
+func NewRecord(c *cli.Env) *cobra.Command {
+	var forecast string
+	cmd := &cobra.Command{
+		Use:   "record FILE",
+		Short: "Write down all that the page would show, to play it later",
+		Long: `Write down all that starling ui would show, until Ctrl-C or --timeout. starling ui FILE
+plays it, on any machine. A recording that is there already goes on; a power cut costs
+its last two seconds. It has no logs and no keys.`,
+		Example: `  starling record field.rec
+  starling record field.rec --timeout 8h
+  starling record field.rec --forecast may.forecast`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			w, _, err := watcher(cmd.Context(), c, forecast)
+			if err != nil {
+				return err
+			}
+			file, err := sight.Create(args[0])
+			if err != nil {
+				return problem.Recording(err)
+			}
+			if file.Earlier != nil {
+				c.Note("%s goes on after %s; Ctrl-C ends it", args[0], file.Earlier.Time.Local().Format(time.DateTime))
+			} else {
+				c.Note("recording to %s; Ctrl-C ends it", args[0])
+			}
+			done, began := RecordResult{Schema: "starling.recorded/v1", File: args[0]}, time.Now()
+			err = file.Keep(cmd.Context(), w, func(change *sight.Change) error {
+				done.Events += len(change.Events)
+				for _, e := range change.Events {
+					if e.Kind == sight.KindGap {
+						c.Note("%s  %s", e.Time.Local().Format(time.TimeOnly), e.Text)
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return problem.Recording(err)
+			}
+			done.Seconds = int64(time.Since(began) / time.Second)
+			return c.Result(done, func() {
+				c.Print("recorded %s, %d events", cli.FormatAge(done.Seconds), done.Events)
+				c.Hint("starling ui %s", human.ShellQuote(args[0]))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&forecast, "forecast", "", "keep a `file` of netsim rehearse --forecast with it")
+	return cmd
+}

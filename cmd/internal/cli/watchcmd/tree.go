@@ -1,0 +1,215 @@
+package watchcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/action"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/tree"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+const (
+	// lostFor is how long the tree waits for an agent that has stopped answering: it may be starting anew.
+	lostFor = time.Minute
+	// lostLook is how often that is tried.
+	lostLook = 500 * time.Millisecond
+	// lastLookTime is how long the agent has for the tree that stays on the screen.
+	lastLookTime = 2 * time.Second
+)
+
+// treeView is a view on the command's terminal; nil if there is none that the tree can have.
+func treeView(c *cli.Env, act action.Func) *tree.View {
+	in, typed := c.Terminal()
+	out, ok := c.Out.(*os.File)
+	if kind := os.Getenv("TERM"); !typed || !ok || c.JSON || kind == "dumb" || kind == "" {
+		return nil
+	}
+	if width, _, err := term.GetSize(int(out.Fd())); err != nil || width < tree.MinWidth {
+		return nil
+	}
+	if front, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP); err == nil && front != unix.Getpgrp() {
+		return nil // in the background, where to take the keys would stop the process
+	}
+	style := tree.Style{ASCII: tree.NeedsASCII(os.Getenv), Colour: !c.NoColor && os.Getenv("NO_COLOR") == ""}
+	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(act)}
+}
+
+// withTreeErrors translates the errors of act into those that make the tree prompt for a passphrase.
+func withTreeErrors(act action.Func) action.Func {
+	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+		result, err := act(ctx, passphrase, q)
+		switch {
+		case err == nil:
+		case errors.Is(err, ui.ErrPassphrase), problem.Of(err).Next == problem.Of(trust.ErrPassphrase).Next: // typed, or given
+			return action.Result{}, tree.ErrPassphrase
+		case errors.Is(err, cli.ErrNoTerminal):
+			return action.Result{}, tree.ErrLocked
+		}
+		return result, err
+	}
+}
+
+// A treeWatch follows one rollout in a view. When and how that ends is decided as for the lines.
+type treeWatch struct {
+	c    *cli.Env
+	cl   *api.Client
+	view *tree.View
+	id   atomic.Uint64 // of the rollout; after a bench run that of the next
+}
+
+// followInTree is follow with the live tree in the place of lines. The last tree stays on the screen.
+func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, view *tree.View) (*node.RolloutView, error) {
+	s, err := cl.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := operator.LatestRollout(s, id)
+	if r == nil { // there is none, or only its history
+		return Follow(ctx, c, cl, id, nil)
+	}
+	w := &treeWatch{c: c, cl: cl, view: view}
+	w.id.Store(r.ID)
+	var end tree.Ending
+	if !r.Final || len(r.Missing) > 0 {
+		r, end, err = w.live(ctx)
+	}
+	if err == nil {
+		w.printEnd(ctx, r)
+	} else if end.Scene.Frame != nil {
+		w.print(end.Scene)
+	}
+	for _, line := range end.Notes {
+		c.Print("%s", plain.Lines(line))
+	}
+	if err != nil && end.Left {
+		c.Print("%s", problem.Of(err).Reason) // that is no error
+		return nil, problem.Outcome{api.Interrupted}
+	}
+	return r, err
+}
+
+// live shows the view for as long as the rollout is followed.
+func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Ending, err error) {
+	socket, err := w.c.Socket()
+	if err != nil {
+		return nil, end, err
+	}
+	eyes := &sight.Watcher{Sockets: func() []string { return []string{socket} }}
+	scenes, over := make(chan tree.Scene), make(chan struct{})
+	w.view.Scenes, w.view.Over = scenes, over
+	w.view.Explain = func(ctx context.Context, robot string) (*node.Explanation, error) {
+		if cl := eyes.Client(); cl != nil {
+			return cl.Explain(ctx, member.ID(robot))
+		}
+		return w.cl.Explain(ctx, member.ID(robot)) // which says why no node answers
+	}
+	// --timeout ends the following, and that the view, which lets a question be answered first.
+	following, stopFollowing := context.WithCancel(ctx)
+	looking, stopLooking := context.WithCancel(w.c.Signal)
+	var beside sync.WaitGroup
+	beside.Go(func() {
+		defer close(over)
+		r, err = w.follow(following)
+	})
+	beside.Go(func() {
+		var f *sight.Frame
+		_ = eyes.Run(looking, func(change *sight.Change) error { // it fails only if this does
+			f = change.Apply(f)
+			select {
+			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load()}:
+			case <-looking.Done():
+			}
+			return nil
+		})
+	})
+	end, failed := w.view.Run(w.c.Signal)
+	stopFollowing()
+	stopLooking()
+	beside.Wait()
+	switch gone := end.Left || end.Interrupted; {
+	case failed != nil:
+		err = problem.New(api.Failed, "starling watch --lines", "%v", failed)
+	case err == nil:
+	case gone && problem.Of(err).Code != api.Interrupted: // while the agent was away
+		err = problem.Ended(following, "stopped watching rollout %d: %s", w.id.Load(), problem.Of(err).Reason)
+	case !gone && ctx.Err() != nil && problem.Of(err).Code == api.Interrupted: // following does not tell that the time is over
+		err = problem.Ended(ctx, "%s", problem.Of(err).Reason)
+	}
+	return r, end, err
+}
+
+// follow returns the rollout when it is over. It outlasts an agent that is away for less than lostFor.
+func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
+	again := time.NewTicker(lostLook)
+	defer again.Stop()
+	var lost time.Time
+	for {
+		r, err := followWith(ctx, w.cl, w.id.Load(), nil, func(_ *node.Status, r *node.RolloutView) error {
+			w.id.Store(r.ID)
+			lost = time.Time{}
+			return nil
+		})
+		if lost.IsZero() {
+			if lost = time.Now(); !problem.HasCode(err, api.Unreachable) {
+				return r, err
+			}
+		}
+		// An agent that starts answers before it knows the rollout: any error is tried again.
+		if err == nil || time.Since(lost) > lostFor {
+			return r, err
+		}
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// printEnd prints the tree of a rollout that is over, or only its sentence if the agent says no more.
+func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
+	ctx, cancel := context.WithTimeout(ctx, lastLookTime)
+	defer cancel()
+	var look sight.Look
+	var err error
+	if look.Status, err = w.cl.Status(ctx); err == nil {
+		look.Nodes, err = w.cl.Nodes(ctx)
+	}
+	if err != nil {
+		w.c.Print("%s", r.Text)
+		return
+	}
+	look.Status.Rollout, look.Status.Beside = r, nil // the agent may show another one by now
+	// The tree is whole without these. For robots that are missing, sayMissing names the next step.
+	if x, err := w.cl.Explain(ctx, ""); err == nil && len(r.Missing) == 0 && !w.c.Quiet {
+		look.Explain = x
+	}
+	if course, err := w.cl.Course(ctx, r.ID); err == nil {
+		look.Courses = map[uint64]*node.Course{r.ID: course}
+	}
+	w.print(tree.Scene{Frame: sight.Compose(&look, nil), Rollout: r.ID, Missing: r.Missing})
+}
+
+func (w *treeWatch) print(scene tree.Scene) {
+	if width, height, err := term.GetSize(int(w.view.Out.Fd())); err == nil { // else the terminal has gone
+		fmt.Fprint(w.c.Out, tree.Picture(scene, w.view.Style, width, height))
+	}
+}

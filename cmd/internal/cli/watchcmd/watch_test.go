@@ -1,0 +1,52 @@
+package watchcmd
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// Who watches a rollout learns why it stands still when voters are switched off in its middle.
+func TestAWatchSaysThatVotersAreMissing(t *testing.T) {
+	s := &node.Status{Warnings: []node.Warning{{Code: "disk_full", Text: "the disk was full"}, {Code: "no_quorum", Text: "nothing new can start: switch on 1 of r01, r02"}}}
+	require.Equal(t, "; nothing new can start: switch on 1 of r01, r02", stuck(s, &node.RolloutView{}))
+	require.Empty(t, stuck(s, &node.RolloutView{Final: true}), "it is over")
+	require.Empty(t, stuck(&node.Status{}, &node.RolloutView{}))
+}
+
+func TestRobotsThatMissAPartialRolloutDoNotFollow(t *testing.T) {
+	some := node.RolloutView{
+		Component: "app", Release: node.ReleaseName{Version: "1.1"}, Status: "done", Missing: []string{"r01", "r02"}, Counts: &node.RolloutCounts{Apart: 3},
+	}
+	var out bytes.Buffer
+	HintMissing(&cli.Env{Out: &out}, &some)
+	require.Contains(t, out.String(), "starling rollout start app/1.1 --only r01,r02")
+	require.NotContains(t, out.String(), "follow by themselves")
+}
+
+// Another component's rollout may be the one that explain is about.
+func TestWhoShippedWhatWasTakenBackIsToldWhere(t *testing.T) {
+	var out bytes.Buffer
+	HintNext(&cli.Env{Out: &out}, &node.RolloutView{ID: 15, Status: "reverted"})
+	require.Equal(t, "→ why: starling rollout show 15\n", out.String())
+}
+
+func TestExitCodeOfEachStatus(t *testing.T) {
+	for status, want := range map[string]int{
+		"done": 0, "reverted": 3, "aborted": 3, "expired": 3, "superseded": 3, "held": 4, "running": 5, "reverting": 5,
+	} {
+		require.Equal(t, want, codeOf(status).Info().Exit, status)
+		require.Contains(t, rolloutStates, status)
+	}
+}
+
+func TestEveryStatusHasANextStep(t *testing.T) {
+	for _, s := range rolloutStates {
+		require.NotEmpty(t, operator.NextStep(&node.RolloutView{Status: s}))
+	}
+}

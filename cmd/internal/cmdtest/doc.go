@@ -1,0 +1,2 @@
+// Package cmdtest has helpers for the tests of commands.
+package cmdtest

@@ -1,0 +1,128 @@
+package demo
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+)
+
+// demoLimit ends a demo that hangs.
+const demoLimit = 5 * time.Minute
+
+// Options configure Run.
+type Options struct {
+	Robots int
+	Keep   bool   // leave the swarm running
+	JSON   bool   // print the summary as JSON
+	Stop   string // instead of running the demo, stop the swarm in this directory
+
+	Prometheus bool   // like Keep, and write a configuration for Prometheus
+	Rules      string // the alerting rules for that configuration
+
+	Headless     bool   // serve no web page
+	Record       string // a file to record the page to
+	HistoryBytes int    // bounds the page's history
+}
+
+// Run runs the demo, and cleans up even if it is interrupted.
+func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
+	if o.Stop != "" {
+		return Stop(o.Stop, out)
+	}
+	if o.Robots < 6 || o.Robots > 40 {
+		return problem.Usage(fmt.Sprintf("--robots %d: want 6 to 40, so that there are canaries, two waves and four deciding robots", o.Robots))
+	}
+	if o.Keep = o.Keep || o.Prometheus; o.Prometheus {
+		if err := openToPrometheus(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel, release := untilInterrupted(ctx)
+	defer release()
+	ctx, stop := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo did not end within %s", demoLimit))
+	defer stop()
+	dir, err := safefile.TempDir("starling-demo-")
+	if err != nil {
+		return fmt.Errorf("make a directory for the demo: %w", err)
+	}
+	lines := out
+	if o.JSON {
+		lines = errOut
+	}
+	d := &demo{o: o, dir: dir, out: lines, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}
+	defer func() {
+		if o.Keep && err == nil {
+			return
+		}
+		err = errors.Join(err, d.end())
+	}()
+	if err := d.showWhile(ctx, d.play); err != nil {
+		if !errors.Is(ctx.Err(), context.Canceled) { // an interrupt explains itself
+			d.showLogs(errOut)
+		}
+		return err
+	}
+	if o.Prometheus {
+		if err := d.writePrometheus(ctx); err != nil {
+			return err
+		}
+	}
+	if o.Keep {
+		d.sayHowToGoOn()
+	}
+	if o.JSON {
+		enc := json.NewEncoder(out)
+		enc.SetIndent("", "  ")
+		if err := enc.Encode(d.summary); err != nil {
+			return err
+		}
+	}
+	return d.verdict()
+}
+
+// untilInterrupted is the context of a command that must clean up after itself, also when nobody reads its
+// output any more: whoever fails to write that calls cancel. SIGPIPE cannot say so, for it also comes for the
+// socket of a node that was killed, or of a browser that has left. Call release after cleaning up.
+func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release func()) {
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, cancel = context.WithCancel(ctx)
+	return ctx, cancel, func() {
+		cancel()
+		stop()
+		signal.Stop(pipes)
+	}
+}
+
+// sayHowToGoOn tells what --keep left behind.
+func (d *demo) sayHowToGoOn() {
+	self := human.ShellQuote(d.self)
+	if strings.Contains(self, "go-build") { // go run removes what it built
+		self = "go run ./cmd/starling"
+	}
+	fmt.Fprintf(d.out, `
+The swarm is up in %s. Ship a directory of yours to it; it needs an
+executable file "run" that keeps running:
+
+  export STARLING_PASSPHRASE=%s STARLING_HOME=%s
+  %s ship ./my-robot --version 1.3 --bench --yes
+  %s status
+  %s ui
+
+End it with:
+
+  %s demo --stop %s
+`, d.dir, Passphrase, human.ShellQuote(d.home()), self, self, self, self, human.ShellQuote(d.dir))
+}

@@ -1,0 +1,56 @@
+package demo
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/node"
+)
+
+// demoPathError is what the programs of the demo measure, in metres, and demoWorse what that of 1.2.1 does.
+const demoPathError, demoWorse = "0.12", "0.21"
+
+// shipWorse ships 1.2.1, which passes every probe and only its metric betrays, and takes it back when it is held.
+func (d *demo) shipWorse(ctx context.Context) error {
+	if err := d.publish(ctx, "1.2.1", "error="+demoWorse+"\n"); err != nil {
+		return err
+	}
+	if err := d.startRollout(ctx, "1.2.1", "1s", "--watch", "3s,path_error_m"); err != nil {
+		return err
+	}
+	d.say("release 1.2.1 shipped with --watch path_error_m: it is healthy, and drives worse")
+	status := func() string {
+		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
+			return s.Rollout.Status
+		}
+		return "running"
+	}
+	if err := d.until(ctx, "1.2.1 is held", func() bool { d.sayRollout("1.2.1"); return status() != "running" }); err != nil {
+		return err
+	}
+	d.held = d.newest().Rollout
+	d.summary.HeldFor = d.held.Text
+	d.say("%s", d.summary.HeldFor)
+	if _, err := d.run(ctx, "rollback", "--yes", "--reason", "it drives worse"); err != nil {
+		return err
+	}
+	if err := d.until(ctx, "1.2.1 is taken back", func() bool { return status() == "reverted" && d.count("1.1") == d.o.Robots }); err != nil {
+		return err
+	}
+	d.say("the operator takes 1.2.1 back: all %d robots run 1.1", d.o.Robots)
+	return nil
+}
+
+// checkWorse holds that part of the story against the records.
+func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, seen string, args ...any)) {
+	var touched []string
+	for _, name := range d.order {
+		if slices.ContainsFunc(all[name].events, func(e node.Event) bool { return e.Kind == "phase" && e.Release == "1.2.1" && ran(e.Phase) }) {
+			touched = append(touched, name)
+		}
+	}
+	r := d.held
+	fact(r.Status == "held" && r.Stage == "canary" && strings.Contains(r.Text, "path_error_m "+demoWorse), "its metric alone held 1.2.1 at the canary", "%s in %s", r.Status, r.Stage)
+	fact(len(touched) > 0 && subset(touched, r.Opened), "no robot but the canaries ever ran 1.2.1", "ran on %s", strings.Join(touched, " "))
+}

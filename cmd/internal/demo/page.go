@@ -1,0 +1,57 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
+)
+
+// showWhile serves the page, and records, for as long as the story takes. Both look through the
+// operator's node, and through a deciding robot once that is killed.
+func (d *demo) showWhile(ctx context.Context, story func(context.Context) error) error {
+	if d.o.Headless && d.o.Record == "" {
+		return story(ctx)
+	}
+	sockets := []string{filepath.Join(d.home(), "node", "api.sock")}
+	for i := range d.o.Robots {
+		sockets = append(sockets, filepath.Join(d.dir, demoRobotName(i), "state", "api.sock"))
+	}
+	page := &ui.Page{
+		History: sight.NewHistory(d.o.HistoryBytes), Watcher: &sight.Watcher{Sockets: func() []string { return sockets }, AskMembers: true},
+		ReadOnly: "The demo steers this swarm. starling demo --keep leaves one to you, and starling ui is its page.",
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	shown, end := context.WithCancel(ctx)
+	defer end()
+	watch := func() error { return page.Watcher.Run(shown, page.History.Add) }
+	if d.o.Record != "" {
+		file, err := sight.Create(d.o.Record)
+		if err != nil {
+			return problem.Recording(err)
+		}
+		watch = func() error { return file.Keep(shown, page.Watcher, page.History.Add) }
+	}
+	g.Go(watch)
+	if !d.o.Headless {
+		door, err := ui.Local(0)
+		if err != nil { // the story is worth its lines alone
+			d.say("there is no page: %v", err)
+		} else {
+			d.say("watch it at %s", door.URL())
+			g.Go(func() error { return door.Serve(shown, page) })
+		}
+	}
+	g.Go(func() error {
+		defer end()
+		return story(ctx)
+	})
+	return g.Wait()
+}
+
+func demoRobotName(i int) string { return fmt.Sprintf("r%02d", i+1) }

@@ -1,0 +1,281 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/badlink"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+// TryOptions configure Try.
+type TryOptions struct {
+	Robots      int
+	Command     string
+	Delay       time.Duration
+	Loss        string
+	FollowLinks bool
+	Watch       time.Duration
+}
+
+// link is what the flags make of the links between robots.
+func (o *TryOptions) link() (badlink.Link, error) {
+	percent, err := human.Percentage(o.Loss)
+	if err != nil {
+		return badlink.Link{}, problem.Usage("--loss " + err.Error())
+	}
+	if percent < 0 || percent > 50 || o.Delay < 0 || o.Delay > 10*time.Second {
+		return badlink.Link{}, problem.Usage(fmt.Sprintf("--delay %s --loss %s: want up to 10s, and 0%% to 50%%", o.Delay, o.Loss))
+	}
+	return badlink.Link{Delay: o.Delay, Loss: percent / 100}, nil
+}
+
+// Try runs the program at path on several robots, with one update. It calls check before it starts
+// anything.
+func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Context) error, out, errOut io.Writer) error {
+	link, err := o.link()
+	if err != nil {
+		return err
+	}
+	if o.Robots < 1 || o.Robots > 20 {
+		return problem.Usage(fmt.Sprintf("--robots %d: want 1 to 20", o.Robots))
+	}
+	if info, err := os.Stat(path); err != nil {
+		return err
+	} else if !info.IsDir() {
+		return problem.New(api.Usage, "unpack it, and name the directory", "%s is no directory, and the update is made of a changed copy", path)
+	}
+	if err := check(ctx); err != nil {
+		return err
+	}
+	ctx, cancel, release := untilInterrupted(ctx)
+	defer release()
+	bad := link != badlink.Link{}
+	if bad && !badlink.Inside() {
+		code, err := badlink.Enter(ctx)
+		if err != nil {
+			return problem.New(api.Failed, "leave out --delay and --loss, or run it with sudo", "no bad links here: %v", err)
+		}
+		if code != 0 {
+			return problem.ExitStatus(code)
+		}
+		return nil
+	}
+	dir, err := safefile.TempDir("starling-try-")
+	if err != nil {
+		return fmt.Errorf("make a directory for the robots: %w", err)
+	}
+	if bad {
+		if err := badlink.Open(ctx, o.Robots+1, link); err != nil {
+			return errors.Join(problem.New(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err), os.RemoveAll(dir))
+		}
+	}
+	t := &trial{o: o, bad: bad, demo: &demo{o: Options{Robots: o.Robots}, dir: dir, out: out, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}}
+	err = t.story(ctx, path)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		if len(t.order) == 0 {
+			t.showLogs(errOut)
+		}
+		t.lastWords(errOut)
+	}
+	return errors.Join(err, t.end())
+}
+
+// A trial is a swarm that runs somebody's program for a while.
+type trial struct {
+	*demo
+	o   *TryOptions
+	bad bool
+}
+
+func (t *trial) story(ctx context.Context, path string) error {
+	var err error
+	if t.self, err = os.Executable(); err != nil {
+		return fmt.Errorf("find this program: %w", err)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Watch+10*time.Minute, errors.New("it took too long"))
+	defer cancel()
+	for _, act := range []func(context.Context, string) error{t.found, t.update} {
+		if err := act(ctx, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// found makes the swarm, which runs the program as it is.
+func (t *trial) found(ctx context.Context, path string) error {
+	init := []string{"init", "try", "--dir", t.home(), "--profile", "local", "--listen", "127.0.0.1:0"}
+	if t.bad {
+		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", badlink.Here(1), "--advertise", badlink.There(1)}
+	}
+	if _, err := t.run(ctx, init...); err != nil {
+		return err
+	}
+	if err := t.startOperator(ctx); err != nil {
+		return err
+	}
+	if err := t.ship(ctx, path, "1"); err != nil {
+		return err
+	}
+	if _, err := t.run(ctx, "invite", "--uses", strconv.Itoa(t.o.Robots), "-o", filepath.Join(t.dir, "invite")); err != nil {
+		return err
+	}
+	news := make(chan struct{}, 1)
+	for i := range t.o.Robots {
+		name := fmt.Sprintf("r%02d", i+1)
+		if err := t.startRobotWith(ctx, name, "", t.config(name, i+2), news); err != nil {
+			return err
+		}
+	}
+	t.say("robots start, each with its own copy of %s: %s", path, strings.Join(t.order, " "))
+	if err := t.until(ctx, "all robots have joined", func() bool { return t.joined() == t.o.Robots }); err != nil {
+		return err
+	}
+	if t.o.Robots < 4 { // four start by themselves
+		if _, err := t.run(ctx, "begin", "--voters", "1", "--yes"); err != nil {
+			return err
+		}
+	}
+	return t.runs(ctx, "1")
+}
+
+// config is a robot's configuration. member is its number on bad links.
+func (t *trial) config(name string, member int) string {
+	listen := `{gossip: "127.0.0.1:0", bulk: "127.0.0.1:0", control: "127.0.0.1:0"}`
+	profile := "profile: local\n"
+	if t.bad {
+		at := badlink.Here(member)
+		listen = fmt.Sprintf("{gossip: %q, bulk: %q, control: %q}", at+":7946", at+":7947", at+":7948")
+		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.There(member))
+	}
+	return fmt.Sprintf("dir: %s\nname: %s\njoin: %s\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
+		config.Word(filepath.Join(t.dir, name, "state")), config.Word(name), config.Word(filepath.Join(t.dir, "invite")),
+		profile, listen, t.o.Watch, t.o.Watch+time.Minute)
+}
+
+func (t *trial) ship(ctx context.Context, path, version string) error {
+	args := []string{"release", "build", path, "--version", version, "-o", t.star(version)}
+	if t.o.Command != "" {
+		args = append(args, "--run", t.o.Command)
+	}
+	if t.o.FollowLinks {
+		args = append(args, "--follow-links")
+	}
+	for _, args := range [][]string{args, {"release", "sign", t.star(version)}, {"release", "import", t.star(version)}} {
+		if _, err := t.demo.run(ctx, args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trialMark is what the update adds to the program's directory: robots restart nothing for an image
+// that they have.
+const trialMark = ".starling-try"
+
+// update ships a copy of the program with one more file in it.
+func (t *trial) update(ctx context.Context, path string) error {
+	changed := filepath.Join(t.dir, "changed")
+	options := []string{"-R"}
+	if t.o.FollowLinks { // from another place they would lead elsewhere
+		options = []string{"-RL"}
+	}
+	if out, err := exec.CommandContext(ctx, "cp", append(options, path, changed)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("copy %s: %w: %s", path, err, out)
+	}
+	if err := os.WriteFile(filepath.Join(changed, trialMark), []byte("2\n"), 0o644); err != nil {
+		return err
+	}
+	if err := t.ship(ctx, changed, "2"); err != nil {
+		return err
+	}
+	t.say("an update goes out: the same program once more")
+	if _, err := t.run(ctx, "rollout", "start", "2", "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--batch", "50%",
+		"--watch", "1s", "--robot-hours", "1s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", t.o.Watch.String(),
+		"--healthy-deadline", (t.o.Watch + time.Minute).String(), "--silence-deadline", "3m", "--install-deadline", "5m", "--prefetch", "next"); err != nil {
+		return err
+	}
+	if err := t.runs(ctx, "2"); err != nil {
+		return err
+	}
+	t.say("good: %s ran it before and after an update", strings.Join(t.order, " "))
+	return nil
+}
+
+func (t *trial) joined() (n int) {
+	for _, r := range t.robots {
+		if s := r.now(); s != nil && s.Joined {
+			n++
+		}
+	}
+	return n
+}
+
+// runs waits until all robots run and keep a version, or the program of one has ended.
+func (t *trial) runs(ctx context.Context, version string) error {
+	ended := ""
+	err := t.until(ctx, "all robots run release "+version, func() bool {
+		for _, name := range t.order {
+			switch a := t.robots[name].app(); {
+			case a.LastExit != "":
+				ended = name + "'s program ended: " + a.LastExit
+			case a.Phase == "reverted" && a.Release != nil && a.Release.Version == version:
+				ended = name + " did not keep it: " + a.Reason
+			}
+		}
+		t.sayPhases(version)
+		return ended != "" || t.count(version) == t.o.Robots
+	})
+	if err != nil {
+		return err
+	}
+	if ended != "" {
+		return problem.New(api.Failed, "what the programs said last stands above", "%s", ended)
+	}
+	return nil
+}
+
+// sayPhases tells how far the robots are with a version, when that changes.
+func (t *trial) sayPhases(version string) {
+	var words []string
+	for _, name := range t.order {
+		a := t.robots[name].app()
+		if a.Release != nil && a.Release.Version == version {
+			words = append(words, name+" "+a.Phase)
+		}
+	}
+	if len(words) > 0 {
+		t.say("release %s: %s", version, strings.Join(words, ", "))
+	}
+}
+
+// lastWords prints the ends of the programs' logs, which are removed with the robots.
+func (t *trial) lastWords(w io.Writer) {
+	for _, name := range t.order {
+		data, err := os.ReadFile(filepath.Join(t.dir, name, "state", "slots", "app", "log"))
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
+			continue
+		}
+		if err != nil {
+			fmt.Fprintf(w, "--- %s: %v\n", name, err)
+			continue
+		}
+		lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+		fmt.Fprintf(w, "--- %s\n%s\n", name, plain.Lines(strings.Join(lines[max(0, len(lines)-10):], "\n")))
+	}
+}

@@ -1,0 +1,46 @@
+package drill
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// drillLook is how often the swarm is looked at.
+const drillLook = 250 * time.Millisecond
+
+// Poll queries the node until so returns true or the time late has passed. A zero time means no
+// limit.
+func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Status, []node.NodeView) bool) (bool, error) {
+	for late.IsZero() || time.Now().Before(late) {
+		s, err := cl.Status(ctx)
+		if err != nil {
+			return false, err
+		}
+		all, err := cl.Nodes(ctx)
+		if err != nil || so(s, all.Nodes) {
+			return err == nil, err
+		}
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(drillLook):
+		}
+	}
+	return false, nil
+}
+
+// ReportOf returns a robot's report on a component, or zero if the robot is offline or has sent
+// none.
+func ReportOf(all []node.NodeView, robot, component string) (out node.ReportView) {
+	for _, n := range all {
+		for _, rep := range n.Reports {
+			if string(n.ID) == robot && n.State == "alive" && rep.Component == component {
+				out = rep
+			}
+		}
+	}
+	return out
+}

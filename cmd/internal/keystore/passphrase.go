@@ -1,0 +1,155 @@
+package keystore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A sealedFile is one of keys/ that has a passphrase.
+type sealedFile struct {
+	name     string
+	path     string // behind links: a key that lives on a stick stays there
+	was, now []byte
+}
+
+// sealedFiles are at least one. operator.key is the last: while it has the old passphrase, there is work left.
+func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
+	entries, err := os.ReadDir(h.Path("keys"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the keys: %w", err)
+	}
+	var files, last []*sealedFile
+	for _, f := range keyFiles(h, entries) {
+		if f.path, err = filepath.EvalSymlinks(f.path); errors.Is(err, fs.ErrNotExist) {
+			s.Note("warning: %s leads to a file that is not there, which keeps its passphrase; when it is back: starling key passwd", f.name)
+			continue
+		}
+		if err == nil {
+			f.was, err = ReadFile(f.path)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", f.name, err)
+		}
+		switch _, role, err := trust.PublicOf(f.was); {
+		case err != nil:
+			return nil, fmt.Errorf("nothing was changed: %s: %w", f.path, err)
+		case role == trust.RoleBuilder || role == trust.RoleRobot: // used with nobody near
+			s.keepPrivate(f.path)
+		case f.name == "operator.key":
+			last = append(last, f)
+		default:
+			files = append(files, f)
+		}
+	}
+	if files = append(files, last...); len(files) == 0 {
+		return nil, problem.New(api.Refused, "on the operator's laptop: "+s.CommandLine, "%s holds no key with a passphrase", h.Path("keys"))
+	}
+	return files, nil
+}
+
+// keyFiles are the keys among the entries of keys/, and the next ones of those that are kept behind links.
+func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
+	for _, e := range entries {
+		name := e.Name()
+		if strings.HasPrefix(name, ".") || filepath.Ext(strings.TrimSuffix(name, ".next")) != ".key" {
+			continue
+		}
+		all = append(all, &sealedFile{name: name, path: h.Path("keys", name)})
+		if role, is := strings.CutSuffix(name, ".key"); is && e.Type()&fs.ModeSymlink != 0 {
+			if next := h.NextKeyFile(role); !safefile.Missing(next) && filepath.Dir(next) != safefile.Resolve(h.Path("keys")) {
+				all = append(all, &sealedFile{name: next, path: next})
+			}
+		}
+	}
+	return all
+}
+
+// nextPassphrase is the new one. Who types it has opened first before, and so not typed in vain.
+func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err error) {
+	given := os.Getenv("STARLING_NEW_PASSPHRASE")
+	switch {
+	case file != "":
+		if p, err = phrase.ReadFile(file); err != nil {
+			return nil, fmt.Errorf("read the new passphrase: %w", err)
+		}
+		p = phrase.Meant(p)
+	case given != "":
+		p = []byte(given)
+	case !s.Interactive:
+		return nil, problem.New(api.Usage, "set STARLING_NEW_PASSPHRASE, or name a file with --new-passphrase-file", "there is no terminal to ask for the new passphrase on")
+	default:
+		if _, _, err := s.unseal(first.path, first.was); err != nil {
+			return nil, err
+		}
+		if p, err = s.AskNew("New passphrase"); err != nil {
+			return nil, err
+		}
+	}
+	return p, CheckLength(p)
+}
+
+// reseal replaces the files, unless another command has changed one since it was read.
+func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile) (done []string, err error) {
+	if ctx.Err() != nil {
+		return nil, problem.Declined()
+	}
+	lock := flock.New(h.Path("passwd.lock"))
+	defer lock.Close() //nolint:errcheck // nothing is written to it
+	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {
+		return nil, fmt.Errorf("wait for another starling key passwd: %w", err)
+	}
+	for _, f := range files {
+		if data, err := ReadFile(f.path); err != nil || !bytes.Equal(data, f.was) {
+			return nil, problem.New(api.Refused, "again, with the passphrase that it has now: "+s.CommandLine, "another command has changed %s meanwhile; this one has changed nothing", f.name)
+		}
+	}
+	for _, f := range files {
+		if err := safefile.Write(f.path, f.now, 0o600); err != nil {
+			return nil, problem.New(api.Failed, "when that is mended, the same again: "+s.CommandLine, "%v; the new passphrase opens so far: %s", err, cmp.Or(strings.Join(done, ", "), "-"))
+		}
+		s.keepPrivate(f.path)
+		done = append(done, f.name)
+	}
+	return done, nil
+}
+
+// ChangePassphrase seals all keys in h under a new passphrase, and returns the names of their files. It
+// reads the new passphrase from file if that is not empty, or else from the environment or the terminal.
+func (s *Store) ChangePassphrase(ctx context.Context, h swarmdir.Dir, file string) ([]string, error) {
+	files, err := s.sealedFiles(h)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.nextPassphrase(file, files[len(files)-1])
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range slices.Backward(files) { // open all before writing any
+		k, err := s.unsealWith(f.path, f.was, p)
+		if err != nil {
+			return nil, err
+		}
+		if f.now, err = trust.SealKey(k.Key, k.role, p); err != nil {
+			return nil, err
+		}
+	}
+	return s.reseal(ctx, h, files)
+}

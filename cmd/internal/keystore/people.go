@@ -1,0 +1,216 @@
+package keystore
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Role is a role that a key can have.
+type Role struct {
+	Name, Purpose string
+	Keys          func(*trust.Keyring) *envelope.Keys
+}
+
+const unfreezeRole = "unfreeze"
+
+// Roles lists all roles. Operators hold the last three too, and other people may.
+var Roles = []Role{
+	{trust.RoleOwner, "which software may run, and whose keys count", func(k *trust.Keyring) *envelope.Keys { return &k.Owner }},
+	{trust.RoleOperator, "rollouts, invites, members", func(k *trust.Keyring) *envelope.Keys { return &envelope.Keys{Keys: k.Operator, Threshold: 1} }},
+	{"freeze", "freezing updates", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Estop }},
+	{unfreezeRole, "letting them go on", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.EstopClear }},
+	{"report", "results of simulations and bench tests", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Report }},
+}
+
+// RoleNamed returns the role with a name.
+func RoleNamed(name string) (Role, error) {
+	var names []string
+	for _, r := range Roles {
+		if names = append(names, r.Name); r.Name == name {
+			return r, nil
+		}
+	}
+	return Role{}, problem.New(api.Usage, "starling key ls", "%q is no role: want one of %s", name, strings.Join(names, ", "))
+}
+
+// People are the keys of a swarm and their holders. Its methods validate each change.
+type People struct{ trust.Keyring }
+
+// PeopleOf returns the keys in set. The first keys, which have no holder's name yet, are named
+// after the founding node. roster may be nil.
+func PeopleOf(set *trust.Set, roster *member.Roster) *People {
+	p := &People{set.Keyring()}
+	founder := "operator"
+	if roster != nil && roster.Members[0].Role == member.Operator {
+		founder = string(roster.Members[0].ID)
+	}
+	if len(p.Holders) == 0 && len(p.Owner.Keys) == 1 && len(p.Operator) == 1 {
+		p.Holders[p.Owner.Keys[0]], p.Holders[p.Operator[0]] = founder, founder
+	}
+	return p
+}
+
+// Name returns the holder of a key, or else the key's short form, which commands accept too.
+func (p *People) Name(k envelope.Key) string { return cmp.Or(p.Holders[k], k.Short()) }
+
+// Names returns the sorted names of the keys' holders.
+func (p *People) Names(keys []envelope.Key) (all []string) {
+	for _, k := range keys {
+		all = append(all, p.Name(k))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Find returns the key among keys that a person holds.
+func (p *People) Find(keys []envelope.Key, name string) (envelope.Key, bool) {
+	i := slices.IndexFunc(keys, func(k envelope.Key) bool { return p.Name(k) == name })
+	if i < 0 {
+		return envelope.Key{}, false
+	}
+	return keys[i], true
+}
+
+// places are where a role's keys stand: an operator's in each delegated role, too.
+func (p *People) places(r Role) []*envelope.Keys {
+	if r.Name == trust.RoleOperator {
+		return p.Delegated()
+	}
+	return []*envelope.Keys{r.Keys(&p.Keyring)}
+}
+
+// Add gives a person's key a role.
+func (p *People) Add(r Role, name string, key envelope.Key) error {
+	if err := CheckName(name); err != nil {
+		return err
+	}
+	keys := r.Keys(&p.Keyring).Keys
+	holder, known := p.Holders[key]
+	switch _, has := p.Find(keys, name); {
+	case has:
+		return problem.New(api.Refused, fmt.Sprintf("for another key: starling key rm %s %s, and this again", r.Name, name), "%s has a key for role %s already", name, r.Name)
+	case known && holder != name:
+		return problem.New(api.Refused, "ask "+name+" for the line again", "key %s is that of %s", key.Short(), holder)
+	case known && !p.HasRole(key):
+		return problem.New(api.Refused, "it takes a new one: starling key new "+r.Name, "key %s was taken out before, and never counts again", key.Short())
+	case r.Name == trust.RoleOwner && p.HasRole(key), r.Name != trust.RoleOwner && slices.Contains(p.Owner.Keys, key):
+		return problem.New(api.Refused, "on that laptop: starling key new "+r.Name, "an owner's key counts for nothing else: an operator's is open while the agent runs")
+	}
+	for _, place := range p.places(r) {
+		if slices.Contains(place.Keys, key) {
+			continue
+		}
+		if len(place.Keys) == envelope.MaxSignatures {
+			return problem.New(api.Refused, "starling key ls; take somebody out first", "a role has at most %d people", envelope.MaxSignatures)
+		}
+		place.Keys, place.Threshold = append(place.Keys, key), max(1, place.Threshold)
+	}
+	if p.Holders[key] = name; r.Name == trust.RoleOperator {
+		p.Operator = append(p.Operator, key)
+	}
+	return nil
+}
+
+// HasRole reports whether a key has any role.
+func (p *People) HasRole(key envelope.Key) bool {
+	return slices.ContainsFunc(Roles, func(r Role) bool { return slices.Contains(r.Keys(&p.Keyring).Keys, key) })
+}
+
+// Remove takes a role from a person.
+func (p *People) Remove(r Role, name string) error {
+	keys := r.Keys(&p.Keyring).Keys
+	key, ok := p.Find(keys, name)
+	if !ok {
+		return problem.New(api.Usage, "starling key ls", "%s has no key for role %s; these have: %s", name, r.Name, strings.Join(p.Names(keys), ", "))
+	}
+	is := func(k envelope.Key) bool { return k == key }
+	for _, place := range p.places(r) {
+		place.Keys = slices.DeleteFunc(place.Keys, is)
+	}
+	if r.Name == trust.RoleOperator {
+		p.Operator = slices.DeleteFunc(p.Operator, is)
+	}
+	for _, r := range Roles {
+		switch left := r.Keys(&p.Keyring); {
+		case len(left.Keys) == 0:
+			return problem.New(api.Refused, "give it to somebody else first: starling help key add", "%s is the last with a key for role %s", name, r.Name)
+		case uint(len(left.Keys)) < left.Threshold:
+			return problem.New(api.Refused, fmt.Sprintf("give it to somebody else first, or: starling key threshold %s %d-of-%d", r.Name, len(left.Keys), len(left.Keys)+1),
+				"role %s wants %d signatures, and without %s only %d could sign", r.Name, left.Threshold, name, len(left.Keys))
+		}
+	}
+	return nil
+}
+
+// CheckName returns an error if name is not valid for a person.
+func CheckName(name string) error {
+	if !manifest.ValidName(name) {
+		return problem.Usage(fmt.Sprintf("name %q: want 1 to 32 of a-z 0-9 . - _", name))
+	}
+	return nil
+}
+
+// FormatKey returns a public key with a four-digit checksum, for people to copy.
+func FormatKey(k envelope.Key) string { return k.String() + manifest.Sum(k[:]).String()[:4] }
+
+// ParseKey parses the result of FormatKey, or a key without a checksum.
+func ParseKey(text string) (k envelope.Key, err error) {
+	text = strings.ToLower(text)
+	bare := text[:min(len(text), 2*len(k))]
+	if k.UnmarshalText([]byte(bare)) != nil || k.IsZero() || text != bare && text != FormatKey(k) {
+		return k, problem.New(api.Usage, "copy the whole line that was printed on the other laptop", "%q is no key: a digit is wrong or missing", text)
+	}
+	return k, nil
+}
+
+// DescribeChange lists everything that a change does to keys and releases, one line each.
+func DescribeChange(before *People, c trust.Change) (lines []string) {
+	after := &People{c.Keyring}
+	for _, l := range c.Releases {
+		lines = append(lines, fmt.Sprintf("release %s %s (%s) may run", l.Component, l.Ref.Version, l.Ref.Digest))
+	}
+	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
+	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
+	was, is := before.Delegated(), after.Delegated()
+	for i, role := range []string{"plan", "members", "start", "report", "freeze", unfreezeRole} {
+		// What an operator gains or loses as such is said already.
+		lines = append(lines, keyLines(before, after, role, was[i], is[i], func(k envelope.Key) bool {
+			return slices.Contains(before.Operator, k) != slices.Contains(after.Operator, k) && slices.Contains(is[i].Keys, k) == slices.Contains(after.Operator, k)
+		})...)
+	}
+	var renamed []string
+	for k, name := range before.Holders {
+		if after.Holders[k] != name {
+			renamed = append(renamed, fmt.Sprintf("key %s of %s is called that of %s", k.Short(), name, after.Name(k)))
+		}
+	}
+	slices.Sort(renamed)
+	return append(lines, renamed...)
+}
+
+// keyLines say how one role changes, but for keys that are told elsewhere.
+func keyLines(before, after *People, role string, was, is *envelope.Keys, told func(envelope.Key) bool) (lines []string) {
+	for _, k := range was.Keys {
+		if !slices.Contains(is.Keys, k) && (told == nil || !told(k)) {
+			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts no more", role, k.Short(), before.Name(k)))
+		}
+	}
+	for _, k := range is.Keys {
+		if !slices.Contains(was.Keys, k) && (told == nil || !told(k)) {
+			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts", role, k.Short(), after.Name(k)))
+		}
+	}
+	if was.Threshold != is.Threshold {
+		lines = append(lines, fmt.Sprintf("%s: %d of %d must sign", role, is.Threshold, len(is.Keys)))
+	}
+	return lines
+}

@@ -1,0 +1,55 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto/ed25519"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+)
+
+// A keyAhead is a key file that is being opened before it is needed. That takes half a second of
+// a processor, for which the command can wait for robots meanwhile.
+type keyAhead struct {
+	file, passphrase []byte
+
+	done chan struct{} // closed when the fields below are set
+	key  ed25519.PrivateKey
+	role string
+	err  error
+}
+
+// OpenAhead starts to decrypt a role's key in the background, if the command will not prompt before
+// it uses the key. It ignores errors, because Open reports them.
+func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
+	if !s.Yes {
+		return
+	}
+	if _, is := UnlockedUntil(h, role); is {
+		return
+	}
+	file, err := ReadFile(h.KeyFile(role))
+	if err != nil {
+		return
+	}
+	given, err := s.givenPassphrase()
+	if err != nil || given == nil {
+		return
+	}
+	a := &keyAhead{file: file, passphrase: phrase.Meant(given), done: make(chan struct{})}
+	s.ahead = a
+	go func() {
+		defer close(a.done)
+		a.key, a.role, a.err = trust.OpenKey(a.file, a.passphrase)
+	}()
+}
+
+// open is trust.OpenKey, which a may have begun. a may be nil.
+func (a *keyAhead) open(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
+	if a == nil || !bytes.Equal(a.file, file) || !bytes.Equal(a.passphrase, passphrase) {
+		return trust.OpenKey(file, passphrase)
+	}
+	<-a.done
+	return a.key, a.role, a.err
+}

@@ -1,0 +1,111 @@
+package keystore
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+)
+
+// PublicKey returns the public key in a key file, or zero if the file does not exist.
+func PublicKey(path string) (envelope.Key, error) {
+	data, err := ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return envelope.Key{}, nil
+	}
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	k, _, err := trust.PublicOf(data)
+	if err != nil {
+		return k, fmt.Errorf("read %s: %w", path, err)
+	}
+	return k, nil
+}
+
+// FinishRotation replaces a role's key with its next key, if set lists that one.
+func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (settled bool, err error) {
+	next, err := PublicKey(h.NextKeyFile(role))
+	if err != nil || !(&People{set.Keyring()}).HasRole(next) {
+		return false, err
+	}
+	path := safefile.Resolve(h.KeyFile(role))
+	if err := os.Rename(h.NextKeyFile(role), path); err != nil {
+		return false, err
+	}
+	return true, durable.SyncDir(filepath.Dir(path))
+}
+
+// settleKept is settleKey by the metadata that is kept here.
+func settleKept(h swarmdir.Dir, role string) error {
+	if safefile.Missing(h.NextKeyFile(role)) {
+		return nil
+	}
+	set, err := h.Trust()
+	if err == nil {
+		_, err = FinishRotation(h, role, set)
+	}
+	return err
+}
+
+// OpenAmong opens a role's current and next key, as far as they are among wanted.
+func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (keys []ed25519.PrivateKey, err error) {
+	for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
+		public, err := PublicKey(path)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(wanted, public) {
+			continue
+		}
+		key, err := s.openAt(h, role, path)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+func (s *Store) openAt(h swarmdir.Dir, role, path string) (ed25519.PrivateKey, error) {
+	if path == h.KeyFile(role) {
+		return s.Open(h, role)
+	}
+	data, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	key, _, err := s.unseal(path, data)
+	return key, err
+}
+
+// Ensure returns the public key in a file. If the file is missing, it creates a key with the
+// passphrase of the other keys.
+func (s *Store) Ensure(h swarmdir.Dir, role, path string) (envelope.Key, error) {
+	if !safefile.Missing(path) {
+		return PublicKey(path)
+	}
+	ask := s.NewPassphrase
+	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
+		ask = func() ([]byte, error) { return s.passphraseOf(h) }
+	}
+	p, err := ask()
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	key, err := Generate(path, role, p)
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	s.Passphrase = p
+	return envelope.KeyOf(key), nil
+}

@@ -1,0 +1,320 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/cmd/internal/unlocked"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A Store opens and creates the sealed keys of a swarm directory during one command. It remembers
+// the passphrases that have worked, so that the user types each only once.
+type Store struct {
+	// Note prints a warning.
+	Note func(format string, args ...any)
+	// Ask prompts for a passphrase. It fails unless Interactive is true.
+	Ask            func(prompt string) ([]byte, error)
+	Interactive    bool      // the input is a terminal
+	Yes            bool      // the command asks for no confirmation
+	Err            io.Writer // receives the request to retype a passphrase
+	CommandLine    string    // the command line, for hints
+	PassphraseFile string    // the file that holds the passphrase; empty is none
+	Passphrase     []byte    // the passphrase, once it is known
+
+	opened []OpenedKey
+	ahead  *keyAhead // nil unless OpenAhead has started
+}
+
+// minPassphrase is the fewest characters of a new passphrase.
+const minPassphrase = 8
+
+// givenPassphrase is the passphrase from --passphrase-file or the environment; nil
+// if somebody must be asked.
+func (s *Store) givenPassphrase() ([]byte, error) {
+	if s.Passphrase != nil {
+		return s.Passphrase, nil
+	}
+	if s.PassphraseFile != "" {
+		data, err := phrase.ReadFile(s.PassphraseFile)
+		if err != nil {
+			return nil, fmt.Errorf("read the passphrase: %w", err)
+		}
+		s.Passphrase = bytes.TrimRight(data, "\r\n")
+	} else if p := os.Getenv("STARLING_PASSPHRASE"); p != "" {
+		s.Passphrase = []byte(p)
+	}
+	return s.Passphrase, nil
+}
+
+// NewPassphrase returns the passphrase for new keys. If none was given, it prompts twice.
+func (s *Store) NewPassphrase() ([]byte, error) {
+	p, err := s.givenPassphrase()
+	if err == nil && p == nil {
+		p, err = s.AskNew("New passphrase for owner.key and operator.key")
+	} else if s.PassphraseFile != "" {
+		p = phrase.Meant(p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, CheckLength(p)
+}
+
+// AskNew prompts twice for a new passphrase.
+func (s *Store) AskNew(prompt string) ([]byte, error) {
+	p, err := s.Ask(prompt)
+	if err != nil {
+		return nil, err
+	}
+	again, err := s.Ask("Once more")
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(p, again) {
+		return nil, problem.Usage("the two passphrases differ; nothing was made")
+	}
+	return p, nil
+}
+
+// CheckLength returns an error if a new passphrase is too short.
+func CheckLength(passphrase []byte) error {
+	if n := len(passphrase); n < minPassphrase {
+		return problem.Usage(fmt.Sprintf("the passphrase has %d characters, want at least %d", n, minPassphrase))
+	}
+	return nil
+}
+
+// Open returns the private key of a role. An unlocked key needs no passphrase.
+func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
+	path, data, err := s.readKey(h, role)
+	if err != nil {
+		return nil, err
+	}
+	if public, is, err := trust.PublicOf(data); err == nil && is == role { // else unseal says what is wrong
+		if key, ok := unlocked.Key(h.Path("keys"), public); ok {
+			return key, nil
+		}
+	}
+	k, err := s.unsealAs(role, path, data)
+	return k.Key, err
+}
+
+// passphraseOf is the passphrase of operator.key, under which new keys are sealed. It is asked
+// for if it has not opened that file yet, also while the key is unlocked.
+func (s *Store) passphraseOf(h swarmdir.Dir) ([]byte, error) {
+	k, err := s.Unseal(h, trust.RoleOperator)
+	return k.passphrase, err
+}
+
+// OpenedKey is a key file that has been decrypted during this command.
+type OpenedKey struct {
+	file, passphrase []byte
+	Key              ed25519.PrivateKey
+	role             string
+}
+
+// Unseal opens a role's key with its passphrase, even if the key is unlocked.
+func (s *Store) Unseal(h swarmdir.Dir, role string) (OpenedKey, error) {
+	path, data, err := s.readKey(h, role)
+	if err != nil {
+		return OpenedKey{}, err
+	}
+	return s.unsealAs(role, path, data)
+}
+
+// readKey reads the file of a role's key.
+func (s *Store) readKey(h swarmdir.Dir, role string) (path string, data []byte, err error) {
+	if err := settleKept(h, role); err != nil {
+		s.Note("warning: %v", err)
+	}
+	path = h.KeyFile(role)
+	data, err = ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) && !safefile.Missing(h.Path(swarmdir.RobotFile)) {
+		return "", nil, problem.New(api.Refused, "on the operator's laptop: "+s.CommandLine, "this needs the %s's key, which belongs on no robot", role)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil, problem.New(api.Refused, "run this where the key is, or put it back from its copy", "the %s's key is not here: %s", role, path)
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("read the %s's key: %w", role, err)
+	}
+	s.keepPrivate(path)
+	return path, data, nil
+}
+
+// keepPrivate takes from others the right to read a key file, or warns that they keep it.
+func (s *Store) keepPrivate(path string) {
+	open := func() bool {
+		info, err := os.Stat(path)
+		return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0
+	}
+	if !open() {
+		return
+	}
+	if err := os.Chmod(path, 0o600); err != nil || open() { // FAT may say yes, and change nothing
+		s.Note("warning: other users of this machine may read %s, and its mode cannot be changed there: keep it on a disk of your own, or mount that one with umask=077", path)
+		return
+	}
+	s.Note("other users of this machine could read %s: it has mode 0600 now", path)
+}
+
+func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {
+	k, err := s.unsealWith(path, data, nil)
+	if err == nil && k.role != role {
+		return OpenedKey{}, problem.New(api.Usage, "put the right file there", "%s holds the key of the %s", path, k.role)
+	}
+	return k, err
+}
+
+// maxAsks is how often somebody may type a passphrase.
+const maxAsks = 3
+
+// unseal opens a key by the passphrase that was given, or asks for it, and again if it is wrong.
+func (s *Store) unseal(path string, data []byte) (key ed25519.PrivateKey, role string, err error) {
+	k, err := s.unsealWith(path, data, nil)
+	return k.Key, k.role, err
+}
+
+// unsealWith is unseal with one more passphrase to try, or nil. Files may have different ones: those
+// that have opened others are tried before anybody is asked.
+func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
+	if _, _, err := trust.PublicOf(data); err != nil { // nobody types for a file that is none
+		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
+	}
+	given, err := s.givenPassphrase()
+	if err != nil {
+		return OpenedKey{}, err
+	}
+	var known [][]byte
+	for _, k := range s.opened {
+		if bytes.Equal(k.file, data) {
+			return k, nil
+		}
+		known = append(known, k.passphrase)
+	}
+	if given != nil {
+		known = append(known, phrase.Readings(given)...)
+	}
+	if also != nil {
+		known = append(known, also)
+	}
+	var k OpenedKey
+	for i, p := range known {
+		if slices.ContainsFunc(known[:i], func(q []byte) bool { return bytes.Equal(p, q) }) {
+			continue
+		}
+		if k, err = s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) {
+			return k, err
+		}
+	}
+	switch {
+	case len(s.opened) > 0 && !s.Interactive:
+		return k, problem.New(api.Usage, "at a terminal each is asked for; to give all keys one passphrase: starling key passwd",
+			"%v; it opens another key here, so the keys may have different ones", err)
+	case len(s.opened) == 0 && given != nil:
+		return k, err
+	}
+	return s.askFor(path, data)
+}
+
+// askFor has somebody type the passphrase of a file, and again if it is wrong.
+func (s *Store) askFor(path string, data []byte) (OpenedKey, error) {
+	for asked := 1; ; asked++ {
+		p, err := s.Ask("Passphrase of " + path)
+		if err != nil {
+			return OpenedKey{}, err
+		}
+		if k, err := s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxAsks {
+			return k, err
+		}
+		fmt.Fprintln(s.Err, "that is not it; type it again")
+	}
+}
+
+// try opens a file with one passphrase, and remembers both if that is right.
+func (s *Store) try(path string, data, passphrase []byte) (OpenedKey, error) {
+	key, role, err := s.ahead.open(data, passphrase)
+	if err != nil {
+		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
+	}
+	k := OpenedKey{data, passphrase, key, role}
+	s.opened = append(s.opened, k)
+	if s.Passphrase == nil {
+		s.Passphrase = passphrase
+	}
+	return k, nil
+}
+
+// BuilderKey reads the key that signs provenance, and creates it on first use. An empty path is the
+// default. The key has no passphrase, because it authorizes nothing.
+func BuilderKey(path string) (ed25519.PrivateKey, error) {
+	if path == "" {
+		dir, err := swarmdir.Base()
+		if err != nil {
+			return nil, err
+		}
+		path = filepath.Join(dir, "builder.key")
+	}
+	data, err := ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Generate(path, trust.RoleBuilder, nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the builder's key: %w", err)
+	}
+	key, _, err := trust.OpenKey(data, nil)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	return key, nil
+}
+
+// Generate creates a key and writes it to path, sealed under passphrase.
+func Generate(path, role string, passphrase []byte) (ed25519.PrivateKey, error) {
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("make a key: %w", err)
+	}
+	data, err := trust.SealKey(key, role, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, fmt.Errorf("make a key: %w", err)
+	}
+	return key, safefile.Write(path, data, 0o600)
+}
+
+// ReadFile returns the content of a key file without decrypting it.
+func ReadFile(path string) ([]byte, error) {
+	return bounded.ReadFile(path, "a key file", trust.MaxKeyBytes)
+}
+
+// UnlockedUntil reports whether a role's key is unlocked, and until when. It never prompts.
+func UnlockedUntil(h swarmdir.Dir, role string) (time.Time, bool) {
+	data, err := ReadFile(h.KeyFile(role))
+	if err != nil {
+		return time.Time{}, false
+	}
+	public, _, err := trust.PublicOf(data)
+	if err != nil {
+		return time.Time{}, false
+	}
+	return unlocked.Until(h.Path("keys"), public)
+}

@@ -1,0 +1,2 @@
+// Package problem creates the errors that commands report, and maps other errors to them.
+package problem

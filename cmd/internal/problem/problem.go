@@ -1,0 +1,151 @@
+package problem
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Outcome ends the program with a code and no message, because the command has printed its result.
+// For example, a rolled-back rollout is not an error of the command that waited for it.
+type Outcome struct{ Code api.Code }
+
+func (o Outcome) Error() string { return string(o.Code) }
+
+// ExitStatus ends the program with the exit status of a child process that has printed its own
+// messages.
+type ExitStatus int
+
+func (e ExitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
+
+// Usage returns an error about how a command was invoked.
+func Usage(reason string) error { return New(api.Usage, "", "%s", reason) }
+
+// New returns an error with a code, a hint on what to do next, and a formatted reason.
+func New(code api.Code, next, format string, args ...any) error {
+	return Make(code, next, format, args...)
+}
+
+// Make is like New, but returns the concrete type.
+func Make(code api.Code, next, format string, args ...any) *api.Problem {
+	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: next}
+}
+
+// causes are errors that arise here and not in the agent, which package api does
+// not know. The first match counts.
+var causes = []struct {
+	err  error
+	code api.Code
+	next string
+}{
+	{trust.ErrPassphrase, api.Usage, "type it again, or name the right file with --passphrase-file"},
+	{trust.ErrKeyFile, api.Usage, "restore the key file from its copy"},
+	{trust.ErrTaken, api.Refused, "starling release build with a new version and a higher --counter"},
+	{trust.ErrSigner, api.Refused, "look for the key file of this swarm: --dir"},
+	{rollout.ErrPlan, api.Usage, "change the plan's flags"},
+	{rollout.ErrImpossible, api.Usage, "change the plan's flags"},
+	{rollout.ErrExpired, api.Refused, "make a new plan: starling rollout plan"},
+	{manifest.ErrInvalid, api.Usage, "correct what it names and build again"},
+	{bundle.ErrPlatforms, api.Usage, "build one --variant per platform: --variant arm=PATH,platform=linux/arm64"},
+	{join.ErrInvite, api.Usage, "ask the operator for a new invite: starling invite"},
+	{canonical.ErrTooLarge, api.Usage, "check that it is the right input, and within the limits in the manual"},
+	{bounded.ErrTooLarge, api.Usage, ""},
+	{fs.ErrNotExist, api.Usage, "check the path"},
+	{syscall.ENOSPC, api.Failed, "make room on the disk, or write to another"},
+	{syscall.EFBIG, api.Failed, "a stick with FAT holds no file of 4 GiB: write it to this disk, and then: split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},
+	{fs.ErrPermission, api.Failed, "check who owns it"},
+}
+
+// Of converts any error into the form that is shown to users, with a code and a hint.
+func Of(err error) *api.Problem {
+	var p *api.Problem
+	if errors.As(err, &p) {
+		for _, c := range causes {
+			if p.Next == "" && errors.Is(p, c.err) { // it arose here, in the client
+				told := *p
+				told.Next = c.next
+				return &told
+			}
+		}
+		return p
+	}
+	var faulty *bundle.FaultsError
+	if errors.As(err, &faulty) {
+		return faultsProblem(faulty)
+	}
+	var damaged *bundle.DamagedError // it may wrap a cause below, of which a person can mend nothing
+	for _, c := range causes {
+		if errors.Is(err, c.err) && !errors.As(err, &damaged) {
+			return &api.Problem{Schema: api.ProblemSchema, Code: c.code, Reason: err.Error(), Next: c.next}
+		}
+	}
+	p = api.ProblemOf(err)
+	if p.Reason == context.DeadlineExceeded.Error() {
+		p.Reason = "the time that --timeout gives is over"
+	}
+	return p
+}
+
+// Ended returns the error of a wait that ctx has ended. The text says what is still true.
+func Ended(ctx context.Context, format string, args ...any) error {
+	p := api.ProblemOf(ctx.Err())
+	return New(p.Code, p.Next, format, args...)
+}
+
+// faultsProblem shows what keeps trees from becoming a release: one fault as any other problem,
+// several as a list in which each has its own advice.
+func faultsProblem(e *bundle.FaultsError) *api.Problem {
+	if len(e.Faults) == 1 {
+		f := &e.Faults[0]
+		return Make(api.Failed, f.Advice, "image %s: %s", f.Image, f.Text())
+	}
+	var images []string
+	for i := range e.Faults {
+		images = append(images, human.ShellQuote(e.Faults[i].Image))
+	}
+	return Make(api.Failed, "all names, and whether they are mended: starling release check "+strings.Join(slices.Compact(images), " "), "%v", e)
+}
+
+// HasCode reports whether err is a problem with one of the codes.
+func HasCode(err error, codes ...api.Code) bool {
+	var p *api.Problem
+	return errors.As(err, &p) && slices.Contains(codes, p.Code)
+}
+
+// Declined returns the error of a command whose prompt was interrupted or not confirmed.
+func Declined() error { return New(api.Interrupted, "", "nothing was done") }
+
+// OlderAgent replaces err with a hint to upgrade if the agent does not know the route at path.
+func OlderAgent(err error, path string) error {
+	var p *api.Problem
+	if errors.As(err, &p) && p.Code == api.Usage && p.Reason == "no POST "+path {
+		return New(api.Refused, "update starling there and start the agent again, or ask another member's: --addr", "the agent is older than this command, and cannot do it")
+	}
+	return err
+}
+
+// Recording adds a hint to an error about the file of a recording.
+func Recording(err error) error {
+	switch {
+	case errors.Is(err, sight.ErrRecorded):
+		return New(api.Locked, "end the other starling record, or name another file", "%v", err)
+	case errors.Is(err, sight.ErrNoRecording), errors.Is(err, sight.ErrCutOff), errors.Is(err, sight.ErrOtherSwarm):
+		return New(api.Usage, "name another file; this one has lost nothing", "%v", err)
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package safefile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// What a command replaces is written under another name beside it first. Where the power went, or
+// the command was killed, that file is left: the next command that writes the same takes it away.
+
+// folderPause is how long a folder is waited for that somebody else has locked. None of these
+// commands keeps one, and what they write does not depend on it.
+const folderPause = time.Second
+
+// Write replaces a file atomically, and first removes the leftovers of earlier attempts.
+func Write(path string, data []byte, mode fs.FileMode) error {
+	return Replacing(path, HiddenPrefix, func() error { return durable.WriteFile(path, data, mode) })
+}
+
+// HiddenPrefix returns the prefix of the temporary files that packages durable and bundle write for
+// a file.
+func HiddenPrefix(name string) string { return "." + name + "." }
+
+// PartPrefix returns the prefix of a file's visible temporary files.
+func PartPrefix(name string) string { return name + ".part-" }
+
+// Replacing removes the leftovers of earlier attempts to write path, and then calls write.
+// temporary returns the prefix of their names. During write it holds a shared lock on the
+// directory, so that no other command removes a file that is being written.
+func Replacing(path string, temporary func(name string) string, write func() error) error {
+	dir := flock.New(filepath.Dir(path), flock.SetFlag(os.O_RDONLY))
+	defer dir.Close() //nolint:errcheck // open for reading only
+	if alone, err := dir.TryLock(); err == nil && alone {
+		sweep(dir.Path(), temporary(filepath.Base(path)))
+		if err := dir.Unlock(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), folderPause) // also for a command whose time is over
+	defer cancel()
+	_, _ = dir.TryRLockContext(ctx, time.Millisecond) // a file system without locks, or a folder that is not there: write says so
+	return write()
+}
+
+// sweep removes the files in dir whose names are prefix and a number, as far as this user may: what
+// is to be written does not depend on it.
+func sweep(dir, prefix string) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return
+	}
+	for _, e := range entries {
+		number, ok := strings.CutPrefix(e.Name(), prefix)
+		if ok && number != "" && strings.Trim(number, "0123456789") == "" && e.Type().IsRegular() {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
+}
+
+// Resolve returns path with symbolic links resolved, or path itself if that fails.
+func Resolve(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	return path
+}
+
+// Missing reports whether nothing exists at path.
+func Missing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// Create writes a private file that must not exist yet, and syncs it, because it may be on a USB
+// stick that is removed next. On failure it leaves no file.
+func Create(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+// ReplaceChecked writes a temporary file with fill, verifies it with check, and only then renames
+// it to path.
+func ReplaceChecked(path string, fill func(*os.File) error, check func(path string) error) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return problem.New(api.Usage, "name a file: -o FILE.star", "%s is there and no file", path) // a device would be replaced
+	}
+	return Replacing(path, PartPrefix, func() error { return fillAndCheck(path, fill, check) })
+}
+
+func fillAndCheck(path string, fill func(*os.File) error, check func(path string) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), PartPrefix(filepath.Base(path))+"*") // to be seen, should it be left
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	err = fill(f)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = f.Chmod(0o644)
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = check(f.Name())
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		if rm := os.Remove(f.Name()); rm != nil {
+			err = errors.Join(err, rm)
+		}
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+// TempDir creates a temporary directory whose path is short enough for Unix sockets, which allow
+// 107 bytes.
+func TempDir(pattern string) (string, error) {
+	at := os.TempDir()
+	if len(at) > 50 {
+		at = "/tmp"
+	}
+	return os.MkdirTemp(at, pattern)
+}

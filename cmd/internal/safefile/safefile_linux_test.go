@@ -1,0 +1,20 @@
+package safefile
+
+import (
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
+)
+
+// An invite or a backup that a full stick has not taken is not there: the command can be typed again.
+func TestAFullStickHoldsNoHalfFile(t *testing.T) {
+	dir, fill := durabletest.Disk(t, "256k")
+	fill()
+	path := filepath.Join(dir, "backup")
+	require.ErrorIs(t, Create(path, make([]byte, 64<<10)), syscall.ENOSPC)
+	require.NoFileExists(t, path)
+}

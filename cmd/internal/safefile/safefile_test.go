@@ -1,0 +1,44 @@
+package safefile
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
+)
+
+// A file is put in the place of a file only: not of a directory, and not of a device,
+// which would be gone.
+func TestReplaceFile(t *testing.T) {
+	dir := t.TempDir()
+	fill := func(f *os.File) error { _, err := f.WriteString("new"); return err }
+	fine := func(string) error { return nil }
+	path := filepath.Join(dir, "x.star")
+	for range 2 {
+		require.NoError(t, ReplaceChecked(path, fill, fine))
+	}
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, "new", string(data))
+	require.ErrorContains(t, ReplaceChecked(dir, fill, fine), "is there and no file")
+	require.ErrorContains(t, ReplaceChecked(os.DevNull, func(*os.File) error { panic("not called") }, fine), "is there and no file")
+	require.ErrorIs(t, ReplaceChecked(path, fill, func(string) error { return os.ErrInvalid }), os.ErrInvalid)
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Len(t, left, 1)
+}
+
+// Two commands may write the same file at once: neither takes away what the other is writing.
+func TestACommandLeavesWhatAnotherOneIsWriting(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "halt.counter")
+	require.NoError(t, Replacing(path, HiddenPrefix, func() error {
+		f, err := os.CreateTemp(filepath.Dir(path), HiddenPrefix(filepath.Base(path))+"*")
+		require.NoError(t, err)
+		require.NoError(t, Write(path, []byte("1\n"), 0o600))
+		return os.Rename(f.Name(), path)
+	}))
+	require.Equal(t, []string{"halt.counter"}, cmdtest.FileNames(t, filepath.Dir(path)))
+}

@@ -1,0 +1,273 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/install/recordfile"
+	robot "github.com/starling-swarm/starling/node/update"
+)
+
+// Adopt makes a unit the program of a component, and returns which component it is.
+//
+// Whenever the power goes, one program runs after the next boot. While anything changes, the
+// configuration holds the node: it runs no program, and systemd runs the unit, as it was or by
+// way of the link, which is the same. Only the last file gives the unit to the node.
+func (m Machine) Adopt(ctx context.Context, unit, component string) (string, error) {
+	file := m.Path(ConfigFile)
+	cfg, err := config.Load(file, os.Environ())
+	if err != nil {
+		return "", err
+	}
+	if component, err = componentFor(cfg, unit, component); err != nil {
+		return "", err
+	}
+	if cfg.Components[component].Unit == unit && !cfg.Base {
+		return component, nil // it was adopted before, to the last step
+	}
+	if err := suitsUnit(*cfg, component, unit); err != nil {
+		return "", problem.New(api.Refused, "take that out of "+file+", and type it again", "nothing was changed: with %s, %v", unit, err)
+	}
+	if err := m.removeUnitFiles(ctx, dropInOf(unit)); err != nil { // of a try that was cut off
+		return "", err
+	}
+	p, err := m.Adoptable(ctx, unit)
+	if err != nil {
+		return "", err
+	}
+	return component, m.paused(ctx, func() error {
+		if err := errors.Join(holdNode(file), stopOwnProcess(ctx, cfg, component)); err != nil {
+			return err
+		}
+		if err := m.replaceProgram(ctx, cfg, p, component); err != nil {
+			return err
+		}
+		return releaseNode(file, component, unit)
+	})
+}
+
+// suitsUnit says what the node would refuse of its configuration if a unit ran the component.
+func suitsUnit(cfg config.Config, component, unit string) error {
+	c, there := cfg.Components[component]
+	if !there {
+		return nil
+	}
+	c.Unit = unit
+	cfg.Components = map[string]config.Component{component: c}
+	return cfg.Validate()
+}
+
+// Unadopt undoes Adopt, and returns the component. The node installs nothing afterwards.
+func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
+	file := m.Path(ConfigFile)
+	cfg, err := config.Load(file, os.Environ())
+	if err != nil {
+		return "", err
+	}
+	for _, name := range slices.Sorted(maps.Keys(cfg.Components)) {
+		if cfg.Components[name].Unit != unit {
+			continue
+		}
+		return name, m.paused(ctx, func() error {
+			if err := errors.Join(holdNode(file), m.removeUnitFiles(ctx, append(install.UnitFiles(name, unit), dropInOf(unit))...)); err != nil {
+				return err
+			}
+			if _, err := m.Systemctl(ctx, "restart", unit); err != nil {
+				return err
+			}
+			record := recordfile.New(filepath.Join(cfg.Dir, "state", name, "record"), name)
+			if err := record.Save(robot.NewRecord(name)); err != nil { // else the node knows a program that it may start itself
+				return err
+			}
+			return setConfigKey(file, `""`, "components", name, "unit")
+		})
+	}
+	return "", problem.New(api.Refused, "starling adopt "+human.ShellQuote(unit), "%s is not adopted", unit)
+}
+
+// removeUnitFiles removes files of ours from systemd's folder, and has systemd read it again.
+func (m Machine) removeUnitFiles(ctx context.Context, files ...string) error {
+	found := false
+	for _, f := range files {
+		path := filepath.Join(m.Path(unitFolder), f)
+		if safefile.Missing(path) {
+			continue
+		}
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+		if dir := filepath.Dir(path); dir != m.Path(unitFolder) {
+			_ = os.Remove(dir) // stays where others have files in it
+		}
+		found = true
+	}
+	if !found {
+		return nil
+	}
+	_, err := m.Systemctl(ctx, "daemon-reload")
+	return err
+}
+
+// componentFor is the component whose releases take the unit's place.
+func componentFor(cfg *config.Config, unit, component string) (string, error) {
+	if component == "" {
+		component = manifest.DefaultComponent
+		if _, ok := cfg.Components[component]; !ok && len(cfg.Components) == 1 {
+			component = slices.Sorted(maps.Keys(cfg.Components))[0]
+		}
+	}
+	if !manifest.ValidName(component) {
+		return "", problem.Usage(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", component))
+	}
+	for _, name := range slices.Sorted(maps.Keys(cfg.Components)) {
+		if cfg.Components[name].Unit == unit && name != component {
+			return "", problem.New(api.Refused, "starling status", "%s runs the releases of %s already", unit, name)
+		}
+	}
+	switch comp := cfg.Components[component]; {
+	case comp.Unit != "" && comp.Unit != unit:
+		return "", problem.New(api.Refused, "name another component: --component NAME", "the releases of %s run in %s already", component, comp.Unit)
+	case comp.Driver == "exec":
+		return "", problem.New(api.Refused, "name another component: --component NAME", "the releases of %s are installed by a script of yours (driver: exec)", component)
+	}
+	return component, nil
+}
+
+// paused does f while the node does not run, and then has it run again if it did.
+func (m Machine) paused(ctx context.Context, f func() error) error {
+	p, err := m.Properties(ctx, NodeUnit, "ActiveState")
+	if err != nil {
+		return err
+	}
+	if s := p["ActiveState"]; s == "inactive" || s == "failed" {
+		return f()
+	}
+	if _, err := m.Systemctl(ctx, "stop", NodeUnit); err != nil {
+		return err
+	}
+	err = f()
+	_, again := m.Systemctl(context.WithoutCancel(ctx), "start", NodeUnit)
+	return errors.Join(err, again)
+}
+
+// stopOwnProcess ends a release that the node runs as a process of its own.
+func stopOwnProcess(ctx context.Context, cfg *config.Config, component string) error {
+	own := *cfg
+	own.Base = false
+	n, err := daemon.Config(&own, nil)
+	if err != nil {
+		return err
+	}
+	for _, comp := range n.Components {
+		if d, ok := comp.Installer.(*install.DirSlot); ok && comp.Name == component {
+			if _, err := d.Find(ctx); err != nil {
+				return err
+			}
+			return d.Stop(ctx)
+		}
+	}
+	return nil
+}
+
+// replaceProgram makes what the unit starts the committed release of the component, and has the
+// unit start it from there.
+func (m Machine) replaceProgram(ctx context.Context, cfg *config.Config, p *adoptedUnit, component string) error {
+	own := *cfg
+	comp := cfg.Components[component]
+	comp.Unit, comp.Driver, comp.Dir = p.unit, "dirslot", cmp.Or(comp.Dir, filepath.Join(cfg.Dir, "slots", component))
+	own.Base, own.Components = false, map[string]config.Component{component: comp}
+	n, err := daemon.Config(&own, nil)
+	if err != nil {
+		return err
+	}
+	unit, ok := n.Components[0].Installer.(*install.Unit)
+	if !ok {
+		return fmt.Errorf("component %s is not run by systemd", component)
+	}
+	slots := filepath.Dir(unit.SlotDir(robot.A))
+	if err := errors.Join(letIn(cfg.Dir), p.reaches(slots)); err != nil {
+		return err
+	}
+	if err := baseline(filepath.Join(cfg.Dir, "state", component), unit, component, p); err != nil {
+		return err
+	}
+	return m.redirect(ctx, p, filepath.Join(slots, "current"))
+}
+
+// baseline writes the slot and the record of a robot that has nothing but its own program.
+func baseline(state string, unit *install.Unit, component string, p *adoptedUnit) error {
+	dir := unit.SlotDir(robot.A)
+	// Without their journals, images that are left in the slots are checked before they are used.
+	if err := errors.Join(os.MkdirAll(state, 0o700), os.RemoveAll(filepath.Join(state, "journal-a")), os.RemoveAll(filepath.Join(state, "journal-b"))); err != nil {
+		return err
+	}
+	if err := errors.Join(store.Remove(dir), os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	rec := robot.Baseline(component, robot.A, robot.SlotRecord{Release: robot.Adopted, Run: []string{"run"}})
+	return errors.Join(
+		durable.WriteFile(filepath.Join(dir, "run"), []byte(p.script()), 0o755), durable.SyncDir(filepath.Dir(dir)),
+		unit.Adopt(robot.A), recordfile.New(filepath.Join(state, "record"), component).Save(rec),
+	)
+}
+
+// letIn lets the program's user through the node's directory to the slots. What is secret
+// in it has modes of its own.
+func letIn(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	return os.Chmod(dir, info.Mode().Perm()|0o011)
+}
+
+// reaches is an error if the unit's user may not go into the folder.
+func (p *adoptedUnit) reaches(dir string) error {
+	for ; p.user != "" && p.user != "root" && dir != "/"; dir = filepath.Dir(dir) {
+		info, err := os.Stat(dir)
+		if err != nil {
+			return err
+		}
+		if info.Mode()&0o001 == 0 {
+			return problem.New(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", and type it again", "%s runs as %s, who cannot reach releases: %s is closed to others", p.unit, p.user, dir)
+		}
+	}
+	return nil
+}
+
+func dropInOf(unit string) string { return filepath.Join(unit+".d", "90-starling.conf") }
+
+// redirect has the unit start what the link points to, from its next start on.
+func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) error {
+	file := filepath.Join(m.Path(unitFolder), dropInOf(p.unit))
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), safefile.Write(file, []byte(p.dropIn(current)), 0o644)); err != nil {
+		return err
+	}
+	if _, err := m.Systemctl(ctx, "daemon-reload"); err != nil {
+		return err
+	}
+	now := &adoptedUnit{unit: p.unit}
+	if err := m.command(ctx, now); err != nil {
+		return err
+	}
+	if now.path != filepath.Join(current, "run") {
+		return problem.New(api.Refused, "take ExecStart out of the later file: systemctl cat "+human.ShellQuote(p.unit), "another file of %s says what it starts, and overrides %s", p.unit, file)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// An adoptedUnit is what a systemd unit runs today.
+type adoptedUnit struct {
+	unit   string // nav.service
+	user   string // who it runs as; empty is root
+	dir    string // WorkingDirectory, as systemctl shows it
+	prefix string // of ExecStart, such as "-"; it stays
+	path   string
+	argv   []string // as ExecStart has it: variables are put in when it is started
+}
+
+// UnitName returns the full name of a service, such as "nav.service" for "nav".
+func UnitName(unit string) string {
+	if !strings.Contains(unit, ".") {
+		unit += ".service"
+	}
+	return unit
+}
+
+// Adoptable inspects a unit, and returns an error if it cannot be adopted.
+func (m Machine) Adoptable(ctx context.Context, unit string) (*adoptedUnit, error) {
+	name, isService := strings.CutSuffix(unit, ".service")
+	switch {
+	case !isService:
+		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is no service: want the one that runs the program, such as nav.service", unit)
+	case strings.HasSuffix(name, "@"):
+		return nil, problem.New(api.Usage, "systemctl list-units "+human.ShellQuote(name+"*"), "%s is a template, which runs nothing itself: name an instance, such as %s1.service", unit, name)
+	case unit == NodeUnit || unit == freezeUnit:
+		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is Starling's own node: name the service that runs the robot's program", unit)
+	}
+	p, err := m.Properties(ctx, unit, "LoadState", "LoadError", "ActiveState", "Type", "FragmentPath", "RootDirectory", "RootImage", "User", "WorkingDirectory")
+	if err != nil {
+		return nil, err
+	}
+	if err := judge(unit, p); err != nil {
+		return nil, err
+	}
+	prog := &adoptedUnit{unit: unit, user: p["User"], dir: p["WorkingDirectory"]}
+	return prog, m.command(ctx, prog)
+}
+
+// judge finds what keeps a unit from being adopted.
+func judge(unit string, p map[string]string) error {
+	path := p["FragmentPath"]
+	switch {
+	case p["LoadState"] == "not-found":
+		return problem.New(api.Usage, "systemctl list-units --type=service", "there is no %s on this machine", unit)
+	case p["LoadState"] == "masked":
+		return problem.New(api.Refused, "sudo systemctl unmask "+human.ShellQuote(unit)+" && sudo systemctl start "+human.ShellQuote(unit), "%s is masked, so nothing may start it", unit)
+	case p["LoadState"] != "loaded":
+		_, text, _ := strings.Cut(p["LoadError"], " ") // its name on the bus comes first
+		return problem.New(api.Refused, "systemd-analyze verify "+unit, "systemd cannot read %s: %s", unit, strings.Trim(text, `"`))
+	case p["Type"] == "oneshot":
+		return problem.New(api.Refused, "name the service whose program goes on running: systemctl list-units --type=service", "%s does its work once and ends (Type=oneshot)", unit)
+	case strings.HasPrefix(path, "/run/systemd/"):
+		return problem.New(api.Refused, "write a unit for its program to "+unitFolder, "%s is made anew at each boot (%s), and would forget that it was adopted", unit, path)
+	case p["RootDirectory"] != "" || p["RootImage"] != "":
+		return problem.New(api.Refused, "take RootDirectory or RootImage out of the unit: systemctl edit --full "+human.ShellQuote(unit), "%s runs in a root of its own, where it does not see releases", unit)
+	case p["ActiveState"] != "active":
+		return problem.New(api.Refused, "sudo systemctl start "+human.ShellQuote(unit)+", and see that it is well", "%s does not run (it is %s), and what runs today is what a robot can go back to", unit, p["ActiveState"])
+	}
+	return nil
+}
+
+// command asks systemd for the words of ExecStart: only it knows how it reads them.
+func (m Machine) command(ctx context.Context, prog *adoptedUnit) error {
+	out, err := systemTool(ctx, "busctl", "--json=short", "get-property", "org.freedesktop.systemd1", "/org/freedesktop/systemd1/unit/"+busName(prog.unit),
+		"org.freedesktop.systemd1.Service", "ExecStartEx")
+	if err != nil {
+		return problem.New(api.Failed, "see that D-Bus runs: systemctl start dbus", "systemd does not say what %s starts: %v", prog.unit, err)
+	}
+	var answer struct {
+		Data [][]json.RawMessage `json:"data"`
+	}
+	var flags []string
+	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+		return fmt.Errorf("what systemd says of %s: %w", prog.unit, err)
+	}
+	if n := len(answer.Data); n != 1 {
+		return problem.New(api.Refused, "have it start one program: systemctl edit --full "+human.ShellQuote(prog.unit), "%s has %d ExecStart lines, and a release takes the place of one", prog.unit, n)
+	}
+	if len(answer.Data[0]) < 3 {
+		return fmt.Errorf("what systemd says of %s: %s", prog.unit, out)
+	}
+	for i, into := range []any{&prog.path, &prog.argv, &flags} {
+		if err := json.Unmarshal(answer.Data[0][i], into); err != nil {
+			return fmt.Errorf("what systemd says of %s: %w", prog.unit, err)
+		}
+	}
+	if len(prog.argv) == 0 || prog.argv[0] != prog.path {
+		return problem.New(api.Refused, "take the @ out of ExecStart: systemctl edit --full "+human.ShellQuote(prog.unit), "%s starts its program under another name", prog.unit)
+	}
+	signs := map[string]string{"ignore-failure": "-", "no-env-expand": ":", "privileged": "+", "no-setuid": "!", "ambient": "!!"}
+	for _, f := range flags {
+		prog.prefix += signs[f]
+	}
+	return nil
+}
+
+// busName is how D-Bus writes a unit's name: what is no letter or digit as _2e.
+func busName(unit string) string {
+	var b strings.Builder
+	for i, c := range []byte(unit) {
+		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' && i > 0 {
+			b.WriteByte(c)
+		} else {
+			fmt.Fprintf(&b, "_%02x", c)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,153 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/user"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+)
+
+// RewriteConfig replaces a configuration file and keeps its mode. It removes the last good copy, so
+// that the old settings cannot return.
+func RewriteConfig(path string, data []byte) error {
+	last := daemon.LastGood(path)
+	if err := safefile.Replacing(last, safefile.HiddenPrefix, func() error { return os.Remove(last) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	return safefile.Write(path, data, info.Mode().Perm())
+}
+
+// AllowGroup sets api_group in a configuration.
+func AllowGroup(text []byte, group string) ([]byte, error) {
+	if _, err := user.LookupGroup(group); err != nil {
+		return nil, problem.New(api.Usage, "sudo groupadd --system "+human.ShellQuote(group)+", and type it again", "no group %s on this machine", group)
+	}
+	return config.Set(text, config.Word(group), "api_group")
+}
+
+// heldNote keeps a node from starting a second program on a robot that has one: until somebody
+// has said which, it takes part in the swarm and installs nothing.
+const heldNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
+
+// holdNode puts held into a configuration, or changes the one that says otherwise.
+func holdNode(file string) error {
+	text, err := config.ReadFile(file)
+	if err != nil || bytes.Contains(text, []byte(heldNote)) {
+		return err
+	}
+	want, err := config.Parse(text)
+	if err != nil {
+		return err
+	}
+	want.Base = true
+	// The note cannot come first in a file that starts with "---", and nowhere if base is set.
+	for _, with := range []string{heldNote + string(text), string(text) + "\n" + heldNote} {
+		if ParsesAs(with, want) {
+			return RewriteConfig(file, []byte(with))
+		}
+	}
+	with, err := config.Set(text, "true", "base")
+	if err != nil {
+		return err
+	}
+	return RewriteConfig(file, with)
+}
+
+// ConfigFormat encodes a configuration in canonical form.
+var ConfigFormat = yamlfile.Format{Settings: true}
+
+// ParsesAs reports whether text is a configuration with the settings of want.
+func ParsesAs(text string, want *config.Config) bool {
+	got, err := config.Parse([]byte(text))
+	return err == nil && bytes.Equal(ConfigFormat.Encode(got), ConfigFormat.Encode(want))
+}
+
+// releaseNode lets the node install releases: those of the component run in the unit. Without a
+// unit it runs them itself.
+func releaseNode(file, component, unit string) error {
+	text, err := config.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	text = bytes.Replace(text, []byte(heldNote), nil, 1)
+	if unit != "" {
+		if text, err = config.Set(text, config.Word(unit), "components", component, "unit"); err != nil {
+			return err
+		}
+	}
+	cfg, err := config.Parse(text)
+	if err == nil && cfg.Base {
+		text, err = config.Set(text, "false", "base")
+	}
+	if err != nil {
+		return err
+	}
+	return RewriteConfig(file, text)
+}
+
+// setConfigKey sets one key of a configuration file.
+func setConfigKey(file, value string, key ...string) error {
+	text, err := config.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	if text, err = config.Set(text, value, key...); err != nil {
+		return err
+	}
+	return RewriteConfig(file, text)
+}
+
+// Network holds the network settings that a new configuration gets.
+type Network struct {
+	Profile, Listen, Advertise string
+}
+
+// YAML validates the settings and returns them as lines of a configuration file.
+func (o *Network) YAML() (string, error) {
+	switch o.Profile {
+	case "lan", "mesh", "narrow":
+	case "local":
+		if o.Listen == "" {
+			o.Listen = "127.0.0.1:0"
+		}
+	default:
+		return "", problem.Usage(fmt.Sprintf("--profile %q: want lan, mesh, narrow or local", o.Profile))
+	}
+	var b strings.Builder
+	if o.Profile != "lan" {
+		fmt.Fprintf(&b, "profile: %s\n", o.Profile)
+	}
+	if o.Listen != "" {
+		host, ports := strings.Trim(o.Listen, "[]"), [3]string{"7946", "7947", "7948"}
+		if h, port, err := net.SplitHostPort(o.Listen); err == nil {
+			if port != "0" {
+				return "", problem.Usage(fmt.Sprintf("--listen %q: there are three ports; want HOST, or HOST:0 for free ones", o.Listen))
+			}
+			host, ports = h, [3]string{"0", "0", "0"}
+		}
+		fmt.Fprintf(&b, "listen: {gossip: %q, bulk: %q, control: %q}\n", net.JoinHostPort(host, ports[0]), net.JoinHostPort(host, ports[1]), net.JoinHostPort(host, ports[2]))
+		if ip := net.ParseIP(host); o.Advertise == "" && ip != nil && !ip.IsUnspecified() {
+			o.Advertise = host
+		}
+	}
+	if o.Advertise != "" {
+		fmt.Fprintf(&b, "advertise: %q\n", o.Advertise)
+	}
+	return b.String(), nil
+}

@@ -1,0 +1,101 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+// NoUnit is the value of --adopt which states that no service drives the robot.
+const NoUnit = "none"
+
+// EnsureSingleProgram prevents the node from starting a second program. It adopts the named unit.
+// If none is named, it suspends installs while services run that may drive the robot, and returns
+// those services.
+func (m Machine) EnsureSingleProgram(ctx context.Context, cfg *config.Config, unit string) (waits []string, err error) {
+	file := m.Path(ConfigFile)
+	text, err := config.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	waiting := bytes.Contains(text, []byte(heldNote))
+	switch {
+	case unit == NoUnit && waiting:
+		return nil, releaseNode(file, "", "")
+	case unit != "" && unit != NoUnit:
+		_, err := m.Adopt(ctx, unit, "")
+		return nil, err
+	case unit == NoUnit, cfg.Base && !waiting, !waiting && installs(cfg):
+		return nil, nil
+	}
+	waits, err = m.driving(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(waits) > 0:
+		return waits, holdNode(file)
+	case waiting: // what drove it is gone
+		return nil, releaseNode(file, "", "")
+	}
+	return nil, nil
+}
+
+// installs reports whether a component has something here already, or has a unit: then the
+// node knows what drives the robot.
+func installs(cfg *config.Config) bool {
+	for name, comp := range cfg.Components {
+		if comp.Unit != "" || !safefile.Missing(filepath.Join(cfg.Dir, "state", name, "record")) {
+			return true
+		}
+	}
+	return false
+}
+
+// systemFolders are where a distribution has its own programs.
+var systemFolders = []string{"/usr/bin/", "/usr/sbin/", "/usr/lib/", "/usr/libexec/", "/bin/", "/sbin/", "/lib/"}
+
+// driving are the services that run here, or will after the next boot, and did not come with
+// the system: a person has written their unit, or their program lies elsewhere. One of them may
+// drive the robot.
+func (m Machine) driving(ctx context.Context) ([]string, error) {
+	list, err := m.Systemctl(ctx, "list-units", "--type=service", "--all", "--plain", "--no-legend", "--no-pager")
+	if err != nil {
+		return nil, err
+	}
+	var units []string
+	for line := range strings.Lines(list) {
+		if words := strings.Fields(line); len(words) > 0 && words[0] != NodeUnit && words[0] != freezeUnit {
+			units = append(units, words[0])
+		}
+	}
+	if len(units) == 0 {
+		return nil, nil
+	}
+	text, err := m.Systemctl(ctx, append([]string{"show", "--property=Id,FragmentPath,ExecStart,Type,ActiveState,UnitFileState", "--"}, units...)...)
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for block := range strings.SplitSeq(text, "\n\n") {
+		if p := ParseProperties(block); mayDrive(p) {
+			out = append(out, p["Id"])
+		}
+	}
+	slices.Sort(out)
+	return out, nil
+}
+
+func mayDrive(p map[string]string) bool {
+	_, program, _ := strings.Cut(p["ExecStart"], "path=")
+	program, _, _ = strings.Cut(program, " ;")
+	ofSystem := func(path string) bool {
+		return slices.ContainsFunc(systemFolders, func(dir string) bool { return strings.HasPrefix(path, dir) })
+	}
+	return program != "" && p["Type"] != "oneshot" && (p["ActiveState"] == "active" || p["UnitFileState"] == "enabled") &&
+		!(ofSystem(p["FragmentPath"]) && ofSystem(program))
+}

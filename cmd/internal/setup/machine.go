@@ -1,0 +1,203 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Where a robot's service has its files.
+const (
+	NodeUnit       = "starlingd.service"
+	freezeUnit     = "starling-freeze.service"
+	PackageUnitDir = "/lib/systemd/system"
+	ConfigFile     = "/etc/starling/" + swarmdir.RobotFile
+	StateDir       = "/var/lib/starling"
+	unitFolder     = "/etc/systemd/system"
+)
+
+// Machine is the system of a robot, as far as "starling join --service" and "starling adopt" change
+// it.
+type Machine struct {
+	// Root is prepended to every path. It is empty except in tests.
+	Root string
+	// UID is the user who requests the change.
+	UID int
+}
+
+// Path returns an absolute path below Root.
+func (m Machine) Path(p string) string { return m.Root + p }
+
+// CheckCanChange returns an error if this user cannot set up services here. again is the command
+// line, for hints.
+func (m Machine) CheckCanChange(again string) error {
+	if m.UID != 0 {
+		return problem.New(api.Refused, "sudo "+again, "this changes the system's services, which only root may")
+	}
+	if _, err := os.Stat(m.Path("/run/systemd/system")); err != nil {
+		return problem.New(api.Refused, "starling join FILE --run, started by whatever starts programs here",
+			"systemd does not run this machine (a container?), so there is no service to set up")
+	}
+	for _, dir := range []string{filepath.Dir(ConfigFile), unitFolder} {
+		if err := writable(m.Path(dir)); errors.Is(err, syscall.EROFS) {
+			return problem.New(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountOf(m.Path(dir)))+" && sudo "+again, "%s is on a disk that is read-only", dir)
+		} else if err != nil {
+			return fmt.Errorf("write to %s: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// writable makes dir, and says why nothing can be written there.
+func writable(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return unix.Access(dir, unix.W_OK)
+}
+
+// mountOf is where the file system is mounted that dir, or the nearest folder above it
+// that is there, lies on.
+func mountOf(dir string) string {
+	device := func(p string) (uint64, bool) {
+		info, err := os.Stat(p)
+		if err != nil {
+			return 0, false
+		}
+		st, ok := info.Sys().(*syscall.Stat_t)
+		return uint64(st.Dev), ok
+	}
+	for dir != "/" {
+		here, ok := device(dir)
+		if above, _ := device(filepath.Dir(dir)); ok && above != here {
+			return dir
+		}
+		dir = filepath.Dir(dir)
+	}
+	return dir
+}
+
+// Systemctl runs systemctl and returns its output.
+func (m Machine) Systemctl(ctx context.Context, args ...string) (string, error) {
+	return systemTool(ctx, "systemctl", args...)
+}
+
+// systemTool runs a program of systemd's and returns what it printed. An error has the
+// program's own words.
+func systemTool(ctx context.Context, name string, args ...string) (string, error) {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := cmd.Run(); err != nil {
+		if ctx.Err() != nil {
+			return "", ctx.Err()
+		}
+		words := strings.Join(strings.Fields(stderr.String()), " ")
+		if words == "" {
+			words = err.Error()
+		}
+		return "", fmt.Errorf("%s %s: %s", name, strings.Join(args, " "), words)
+	}
+	return stdout.String(), nil
+}
+
+// Properties returns properties of a unit. Those that systemd does not know are empty.
+func (m Machine) Properties(ctx context.Context, unit string, names ...string) (map[string]string, error) {
+	text, err := m.Systemctl(ctx, "show", "--property="+strings.Join(names, ","), "--", unit)
+	if err != nil {
+		return nil, err
+	}
+	return ParseProperties(text), nil
+}
+
+// ParseProperties parses the KEY=VALUE lines of "systemctl show".
+func ParseProperties(text string) map[string]string {
+	out := map[string]string{}
+	for line := range strings.Lines(text) {
+		if k, v, ok := strings.Cut(strings.TrimSuffix(line, "\n"), "="); ok {
+			out[k] = v
+		}
+	}
+	return out
+}
+
+// Home returns the directory with the service's configuration, or else with its state.
+func (m Machine) Home() (swarmdir.Dir, bool) {
+	for _, path := range []string{ConfigFile, StateDir + "/membership"} {
+		if !safefile.Missing(m.Path(path)) {
+			return swarmdir.Dir(filepath.Dir(m.Path(path))), true
+		}
+	}
+	return "", false
+}
+
+// Start enables and restarts the node's units.
+func (m Machine) Start(ctx context.Context) error {
+	for _, unit := range []string{NodeUnit, freezeUnit} {
+		for _, args := range [][]string{{"daemon-reload"}, {"enable", "--quiet", unit}, {"restart", unit}} {
+			if _, err := m.Systemctl(ctx, args...); err != nil {
+				return problem.New(api.Failed, "journalctl -u "+human.ShellQuote(unit)+" -n 20", "%v", err)
+			}
+		}
+	}
+	return nil
+}
+
+// Status returns the status of the service's node. If the node is unreachable, the error has the
+// reason that systemd knows.
+func (m Machine) Status(ctx context.Context, socket string) (*node.Status, error) {
+	cl := api.Dial(socket)
+	defer cl.Close()
+	s, err := cl.Status(ctx)
+	if !problem.HasCode(err, api.Unreachable) {
+		return s, err
+	}
+	if p := m.WhyUnreachable(ctx); p != nil {
+		err = p
+	}
+	return nil, err
+}
+
+// WhyUnreachable explains why the service's node does not respond, or returns nil if systemd does
+// not know.
+func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
+	p, err := m.Properties(ctx, NodeUnit, "LoadState", "ActiveState", "UnitFileState", "StatusText")
+	if err != nil {
+		return nil
+	}
+	if p["LoadState"] == "not-found" && !safefile.Missing(m.Path(ConfigFile)) { // join --service was turned away, or the power went
+		return problem.Make(api.Unreachable, "sudo starling join INVITE --service", "no node runs here: systemd has no %s yet", NodeUnit)
+	}
+	if p["LoadState"] != "loaded" {
+		return nil
+	}
+	if p["ActiveState"] != "active" {
+		start := "start "
+		if p["UnitFileState"] == "disabled" { // else it is off again after the next boot
+			start = "enable --now "
+		}
+		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "no node runs here: %s is %s", NodeUnit, p["ActiveState"])
+	}
+	if why, next, ok := strings.Cut(p["StatusText"], " → "); ok {
+		return problem.Make(api.Unreachable, next, "%s runs, and has no node yet: %s", NodeUnit, why)
+	}
+	return nil
+}
+
+// PackagedDaemon is the path of starlingd in the Debian package.
+const PackagedDaemon = "/usr/bin/starlingd"

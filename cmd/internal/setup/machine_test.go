@@ -1,0 +1,38 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/api"
+)
+
+func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
+	bin := t.TempDir()
+	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	joining := t.TempDir() // a robot whose join --service did not come to its end
+	require.NoError(t, os.MkdirAll(filepath.Dir(joining+ConfigFile), 0o755))
+	require.NoError(t, os.WriteFile(joining+ConfigFile, nil, 0o644))
+	for name, c := range map[string]struct{ says, reason, next string }{
+		"stopped":     {"LoadState=loaded\nActiveState=failed\nStatusText=\n", "no node runs here: starlingd.service is failed", "sudo systemctl start starlingd.service"},
+		"off at boot": {"LoadState=loaded\nActiveState=inactive\nUnitFileState=disabled\nStatusText=\n", "no node runs here: starlingd.service is inactive", "sudo systemctl enable --now starlingd.service"},
+		"waits":       {"LoadState=loaded\nActiveState=active\nStatusText=the port is taken (:7946) → stop it\n", "starlingd.service runs, and has no node yet: the port is taken (:7946)", "stop it"},
+		"not there":   {"LoadState=not-found\nActiveState=inactive\nStatusText=\n", "no node runs here: systemd has no starlingd.service yet", "sudo starling join INVITE --service"},
+		"masked":      {"LoadState=masked\nActiveState=inactive\nStatusText=\n", "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.NoError(t, os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\ncat <<'E'\n"+c.says+"E\n"), 0o755))
+			p := Machine{Root: joining}.WhyUnreachable(t.Context())
+			if c.reason == "" {
+				require.Nil(t, p)
+				return
+			}
+			require.Equal(t, api.Unreachable, p.Code)
+			require.Equal(t, c.reason, p.Reason)
+			require.Equal(t, c.next, p.Next)
+		})
+	}
+}

@@ -1,0 +1,229 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// unitMark starts a unit file that join --service has written.
+const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit "
+
+// unitText is the unit that runs argv. The robot's program outlives the node
+// (KillMode, OOMPolicy); the node starts without a network, and is started again for
+// as long as the machine is on. more are further lines of its service.
+func unitText(argv []string, more ...string) string {
+	return `[Unit]
+Description=Starling: this machine's node in its swarm
+Documentation=man:starlingd(8)
+Wants=` + BBRUnit + `
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=` + unitCommand(argv) + `
+Restart=always
+RestartSec=5
+WatchdogSec=2min
+KillMode=process
+OOMPolicy=continue
+` + strings.Join(more, "") + `
+[Install]
+WantedBy=multi-user.target
+`
+}
+
+// freezeUnitText is the unit of the freeze service, for a node that argv runs. It has no tie to that node's.
+func freezeUnitText(argv []string, more ...string) string {
+	return `[Unit]
+Description=Starling: hears "starling freeze" (freezes updates; no safety function)
+Documentation=man:starling-freeze(1)
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=` + unitCommand(argv) + ` --freeze-service
+Environment=GOMAXPROCS=1
+Restart=always
+RestartSec=2
+WatchdogSec=30
+` + strings.Join(more, "") + `
+[Install]
+WantedBy=multi-user.target
+`
+}
+
+// Units returns the texts of all units by name. sysctls is the path of tcpSysctls.
+func Units(argv, confined []string, sysctls string) map[string]string {
+	return map[string]string{
+		NodeUnit:   unitText(argv, confined...),
+		freezeUnit: freezeUnitText(argv, confined...),
+		BBRUnit:    bbrUnitText(sysctls),
+	}
+}
+
+func unitCommand(argv []string) string {
+	words := make([]string, len(argv))
+	for i, w := range argv {
+		words[i] = unitWord(w)
+	}
+	return strings.Join(words, " ")
+}
+
+// sandbox takes from the node what it has no use for. Programs, probes and scripts have none of it, for PID 1
+// starts them. Left out on purpose:
+//   - what acts on the cgroup (PrivateDevices, ProtectClock): a program that an older node started lives there;
+//   - PrivateTmp, ProtectHome, ProtectProc: probes read files, and slots lie, wherever robot.yaml says;
+//   - SystemCallArchitectures: a 32-bit node runs on 64-bit systems.
+//
+// A refused call looks like one that the kernel lacks, so that Go falls back where systemd does not know a new one.
+const sandbox = `OOMScoreAdjust=-900
+NoNewPrivileges=yes
+CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_KILL CAP_SYS_PTRACE CAP_NET_BIND_SERVICE
+ProtectSystem=full
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+SystemCallFilter=@system-service
+SystemCallFilter=~@resources
+SystemCallErrorNumber=ENOSYS
+`
+
+// CheckSystemd returns an error if the node cannot start its programs through systemd.
+func (m Machine) CheckSystemd(ctx context.Context) error {
+	if m.Path(unitFolder) != unitFolder { // PID 1 is not that of these files
+		return nil
+	}
+	return install.CheckSystemd(ctx)
+}
+
+// Sandbox returns the unit's sandbox settings, with write access to the directories that cfg needs.
+func Sandbox(cfg *config.Config) []string {
+	folders := []string{filepath.Dir(ConfigFile), unitFolder, cfg.Dir, filepath.Dir(cfg.API)}
+	for _, c := range cfg.Components {
+		folders = append(folders, c.Dir)
+	}
+	slices.Sort(folders)
+	lines, last := []string{sandbox}, "-"
+	for _, dir := range folders {
+		top, _, _ := strings.Cut(strings.TrimPrefix(dir, "/"), "/")
+		if slices.Contains([]string{"usr", "etc", "boot", "efi"}, top) && !strings.HasPrefix(dir+"/", last+"/") {
+			lines, last = append(lines, "ReadWritePaths="+unitWord("-"+dir)+"\n"), dir
+		}
+	}
+	return lines
+}
+
+// unitWord writes a word as systemd reads it back (systemd.service(5), systemd.unit(5)).
+func unitWord(w string) string {
+	w = strings.NewReplacer("%", "%%", "$", "$$", `\`, `\\`, `"`, `\"`).Replace(w)
+	if w == "" || strings.ContainsAny(w, " \t';") {
+		return `"` + w + `"`
+	}
+	return w
+}
+
+// Command returns the unit's command: starlingd next to this program or on PATH, or else this
+// program. A program in a temporary location is copied first.
+func (m Machine) Command() ([]string, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find this program: %w", err)
+	}
+	if self, err = filepath.EvalSymlinks(self); err != nil {
+		return nil, fmt.Errorf("find this program: %w", err)
+	}
+	argv := []string{filepath.Join(filepath.Dir(self), "starlingd")}
+	if _, err := exec.LookPath(argv[0]); err != nil {
+		if argv[0], err = exec.LookPath("starlingd"); err != nil {
+			argv = []string{self, "agent"}
+		}
+	}
+	if argv[0], err = m.installedPath(argv[0]); err != nil {
+		return nil, err
+	}
+	return append(argv, "--config", m.Path(ConfigFile)), nil
+}
+
+// temporaryFolders are folders whose contents may go: emptied at a boot, a person's own, or on a
+// stick.
+var temporaryFolders = []string{"/tmp", "/var/tmp", "/dev/shm", "/run", "/home", "/root", "/media", "/mnt"}
+
+// installedPath is the program at path, copied to /usr/local/bin if it does not lie in a place
+// that stays.
+func (m Machine) installedPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", fmt.Errorf("find %s: %w", path, err)
+	}
+	stays := !strings.ContainsAny(path, `'"\$`) // which systemd refuses in the name of a program
+	for _, dir := range append([]string{filepath.Clean(os.TempDir())}, temporaryFolders...) {
+		stays = stays && !strings.HasPrefix(path, dir+"/")
+	}
+	if stays {
+		return path, nil
+	}
+	to := filepath.Join(m.Path("/usr/local/bin"), filepath.Base(path))
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("copy %s to %s: %w", path, to, err)
+	}
+	if old, err := os.ReadFile(to); err == nil && bytes.Equal(old, data) {
+		return to, nil
+	}
+	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), safefile.Write(to, data, 0o755)); err != nil {
+		return "", fmt.Errorf("copy %s to %s: %w", path, to, err)
+	}
+	return to, nil
+}
+
+// WriteUnit installs a unit file, unless the package provides the same one and so keeps it up to
+// date. A unit that a person wrote is renamed, and kept is its new name.
+func (m Machine) WriteUnit(name, text string) (kept string, err error) {
+	path := m.Path(filepath.Join(unitFolder, name))
+	old, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("read the unit: %w", err)
+	}
+	if len(old) > 0 && !bytes.HasPrefix(old, []byte(unitMark)) {
+		kept = path + ".before"
+		if err := safefile.Write(kept, old, 0o644); err != nil {
+			return "", fmt.Errorf("keep the unit that is there: %w", err)
+		}
+	}
+	if packaged, err := os.ReadFile(m.Path(filepath.Join(PackageUnitDir, name))); err == nil && string(packaged) == text {
+		return kept, m.usePackaged(name)
+	}
+	return kept, safefile.Write(path, []byte(unitMark+name+"\n"+text), 0o644)
+}
+
+// usePackaged removes the unit that hides the package's. If that was enabled, one of them is at every moment.
+func (m Machine) usePackaged(name string) error {
+	wants := m.Path(filepath.Join(unitFolder, "multi-user.target.wants"))
+	if link, next := filepath.Join(wants, name), filepath.Join(wants, "."+name); !safefile.Missing(link) {
+		if err := errors.Join(os.RemoveAll(next), os.Symlink(filepath.Join(PackageUnitDir, name), next), os.Rename(next, link), durable.SyncDir(wants)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(m.Path(filepath.Join(unitFolder, name)))
+}

@@ -1,0 +1,93 @@
+package swarmdir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+// Dir is the path of a swarm directory. An operator's has keys/ and operator.yaml, and a robot's
+// has robot.yaml. The node's state is in node/.
+type Dir string
+
+// Path joins parts to the directory's path.
+func (h Dir) Path(parts ...string) string {
+	return filepath.Join(append([]string{string(h)}, parts...)...)
+}
+
+// The files of a home.
+const (
+	// OperatorFile configures an operator's node.
+	OperatorFile = "operator.yaml"
+	// RobotFile configures a robot's node.
+	RobotFile = "robot.yaml"
+)
+
+// ConfigFile returns the path of the node's configuration.
+func (h Dir) ConfigFile() (string, error) {
+	for _, name := range []string{OperatorFile, RobotFile} {
+		if _, err := os.Stat(h.Path(name)); err == nil {
+			return h.Path(name), nil
+		}
+	}
+	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
+		return "", h.unconfigured()
+	}
+	return "", problem.New(api.Usage, "starling init NAME, or starling join FILE; or name another with --dir",
+		"%s holds no swarm: neither %s nor %s is there", h, OperatorFile, RobotFile)
+}
+
+// unconfigured says how an operator's home gets its configuration back, or else its node.
+func (h Dir) unconfigured() error {
+	next := "starling restore " + human.ShellQuote(h.Path("keys")) + " --addr unix:SOCKET, which is that of a robot's agent"
+	if swarm, err := node.SwarmOf(h.Path("node")); err == nil {
+		next = fmt.Sprintf(`printf 'swarm: %s\ndir: node\nbase: true\n' >%s; and add its profile: if that was not lan`, swarm, human.ShellQuote(h.Path(OperatorFile)))
+	}
+	return problem.New(api.Usage, next, "%s holds an operator's keys, and %s is gone", h, OperatorFile)
+}
+
+// Base returns the directory that holds this user's swarm directories and the builder's key.
+func Base() (string, error) {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return "", problem.New(api.Usage, "name a directory with --dir", "no place for configuration: %v", err)
+	}
+	return filepath.Join(dir, "starling"), nil
+}
+
+// A key that is to replace another lies beside it, as ROLE.key.next, from before anybody hears of it until the
+// swarm goes by it. So whenever a command is killed, the key that counts is in one of the two files. Where ROLE.key is a
+// link, both are where that leads: a key that is kept on a stick stays there.
+
+// KeyFile returns the path of a role's key.
+func (h Dir) KeyFile(role string) string { return h.Path("keys", role+".key") }
+
+// NextKeyFile returns the path of the key that replaces a role's key during a rotation. It is
+// written before the swarm learns of it, and renamed once the swarm uses it, so the valid key is
+// always in one of the two files. If KeyFile is a symbolic link, both are next to its target, so
+// that a key on a USB stick stays there.
+func (h Dir) NextKeyFile(role string) string { return safefile.Resolve(h.KeyFile(role)) + ".next" }
+
+// WriteOperatorConfig writes operator.yaml. links holds further lines of YAML.
+func (h Dir) WriteOperatorConfig(swarm, name, links string) error {
+	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s",
+		config.Word(swarm), config.Word(name), links)
+	return safefile.Write(h.Path(OperatorFile), []byte(text), 0o600)
+}
+
+// ShortName returns a swarm's ID without its random suffix.
+func ShortName(swarm string) string {
+	if i := strings.LastIndexByte(swarm, '.'); i > 0 {
+		return swarm[:i]
+	}
+	return swarm
+}
