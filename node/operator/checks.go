@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	robot "github.com/starling-swarm/starling/node/update"
@@ -74,7 +76,7 @@ func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, erro
 		return false, err
 	}
 	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d }) // the newest first
-	return i >= 0 && all.Rollouts[i].Status == "reverted", nil
+	return i >= 0 && all.Rollouts[i].Status == order.Reverted.String(), nil
 }
 
 // checkFallback refuses a release that is older than the active one, if that does not
@@ -131,7 +133,7 @@ func (p *Draft) withAgents(all *node.Nodes) *node.Nodes {
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		if n.State != "alive" || slices.ContainsFunc(p.room.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
+		if n.State != gossip.Alive.String() || slices.ContainsFunc(p.room.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: manifest.AgentComponent})
 		}
 	}

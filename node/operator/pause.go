@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -35,7 +36,7 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 	if err != nil {
 		return nil, err
 	}
-	if r.Final || r.Status == "reverting" {
+	if r.Final || r.Status == order.RollingOff.String() {
 		return nil, problem(api.Refused, NextStep(r), "nothing to %s: %s", in.Verb, r.Text)
 	}
 	if in.Verb == rollout.VerbResume && !withoutCanary && passesCanary(r) {
@@ -56,22 +57,22 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 // could not switch, and none of them has.
 func passesCanary(r *node.RolloutView) bool {
 	n := r.Counts
-	return r.Stage == "canary" && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
+	return r.Stage == order.Canary.String() && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
 }
 
 // NextStep returns a hint on what a user can do about a rollout that has ended or is rolling back.
 func NextStep(r *node.RolloutView) string {
 	switch r.Status {
-	case "reverting":
+	case order.RollingOff.String():
 		return "wait until every robot is back: starling rollout watch"
-	case "done":
+	case order.Finished.String():
 		return "to take it back: starling rollback; to go on: starling ship PATH --version V"
 	}
 	return "start the next one: starling ship PATH --version V"
 }
 
 // statusAfter are the statuses that show that a word was heard.
-var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {"held"}, rollout.VerbResume: {"running"}, rollout.VerbRollback: {"reverting", "reverted"}}
+var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {order.Held.String()}, rollout.VerbResume: {order.Running.String()}, rollout.VerbRollback: {order.RollingOff.String(), order.Reverted.String()}}
 
 // showTime is how long orders have to show that a rollout was paused or resumed, if another one is open:
 // that may keep its place in them.

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -68,7 +69,7 @@ func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	}
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
-		eligible := takesPart(n) && n.State == "alive" && n.Voter == onlyVoters && !c.Together.Has(int(n.Index))
+		eligible := takesPart(n) && n.State == gossip.Alive.String() && n.Voter == onlyVoters && !c.Together.Has(int(n.Index))
 		if eligible && c.First.Count() < canaries && n.Runs(open.Component, open.Release.Digest) {
 			c.First = c.First.With(int(n.Index))
 		}

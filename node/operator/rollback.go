@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -52,7 +53,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, err
 		}
 	}
-	if r.Status == "reverted" && to == "" {
+	if r.Status == order.Reverted.String() && to == "" {
 		next := "nothing is left to go back to: ship a better release with starling ship PATH --version V"
 		if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
 			next = fmt.Sprintf("to go back from what is active, too: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
@@ -78,7 +79,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		in.To, goal = l.Ref, l.Ref.Version
 	}
 	// With a release it is about what is active, whichever rollout brought that.
-	beyond := r.Status == "reverted" || comp != r.Component
+	beyond := r.Status == order.Reverted.String() || comp != r.Component
 	was := v.Swarm().Active(comp)
 	if beyond && in.To == was {
 		all, err := v.Client.Nodes(ctx)
@@ -209,7 +210,7 @@ func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*
 	if len(v.Status.Components) > 1 && q.Component == "" {
 		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(q.Version), "robots have several components, and no last rollout says which is meant")
 	}
-	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: "reverted", Final: true}, nil
+	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: order.Reverted.String(), Final: true}, nil
 }
 
 // first reports whether a release is active and none was before it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -86,11 +87,11 @@ func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(co
 func (v *Operator) CheckCanStart(component string, replace bool) error {
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
-		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != "reverting": // see endOpen
+		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see endOpen
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
 				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
-		case r.Component == component && (!replace || r.Status == "reverting"):
+		case r.Component == component && (!replace || r.Status == order.RollingOff.String()):
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or end it with the new one: --replace; or take it back: starling rollback %d", r.ID, r.ID),
 				"%srollout %d of %s %s is %s, and a component has one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -63,7 +64,7 @@ func away(all *node.Nodes, p *rollout.Preview) []string {
 	in := taking(p)
 	var out []string
 	for _, w := range all.Nodes {
-		if in.Has(int(w.Index)) && w.State != "alive" && w.State != "suspect" {
+		if in.Has(int(w.Index)) && w.State != gossip.Alive.String() && w.State != gossip.Suspect.String() {
 			out = append(out, string(w.ID))
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -108,18 +111,18 @@ const (
 // that are off, failed with the release, wait for another component, or are held by people or
 // their application. show is called with what changes; it may be nil.
 func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
-	if len(r.Missing) == 0 && (r.Missing == nil || r.Status == "done") {
+	if len(r.Missing) == 0 && (r.Missing == nil || r.Status == order.Finished.String()) {
 		return r, nil
 	}
 	arrived := map[string]bool{}
 	shown, followed := true, false // by the newest status; by another one of the component
 	err := await(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
-		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == "done")
-		if !followed && r.Status != "done" && triesAnother(n, r) {
+		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == order.Finished.String())
+		if !followed && r.Status != order.Finished.String() && triesAnother(n, r) {
 			return true
 		}
-		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.Status == "done" && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
+		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.Status == order.Finished.String() && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
 	}, func(s *node.Status) error {
 		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, isFollowed(s, r)
 		if !shown {
@@ -132,7 +135,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	})
 	if !shown { // then r is of a moment ago
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
-		if len(r.Missing) == 0 && r.Status == "done" && !followed {
+		if len(r.Missing) == 0 && r.Status == order.Finished.String() && !followed {
 			r.Text = fmt.Sprintf("rollout %d of %s %s is done", r.ID, r.Component, &r.Release)
 		}
 	}
@@ -186,7 +189,7 @@ func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool
 
 // acts reports whether a robot does soon, and by itself, what the swarm decides.
 func acts(n *node.NodeView) bool {
-	return (n.State == "alive" || n.State == "suspect") && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
+	return (n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
 }
 
 // staysBehind reports whether a robot does not follow after the end of a rollout: it has thrown out the
@@ -198,22 +201,22 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 		return len(n.Reports) > 0
 	}
 	rep := &n.Reports[i]
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == "failed" || rep.LacksNeed()) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == member.Failed.String() || rep.LacksNeed()) {
 		return true
 	}
-	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != "armed" && rep.Phase != "trial"
+	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != member.Armed.String() && rep.Phase != member.Trial.String()
 }
 
 // triesAnother reports whether a robot that goes back has not decided yet to keep what it goes back to.
 func triesAnother(n *node.NodeView, r *node.RolloutView) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == r.Component && rep.Phase == "trial" && rep.Release != nil && rep.Release.Digest != r.Release.Digest
+		return rep.Component == r.Component && rep.Phase == member.Trial.String() && rep.Release != nil && rep.Release.Digest != r.Release.Digest
 	})
 }
 
 // cannotLeave reports whether a robot runs a release because it failed with the one that is to follow.
 func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == component && rep.Result == "failed" && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d
+		return rep.Component == component && rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -145,4 +146,6 @@ func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, 
 }
 
 // IsOnline reports whether gossip considers a member alive or only suspect.
-func IsOnline(n *node.NodeView) bool { return n.State == "alive" || n.State == "suspect" }
+func IsOnline(n *node.NodeView) bool {
+	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
+}

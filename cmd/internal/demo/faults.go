@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -48,7 +50,7 @@ func (m *demoFaults) inject(ctx context.Context) {
 		m.err = m.robotReturns(ctx)
 		return
 	}
-	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.Stage != "wave" {
+	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.Stage != order.Wave.String() {
 		return
 	}
 	switch {
@@ -96,7 +98,7 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 		}
 		r := m.d.robots[name]
 		a := r.app()
-		if a.Phase != "fetching" || a.Release == nil || a.Release.Version != "1.1" || a.Progress < 100 || a.Progress > 800 {
+		if a.Phase != member.Fetching.String() || a.Release == nil || a.Release.Version != "1.1" || a.Progress < 100 || a.Progress > 800 {
 			continue
 		}
 		m.robot, m.robotName, m.witness = true, name, string(s.Quorum.Leader)
@@ -122,7 +124,7 @@ func (m *demoFaults) robotReturns(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("ask %s about %s: %w", leader.name, m.robotName, err)
 		}
-		if w.State == "dead" {
+		if w.State == gossip.Dead.String() {
 			m.missed = time.Now()
 		}
 	} else if time.Since(m.missed) >= demoAbsence {

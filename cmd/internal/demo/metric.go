@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -24,9 +25,9 @@ func (d *demo) shipWorse(ctx context.Context) error {
 		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
 			return s.Rollout.Status
 		}
-		return "running"
+		return order.Running.String()
 	}
-	if err := d.until(ctx, "1.2.1 is held", func() bool { d.sayRollout("1.2.1"); return status() != "running" }); err != nil {
+	if err := d.until(ctx, "1.2.1 is held", func() bool { d.sayRollout("1.2.1"); return status() != order.Running.String() }); err != nil {
 		return err
 	}
 	d.held = d.newest().Rollout
@@ -35,7 +36,7 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	if _, err := d.run(ctx, "rollback", "--yes", "--reason", "it drives worse"); err != nil {
 		return err
 	}
-	if err := d.until(ctx, "1.2.1 is taken back", func() bool { return status() == "reverted" && d.count("1.1") == d.o.Robots }); err != nil {
+	if err := d.until(ctx, "1.2.1 is taken back", func() bool { return status() == order.Reverted.String() && d.count("1.1") == d.o.Robots }); err != nil {
 		return err
 	}
 	d.say("the operator takes 1.2.1 back: all %d robots run 1.1", d.o.Robots)
@@ -51,6 +52,6 @@ func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, see
 		}
 	}
 	r := d.held
-	fact(r.Status == "held" && r.Stage == "canary" && strings.Contains(r.Text, "path_error_m "+demoWorse), "its metric alone held 1.2.1 at the canary", "%s in %s", r.Status, r.Stage)
+	fact(r.Status == order.Held.String() && r.Stage == order.Canary.String() && strings.Contains(r.Text, "path_error_m "+demoWorse), "its metric alone held 1.2.1 at the canary", "%s in %s", r.Status, r.Stage)
 	fact(len(touched) > 0 && subset(touched, r.Opened), "no robot but the canaries ever ran 1.2.1", "ran on %s", strings.Join(touched, " "))
 }

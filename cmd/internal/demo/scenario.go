@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -226,7 +228,7 @@ func (d *demo) shipGood(ctx context.Context) error {
 		}
 		s := d.newest()
 		over := s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.1" && s.Rollout.Final
-		return m.err != nil || (over && s.Rollout.Status != "done") || (over && !m.leaderless && d.count("1.1") == d.o.Robots)
+		return m.err != nil || (over && s.Rollout.Status != order.Finished.String()) || (over && !m.leaderless && d.count("1.1") == d.o.Robots)
 	})
 	if err == nil {
 		err = m.err
@@ -253,15 +255,15 @@ func (d *demo) sayRollout(version string) {
 			continue
 		}
 		switch a.Phase {
-		case "fetching":
+		case member.Fetching.String():
 			fetching++
 			permille += int(a.Progress)
-		case "reverting", "reverted":
+		case member.Reverting.String(), member.Reverted.String():
 			back++
 		}
 	}
 	line := fmt.Sprintf("%s is %s in %s", version, s.Rollout.Status, s.Rollout.Stage)
-	if s.Rollout.Wave > 0 && s.Rollout.Stage == "wave" {
+	if s.Rollout.Wave > 0 && s.Rollout.Stage == order.Wave.String() {
 		line += fmt.Sprintf(" %d", s.Rollout.Wave)
 	}
 	if s.Rollout.Final {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -140,7 +142,7 @@ func (d *demo) gather(all map[string]records) {
 
 // ran reports whether a robot in this phase has given control to the release.
 func ran(phase string) bool {
-	return slices.Contains([]string{"trial", "committed", "reverting", "reverted"}, phase)
+	return slices.Contains([]string{member.Trial.String(), member.Committed.String(), member.Reverting.String(), member.Reverted.String()}, phase)
 }
 
 // check holds the story against the records.
@@ -153,7 +155,7 @@ func (d *demo) check(all map[string]records) {
 	for _, name := range d.order {
 		digests[d.summary.Running[name]]++
 		if slices.ContainsFunc(all[name].events, func(e node.Event) bool {
-			return e.Kind == "phase" && e.Release == "1.1" && e.Phase == "committed"
+			return e.Kind == "phase" && e.Release == "1.1" && e.Phase == member.Committed.String()
 		}) {
 			took++
 		}
@@ -168,8 +170,8 @@ func (d *demo) check(all map[string]records) {
 	fact(on11 == d.o.Robots && len(digests) == 1, "every robot runs 1.1 now, with one hash", "%v", digests)
 	fact(len(d.summary.Killed) == 3, "operator, a downloading robot and the leader were killed on the way", "%s", strings.Join(d.summary.Killed, ", "))
 	fact(len(d.summary.Leaders) >= 2, "another robot led after the leader was killed", "leaders %s", strings.Join(d.summary.Leaders, " → "))
-	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Status == "reverted", "the rollout of 1.2 was taken back", "status %s", statusOf(s))
-	fact(s.Rollout != nil && s.Rollout.Stage == "canary", "it was stopped at the canary", "stage %s", stageOf(s))
+	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Status == order.Reverted.String(), "the rollout of 1.2 was taken back", "status %s", statusOf(s))
+	fact(s.Rollout != nil && s.Rollout.Stage == order.Canary.String(), "it was stopped at the canary", "stage %s", stageOf(s))
 	canaries := d.canaries()
 	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "no robot but the canaries ever ran 1.2",
 		"ran on %s; canaries %s", strings.Join(d.summary.TouchedByBad, " "), strings.Join(canaries, " "))

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 )
@@ -234,7 +235,7 @@ func (t *trial) runs(ctx context.Context, version string) error {
 			switch a := t.robots[name].app(); {
 			case a.LastExit != "":
 				ended = name + "'s program ended: " + a.LastExit
-			case a.Phase == "reverted" && a.Release != nil && a.Release.Version == version:
+			case a.Phase == member.Reverted.String() && a.Release != nil && a.Release.Version == version:
 				ended = name + " did not keep it: " + a.Reason
 			}
 		}

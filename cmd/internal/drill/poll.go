@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -37,7 +38,7 @@ func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Sta
 func ReportOf(all []node.NodeView, robot, component string) (out node.ReportView) {
 	for _, n := range all {
 		for _, rep := range n.Reports {
-			if string(n.ID) == robot && n.State == "alive" && rep.Component == component {
+			if string(n.ID) == robot && n.State == gossip.Alive.String() && rep.Component == component {
 				out = rep
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -105,7 +106,7 @@ func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
 	r := b.r
 	switch stage := r.Stage; {
 	case bench.RolledBack(r):
-	case r.Status == "reverting":
+	case r.Status == order.RollingOff.String():
 		return false, problem.New(api.Refused, operator.NextStep(r), "%s", r.Text)
 	case !b.plan.HIL:
 		return false, problem.New(api.Refused, fmt.Sprintf("let it go on; or take it back with starling rollback %d, then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
@@ -114,7 +115,7 @@ func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
 		return false, problem.New(api.Refused, "starling rollout explain says how to bring that; then type this again", "rollout %d waits for the result of its simulation first", r.ID)
 	case stage != order.HIL.String() && stage != order.Verify.String():
 		return true, nil
-	case r.Status == "held" && !bench.IsHeld(r):
+	case r.Status == order.Held.String() && !bench.IsHeld(r):
 		return false, problem.New(api.Refused, fmt.Sprintf("starling rollout resume %d, then type this again", r.ID), "%s", r.Text)
 	}
 	if err := b.flags.LoadFile(b.flags.File); err != nil {
@@ -178,7 +179,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		}
 		instead := "; or take it off the bench: starling node label " + id + " role="
 		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
-		case n.State != "alive":
+		case n.State != gossip.Alive.String():
 			return problem.New(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, sight.StateWords(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
 			return problem.New(api.Refused, "starling pin "+id+" --clear"+instead, "%s of the bench is pinned", id)
@@ -213,8 +214,8 @@ func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, r
 	unsure := ""                        // one of these that robots beyond the bench may have
 	for _, l := range append(above, release) {
 		i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == l.Digest && (b.r == nil || r.ID != b.r.ID) })
-		moves[l.Digest] = l == release || i < 0 || history[i].Status != "done"
-		if i >= 0 && moves[l.Digest] && history[i].Status != "reverted" && history[i].Stage != order.HIL.String() {
+		moves[l.Digest] = l == release || i < 0 || history[i].Status != order.Finished.String()
+		if i >= 0 && moves[l.Digest] && history[i].Status != order.Reverted.String() && history[i].Stage != order.HIL.String() {
 			unsure = l.Version
 		}
 	}
@@ -238,7 +239,7 @@ func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, r
 // spent says why the rollout, which this run has not started, cannot bring the release to every robot of the
 // bench any more; "" if it can, or has.
 func (b *benchRun) spent(ctx context.Context) (why string, err error) {
-	if b.r.Status == "held" && !strings.Contains(b.r.Reason, bench.ReasonOver) {
+	if b.r.Status == order.Held.String() && !strings.Contains(b.r.Reason, bench.ReasonOver) {
 		return "it has a failed result, and robots try a release once in a rollout", nil
 	}
 	_, err = b.await(ctx, b.turnsEnd(), true, func(all []node.NodeView) bool {
@@ -251,7 +252,7 @@ func (b *benchRun) spent(ctx context.Context) (why string, err error) {
 		}
 		for _, id := range b.robots {
 			rep := drill.ReportOf(all, id, b.component)
-			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != "trial" && !failedWith(rep, b.release.Ref()) {
+			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != member.Trial.String() && !failedWith(rep, b.release.Ref()) {
 				why = id + " has missed its turn"
 			}
 		}

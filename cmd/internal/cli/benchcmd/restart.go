@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -34,7 +35,7 @@ func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: bench.Truncate(reason, bench.MaxReason)}); err != nil {
 		return err
 	}
-	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == "reverting" })
+	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == order.RollingOff.String() })
 	if err == nil && !bench.RolledBack(b.r) { // somebody was sooner, and means it
 		b.blocking = false
 		return b.stillOurs(b.v.Status)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -51,7 +52,7 @@ func (b *benchRun) stillOurs(s *node.Status) error {
 	switch {
 	case s.Halted:
 		return problem.New(api.Refused, "when that is over: starling freeze --clear, and type this again", "the bench run is given up, for updates are frozen: %s", s.Halt)
-	case r.Final || r.Status == "reverting" || r.Status == "held" && r.Reason != b.heldFor || r.Stage != order.HIL.String() && r.Stage != order.Verify.String():
+	case r.Final || r.Status == order.RollingOff.String() || r.Status == order.Held.String() && r.Reason != b.heldFor || r.Stage != order.HIL.String() && r.Stage != order.Verify.String():
 		return problem.New(api.Refused, "starling rollout explain", "the bench run is given up, for its rollout does not wait for it any more: %s", r.Text)
 	}
 	return nil
@@ -126,14 +127,14 @@ func keeps(rep node.ReportView, release manifest.Ref) bool {
 		return false
 	}
 	if rep.Release.Ref().Digest != release.Digest {
-		return rep.Phase == "reverted"
+		return rep.Phase == member.Reverted.String()
 	}
-	return rep.Phase == "committed" && rep.Result != "failed" && rep.Result != "deferred"
+	return rep.Phase == member.Committed.String() && rep.Result != member.Failed.String() && rep.Result != member.Deferred.String()
 }
 
 // failedWith reports whether a robot has given a release up, or is not well with it.
 func failedWith(rep node.ReportView, release manifest.Ref) bool {
-	return rep.Release.Ref().Digest == release.Digest && rep.Result == "failed" && rep.Phase != "reverting"
+	return rep.Release.Ref().Digest == release.Digest && rep.Result == member.Failed.String() && rep.Phase != member.Reverting.String()
 }
 
 func reportWords(rep node.ReportView) string {

@@ -26,7 +26,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -42,7 +44,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == "alive" }); i >= 0 {
+	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == gossip.Alive.String() }); i >= 0 {
 		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen on %s, and the drill would end that", all.Nodes[i].ID)
 	}
 	// The counters are the next two, and not the time: a true freeze is above them, wherever and whenever it was given.
@@ -67,7 +69,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	}
 	took, on := since(began), 0
 	for _, n := range all.Nodes {
-		if n.Role == member.Robot.String() && !n.Revoked && n.State == "alive" {
+		if n.Role == member.Robot.String() && !n.Revoked && n.State == gossip.Alive.String() {
 			if on++; !slices.Contains(out.Told, string(n.ID)) {
 				r.saw(false, "%s has not answered: starling node show %[1]s", n.ID)
 			} else if !slices.Contains(out.Apart, string(n.ID)) {
@@ -90,7 +92,9 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	}
 	plain.Fprintf(r.c.Err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
 	if _, err := drill.Poll(ctx, r.v.Client, time.Time{}, func(_ *node.Status, all []node.NodeView) bool {
-		return slices.ContainsFunc(all, func(n node.NodeView) bool { return n.ID == q.Leader && n.State != "alive" && n.State != "suspect" })
+		return slices.ContainsFunc(all, func(n node.NodeView) bool {
+			return n.ID == q.Leader && n.State != gossip.Alive.String() && n.State != gossip.Suspect.String()
+		})
 	}); err != nil {
 		return err
 	}
@@ -189,7 +193,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 	}
 	began, now, rep := time.Now(), started, node.ReportView{}
 	back := func() bool {
-		return rep.Phase == "reverted" && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
+		return rep.Phase == member.Reverted.String() && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
 	}
 	_, err = drill.Poll(ctx, r.v.Client, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
 		now, rep = cmp.Or(operator.LatestRollout(s, started.ID), now), drill.ReportOf(all, r.arg, r.component)
@@ -197,7 +201,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 	})
 	if err == nil {
 		r.saw(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
-		r.saw(now.Status == "reverted", "the swarm has taken it back: %s", now.Text)
+		r.saw(now.Status == order.Reverted.String(), "the swarm has taken it back: %s", now.Text)
 	}
 	if !now.Final { // the robot must not meet it when it is at work again
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -163,7 +164,7 @@ func (r *logReader) isThere(ctx context.Context) bool { return isHeard(ctx, r.cl
 func isHeard(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
-		return string(m.ID) == name && !m.Revoked && (m.State == "alive" || m.State == "suspect")
+		return string(m.ID) == name && !m.Revoked && (m.State == gossip.Alive.String() || m.State == gossip.Suspect.String())
 	})
 }
 

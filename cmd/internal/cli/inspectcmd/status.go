@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -145,7 +146,7 @@ func hereRows(s *node.Status) [][]string {
 		switch {
 		case here.Stopped != "":
 			text = fmt.Sprintf("%s does not run, though %s may: %s", here.Name, here.Running, here.Stopped)
-		case here.Reason != "" && (here.Phase != "committed" || here.Result == "failed"):
+		case here.Reason != "" && (here.Phase != member.Committed.String() || here.Result == member.Failed.String()):
 			text += ": " + here.Reason
 		}
 		rows = append(rows, []string{"here", text})

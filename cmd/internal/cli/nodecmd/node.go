@@ -63,7 +63,7 @@ func sayNodes(c *cli.Env, all *node.Nodes) {
 // phaseWords are a report's phase, with how far it is.
 func phaseWords(r *node.ReportView) string {
 	switch {
-	case r.Phase == "fetching":
+	case r.Phase == member.Fetching.String():
 		return "fetching " + cli.FormatPermille(int(r.Progress))
 	case r.TrialWaits():
 		return "trial (not running)"
@@ -157,7 +157,7 @@ func reportRows(r *node.ReportView) [][]string {
 	} else {
 		what += ", phase " + phase
 	}
-	if r.Result != "unknown" && r.Result != "" {
+	if r.Result != member.Unknown.String() && r.Result != "" {
 		what += ", result " + r.Result
 	}
 	rows := [][]string{

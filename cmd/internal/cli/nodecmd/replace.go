@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -114,7 +115,7 @@ func replaceQuestion(old *node.NodeView, last bool) string {
 	if last {
 		text = "Without it too few deciding robots are left, and the swarm must be started anew. " + text
 	}
-	if old.State == "alive" {
+	if old.State == gossip.Alive.String() {
 		text = string(old.ID) + " is on. " + text
 	}
 	return text

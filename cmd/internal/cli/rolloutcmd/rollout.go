@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -64,7 +65,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 
 // whyWords is why a rollout has its status.
 func whyWords(r *node.RolloutView) string {
-	if r.Reason == "" && r.Status == "done" {
+	if r.Reason == "" && r.Status == order.Finished.String() {
 		return "every stage passed"
 	}
 	return cli.OrDash(r.Reason)
@@ -228,7 +229,7 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 	return c.Result(watchcmd.NewRolloutResult(r), func() {
 		c.Print("%s", r.Text)
 		switch {
-		case r.Status == "held":
+		case r.Status == order.Held.String():
 			c.Hint("to go on: starling rollout resume; to take it back: starling rollback")
 		case !r.Final:
 			c.Hint("starling rollout watch %d", r.ID)

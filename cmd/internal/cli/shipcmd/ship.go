@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -145,7 +146,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if detach {
 		return c.Result(watchcmd.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
 	}
-	r, err = watchcmd.Follow(ctx, c, v.Client, r.ID, []string{"held"})
+	r, err = watchcmd.Follow(ctx, c, v.Client, r.ID, []string{order.Held.String()})
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ type downloadProgress struct {
 // downloading reports whether a robot downloads the rollout's release, according to its last report.
 func downloading(n *node.NodeView, r *node.RolloutView) bool {
 	rep := reportOn(n, r)
-	return rep != nil && rep.Phase == "fetching"
+	return rep != nil && rep.Phase == member.Fetching.String()
 }
 
 // update takes the newest reports. It returns nil if no robot downloads.
@@ -59,7 +59,7 @@ func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgre
 			e := d.estimate(n.ID, rep, all.Time)
 			p.add(n.ID, e, size)
 			permille, allKnown = int(rep.Progress), allKnown && e.Left > 0
-		case rep == nil || d.robots[n.ID] == nil || rep.Phase == "idle": // idle: it gave up
+		case rep == nil || d.robots[n.ID] == nil || rep.Phase == member.Idle.String(): // idle: it gave up
 			continue
 		}
 		counted++

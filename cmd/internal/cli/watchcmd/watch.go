@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -26,11 +27,11 @@ import (
 // codeOf is how a rollout with this status lets a wait end.
 func codeOf(status string) api.Code {
 	switch status {
-	case "done":
+	case order.Finished.String():
 		return api.Done
-	case "held":
+	case order.Held.String():
 		return api.Waiting
-	case "running", "reverting":
+	case order.Running.String(), order.RollingOff.String():
 		return api.TimedOut
 	}
 	return api.Halted
@@ -39,7 +40,7 @@ func codeOf(status string) api.Code {
 // OutcomeOf returns nil if a rollout has completed on all robots, and otherwise the program's
 // outcome.
 func OutcomeOf(r *node.RolloutView) error {
-	if r.Status == "done" && len(r.Missing) > 0 {
+	if r.Status == order.Finished.String() && len(r.Missing) > 0 {
 		return problem.Outcome{api.Missing}
 	}
 	if code := codeOf(r.Status); code != api.Done {
@@ -213,7 +214,7 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 		w.c.PrintJSONLine(NewRolloutResult(r))
 		return
 	}
-	colour := map[string]string{"done": cli.Green, "held": cli.Yellow, "reverting": cli.Red, "reverted": cli.Red}[r.Status]
+	colour := map[string]string{order.Finished.String(): cli.Green, order.Held.String(): cli.Yellow, order.RollingOff.String(): cli.Red, order.Reverted.String(): cli.Red}[r.Status]
 	w.say("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
 }
 
@@ -316,7 +317,7 @@ that are off, held or failed do not run it yet; 3 taken back or given up; 4 held
 }
 
 // rolloutStates are the statuses that can be waited for.
-var rolloutStates = []string{"running", "held", "reverting", "done", "reverted", "aborted", "expired", "superseded"}
+var rolloutStates = []string{order.Running.String(), order.Held.String(), order.RollingOff.String(), order.Finished.String(), order.Reverted.String(), order.Aborted.String(), order.Expired.String(), order.Superseded.String()}
 
 func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 	cl, err := c.Client()
@@ -345,7 +346,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 
 // HintNext prints the next step after a rollout has ended.
 func HintNext(c *cli.Env, r *node.RolloutView) {
-	if r.Status != "done" {
+	if r.Status != order.Finished.String() {
 		c.Hint("why: starling rollout show %d", r.ID) // explain is about the one that is shown, which may be another
 		return
 	}
@@ -356,9 +357,9 @@ func HintNext(c *cli.Env, r *node.RolloutView) {
 func HintMissing(c *cli.Env, r *node.RolloutView) {
 	switch {
 	case len(r.Missing) == 0:
-	case r.Status == "done" && r.Counts != nil && r.Counts.Apart > 0:
+	case r.Status == order.Finished.String() && r.Counts != nil && r.Counts.Apart > 0:
 		c.Hint("they keep what they run, for the rollout was for some robots only; to bring it to them: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
-	case r.Status != "done":
+	case r.Status != order.Finished.String():
 		c.Hint("why one does not go back: starling rollout explain %s", r.Missing[0])
 	default:
 		c.Hint("they follow by themselves when they can; why one does not: starling rollout explain %s", r.Missing[0])
