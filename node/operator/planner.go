@@ -6,7 +6,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -121,7 +120,7 @@ func (p *Planner) checkConflicts(c *rollout.Choice) error {
 func (p *Planner) unavailable(component string) (set member.Set) {
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
-		offline := n.State != gossip.Alive.String() && n.State != gossip.Suspect.String() && !planted.Is("plan-the-absent")
+		offline := !isOnline(n) && !planted.Is("plan-the-absent")
 		if offline || n.Labels[member.PinLabel(component)] != "" {
 			set = set.With(int(n.Index))
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -84,4 +85,9 @@ func (s Swarm) robot(name string) *member.Member {
 		return m
 	}
 	return nil
+}
+
+// isOnline reports whether gossip considers a member alive or only suspect.
+func isOnline(n *node.NodeView) bool {
+	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -64,7 +63,7 @@ func away(all *node.Nodes, p *rollout.Preview) []string {
 	in := taking(p)
 	var out []string
 	for _, w := range all.Nodes {
-		if in.Has(int(w.Index)) && w.State != gossip.Alive.String() && w.State != gossip.Suspect.String() {
+		if in.Has(int(w.Index)) && !isOnline(&w) {
 			out = append(out, string(w.ID))
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -189,7 +188,7 @@ func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool
 
 // acts reports whether a robot does soon, and by itself, what the swarm decides.
 func acts(n *node.NodeView) bool {
-	return (n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
+	return isOnline(n) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
 }
 
 // staysBehind reports whether a robot does not follow after the end of a rollout: it has thrown out the

@@ -31,7 +31,7 @@ import (
 // A bench run is made of what every swarm does. A rollout in its bench stage installs the release on
 // the bench; taking it back is the way back, the very one that the field would take; the same plan,
 // started again, installs it again and lifts the block. How far a run has come stands in the reasons
-// of these plans and words (bench_rollout.go), so it keeps no file, and goes on from any laptop.
+// of these plans and words (see package bench), so it keeps no file, and goes on from any laptop.
 
 // Schema identifies a Result in JSON.
 const Schema = "starling.bench/v1"
@@ -125,7 +125,7 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 	if err := b.c.Result(b.result(), b.say); err != nil || b.record.Passed {
 		return err
 	}
-	return problem.Outcome{api.Failed}
+	return problem.Outcome{Code: api.Failed}
 }
 
 func (b *benchRun) ask() error {

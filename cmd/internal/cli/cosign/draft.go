@@ -128,7 +128,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 		return nil, err
 	}
 	before.Holders = base.Keyring().Holders // the first change gives the first keys their names
-	after := &keystore.People{change.Keyring}
+	after := &keystore.People{Keyring: change.Keyring}
 	for k, name := range after.Holders {
 		if before.Holders[k] == "" {
 			before.Holders[k] = name

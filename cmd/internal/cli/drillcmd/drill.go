@@ -150,7 +150,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 	}
 	err = c.Result(r.record, func() { c.Print("drill %s: %s; its signed record is %s", name, r.record.Result(), file) })
 	if err == nil && !r.record.Passed {
-		return problem.Outcome{api.Failed}
+		return problem.Outcome{Code: api.Failed}
 	}
 	return err
 }
@@ -211,7 +211,7 @@ func drillList(c *cli.Env) *cobra.Command {
 			if err := c.Result(out, func() { sayDrills(c, out) }); err != nil || len(out.Unsigned) == 0 {
 				return err
 			}
-			return problem.Outcome{api.BadSignature}
+			return problem.Outcome{Code: api.BadSignature}
 		},
 	}
 }

@@ -97,7 +97,7 @@ Each is tried once; the exit code is 1 if one fails.`,
 			err := cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.AlertTest, error) {
 				t, err := cl.TestAlerts(ctx)
 				if err == nil && slices.ContainsFunc(t.Ways, func(w api.AlertWay) bool { return w.Error != "" }) {
-					failed = problem.Outcome{api.Failed}
+					failed = problem.Outcome{Code: api.Failed}
 				}
 				return t, err
 			}, func(t *api.AlertTest) { sayAlertTest(c, t) })

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -96,7 +95,7 @@ func (r *logReader) run(ctx context.Context, follow bool) error {
 		r.c.Note("%s has no lines to show", all.Node)
 	}
 	if slices.ContainsFunc(all.Logs, func(l node.LogPage) bool { return l.Failed }) {
-		return problem.Outcome{api.Failed}
+		return problem.Outcome{Code: api.Failed}
 	}
 	return nil
 }
@@ -164,7 +163,7 @@ func (r *logReader) isThere(ctx context.Context) bool { return isHeard(ctx, r.cl
 func isHeard(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
-		return string(m.ID) == name && !m.Revoked && (m.State == gossip.Alive.String() || m.State == gossip.Suspect.String())
+		return string(m.ID) == name && !m.Revoked && cli.IsOnline(&m)
 	})
 }
 

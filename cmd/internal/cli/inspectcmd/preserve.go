@@ -134,7 +134,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if !checked.SignedByNode {
 		p.c.Hint("when %s is back, soon, for its logs rotate: starling preserve %s", p.name, p.name)
 	}
-	return problem.Outcome{api.Partly}
+	return problem.Outcome{Code: api.Partly}
 }
 
 func (p *preservation) taken() error {

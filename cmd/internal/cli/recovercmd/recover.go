@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -140,7 +139,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	var seated, others []order.Voter
 	for _, n := range nodes {
 		m := v.Roster.At(n.Index)
-		switch here := n.Self || n.State == gossip.Alive.String() || n.State == gossip.Suspect.String(); {
+		switch here := n.Self || cli.IsOnline(&n); {
 		case m == nil || m.Labels[node.SpareLabel] != "":
 			continue
 		case !here:

@@ -142,7 +142,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) err
 	}); err != nil || out.Good {
 		return err
 	}
-	return problem.Outcome{api.Failed}
+	return problem.Outcome{Code: api.Failed}
 }
 
 // dryRun returns the error with which a build would refuse a release of these variants, if any.

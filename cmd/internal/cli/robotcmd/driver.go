@@ -108,7 +108,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	}); err != nil || out.Good {
 		return err
 	}
-	return problem.Outcome{api.Failed}
+	return problem.Outcome{Code: api.Failed}
 }
 
 // sayClause prints a clause once it has been played.

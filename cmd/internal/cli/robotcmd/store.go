@@ -84,7 +84,7 @@ exit code is 8 if something is damaged.`,
 			if err := c.Result(s, func() { saySums(c, s) }); err != nil || s.OK {
 				return err
 			}
-			return problem.Outcome{api.BadSignature}
+			return problem.Outcome{Code: api.BadSignature}
 		},
 	}
 }

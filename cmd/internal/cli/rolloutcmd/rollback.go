@@ -113,7 +113,7 @@ func watchBack(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutV
 		return err
 	}
 	if len(r.Missing) > 0 {
-		return problem.Outcome{api.Missing}
+		return problem.Outcome{Code: api.Missing}
 	}
 	if r.Counts == nil { // another one is shown: only robots tell whether they are back
 		return awaitLeft(ctx, c, cl, r.Component, r.Release.Ref())
@@ -134,5 +134,5 @@ func awaitLeft(ctx context.Context, c *cli.Env, cl *api.Client, component string
 	}
 	c.Note("%d still run %s: %s", len(left), was.Version, strings.Join(left, ", "))
 	c.Hint("why one does not go back: starling rollout explain %s", left[0])
-	return problem.Outcome{api.Missing}
+	return problem.Outcome{Code: api.Missing}
 }

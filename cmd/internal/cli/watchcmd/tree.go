@@ -101,7 +101,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	}
 	if err != nil && end.Left {
 		c.Print("%s", problem.Of(err).Reason) // that is no error
-		return nil, problem.Outcome{api.Interrupted}
+		return nil, problem.Outcome{Code: api.Interrupted}
 	}
 	return r, err
 }

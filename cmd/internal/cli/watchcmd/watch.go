@@ -41,10 +41,10 @@ func codeOf(status string) api.Code {
 // outcome.
 func OutcomeOf(r *node.RolloutView) error {
 	if r.Status == order.Finished.String() && len(r.Missing) > 0 {
-		return problem.Outcome{api.Missing}
+		return problem.Outcome{Code: api.Missing}
 	}
 	if code := codeOf(r.Status); code != api.Done {
-		return problem.Outcome{code}
+		return problem.Outcome{Code: code}
 	}
 	return nil
 }
