@@ -12,20 +12,21 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/model"
 )
 
 // What a person at one robot, or at the laptop, sees and can do once a release has
 // arrived.
 func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 	s := newSwarm(t, 1, "1.0.0")
-	s.wait("the robot takes part", func() bool { return s.robots[0].taking() })
+	s.wait("the robot takes part", func() bool { return s.robots[0].cluster.IsReady() })
 	require.NoError(t, s.op.Begin(s.ctx, 2))
 	s.wait("1.0.0 everywhere", s.all("1.0.0"))
 	r := s.robots[0]
 
 	s.wait("the laptop heard of it", func() bool {
 		w, err := s.op.NodeByID("r01")
-		return err == nil && w.report("app") != nil && w.report("app").Phase == member.Committed.String()
+		return err == nil && model.ReportOf(w, "app") != nil && model.ReportOf(w, "app").Phase == member.Committed.String()
 	})
 	seeds := s.op.Status().Seeds
 	require.Len(t, seeds, 1)
@@ -62,7 +63,7 @@ func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 
 	// Whatever holds the images' lock keeps the watchdog from hearing that all is well.
 	held, done := make(chan struct{}), make(chan struct{})
-	go r.cache.Refs.Unless(manifest.Digest{}, func() error { //nolint:errcheck // it returns none
+	go r.images.Cache.Refs.Unless(manifest.Digest{}, func() error { //nolint:errcheck // it returns none
 		close(held)
 		<-done
 		return nil
@@ -80,7 +81,7 @@ func TestManyRevocationsWarnOfRobotsThatLookDead(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, gossip.MaxKeys)
 	for _, m := range s.robots {
-		s.wait("it has joined", m.taking)
+		s.wait("it has joined", m.cluster.IsReady)
 	}
 	for i, m := range s.robots {
 		r, err := s.op.Revoke(s.ctx, member.ID(m.cfg.Name))

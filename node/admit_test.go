@@ -9,32 +9,38 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // What voters say to each other nobody else may say, though it belongs to the swarm; a
 // stranger may ask an operator's node to join, and nothing else.
 func TestWhoMaySpeakWhat(t *testing.T) {
-	voting, plain, gone, stranger := envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t))
-	n := &Node{keeper: &verified.Keeper{}, voter: &voter{}, ready: make(chan struct{})}
-	n.keeper.Show(verified.View{
+	voting, plain, gone, stranger := envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t))
+	n := assemble(Config{Dir: t.TempDir()}, cluster.Timing{})
+	n.cluster.Keeper = &verified.Keeper{}
+	const raft, sign = "/starling/raft/1", "/starling/sign/1"
+	n.cluster.Keeper.Show(verified.View{
 		Swarm: "orchard",
 		Roster: &member.Roster{Members: []member.Member{
 			{Index: 0, ID: "r00", Key: voting}, {Index: 1, ID: "r01", Key: plain}, {Index: 2, ID: "r02", Key: gone, Revoked: true},
 		}},
 		Electorate: &order.Electorate{Voters: []order.Voter{{Member: 0, Key: voting}, {Member: 2, Key: gone}}},
 	})
-	require.ErrorIs(t, n.admit(voting, raftProtocol), errNotReady)
-	close(n.ready)
-	for _, protocol := range []string{raftProtocol, signProtocol, reportProtocol, armProtocol, haltProtocol, join.MetaProtocol, join.DocumentProtocol} {
-		votersOnly := protocol == raftProtocol || protocol == signProtocol
-		require.NoError(t, n.admit(voting, protocol), protocol)
-		require.Equal(t, votersOnly, errors.Is(n.admit(plain, protocol), errStranger), protocol)
-		require.ErrorIs(t, n.admit(gone, protocol), errStranger, protocol)
-		require.ErrorIs(t, n.admit(stranger, protocol), errStranger, protocol)
+	require.ErrorIs(t, n.rpc.Admit(voting, raft), model.ErrStarting)
+	n.cluster.MarkReady()
+	for _, protocol := range []string{raft, sign, reports.BatchProtocol, voter.ArmProtocol, "/starling/halt/1", join.MetaProtocol, join.DocumentProtocol} {
+		votersOnly := protocol == raft || protocol == sign
+		require.NoError(t, n.rpc.Admit(voting, protocol), protocol)
+		require.Equal(t, votersOnly, errors.Is(n.rpc.Admit(plain, protocol), model.ErrStranger), protocol)
+		require.ErrorIs(t, n.rpc.Admit(gone, protocol), model.ErrStranger, protocol)
+		require.ErrorIs(t, n.rpc.Admit(stranger, protocol), model.ErrStranger, protocol)
 	}
-	require.ErrorIs(t, n.admit(stranger, join.Protocol), errStranger, "this is no operator's node")
-	n.operator = &operator{}
-	require.NoError(t, n.admit(stranger, join.Protocol))
+	require.ErrorIs(t, n.rpc.Admit(stranger, join.Protocol), model.ErrStranger, "this is no operator's node")
+	n.cluster.OperatorNode = true
+	require.NoError(t, n.rpc.Admit(stranger, join.Protocol))
 }

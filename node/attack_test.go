@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -26,7 +27,7 @@ import (
 func (s *swarm) everybody(what string, cond func(*member0) bool) {
 	s.t.Helper()
 	s.wait(what, func() bool {
-		return !slices.ContainsFunc(append([]*member0{s.op}, s.robots...), func(m *member0) bool { return !m.taking() || !cond(m) })
+		return !slices.ContainsFunc(append([]*member0{s.op}, s.robots...), func(m *member0) bool { return !m.cluster.IsReady() || !cond(m) })
 	})
 }
 
@@ -38,8 +39,8 @@ func (s *swarm) freeze(counter uint64, halted bool) error {
 
 // rotateStolen does what starling key rotate operator --stolen does.
 func (s *swarm) rotateStolen() {
-	s.operator = newKey(s.t)
-	v := s.op.keeper.View()
+	s.operator = NewKey(s.t)
+	v := s.op.cluster.View()
 	b, err := trust.RotateRoot(v.Trust.Bundle(), trust.RootChange{Operator: []envelope.Key{envelope.KeyOf(s.operator)}}, s.signers(), time.Now())
 	require.NoError(s.t, err)
 	set, err := trust.Open(v.Root, b, nil, time.Time{})
@@ -59,21 +60,21 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 
-	v, key := s.op.keeper.View(), make([]byte, gossip.KeyBytes)
-	roster := nextRoster(v.Roster)
+	v, key := s.op.cluster.View(), make([]byte, gossip.KeyBytes)
+	roster := new(*v.Roster)
 	roster.Epoch, roster.GossipKey, roster.GossipProof = math.MaxUint64, math.MaxUint32, manifest.Sum(key)
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), roster).Sign(s.operator)
-	g := v.NextGenesis([]order.Voter{{Member: 77, Key: envelope.KeyOf(newKey(t)), Server: "nobody"}}, "mine")
+	g := v.NextGenesis([]order.Voter{{Member: 77, Key: envelope.KeyOf(NewKey(t)), Server: "nobody"}}, "mine")
 	o := &g.Order
 	o.Generation, o.Rollouts, o.Level, o.Time = math.MaxUint32, math.MaxUint64, 99, time.Now().AddDate(100, 0, 0).Unix()
 	o.Roster, o.Components = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}, slices.Clone(o.Components)
 	o.Components[0].Floor = math.MaxUint64
 	require.NoError(t, s.freeze(math.MaxUint64, true))
-	require.NoError(t, s.robots[0].keeper.Offer(s.ctx, &join.MetaReply{
+	require.NoError(t, s.robots[0].cluster.Keeper.Offer(s.ctx, &join.MetaReply{
 		Genesis: g.Seal().Sign(s.operator).Encode(), Roster: e.Encode(), GossipKeys: [][]byte{key}, GossipKey: roster.GossipKey,
 	}))
 	s.everybody("all go by the thief", func(m *member0) bool {
-		v := m.keeper.View()
+		v := m.cluster.View()
 		return v.Halted && v.Generation() == math.MaxUint32 && v.GossipKey == math.MaxUint32
 	})
 	require.ErrorIs(t, s.freeze(halt.CounterAt(time.Now()), false), halt.ErrOld)
@@ -81,10 +82,10 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	require.ErrorContains(t, err, "key rotate operator --stolen")
 
 	s.rotateStolen()
-	now := s.op.keeper.View()
-	require.EqualValues(t, 2*rootStride, now.Generation())
+	now := s.op.cluster.View()
+	require.EqualValues(t, 2_000_000, now.Generation(), "numbers restart at a million times the root's version")
 	s.everybody("all follow, still frozen", func(m *member0) bool {
-		v := m.keeper.View()
+		v := m.cluster.View()
 		return v.GenesisRef == now.GenesisRef && v.RosterRef == now.RosterRef && v.GossipKey == now.Roster.GossipKey && v.HaltCounter == now.HaltCounter && v.Halted
 	})
 	require.NoError(t, s.freeze(halt.CounterAt(time.Now().Add(time.Minute)), false))
@@ -93,21 +94,10 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("the canary runs it", func() bool {
-		return slices.ContainsFunc(s.robots, func(m *member0) bool { return m.Node.components[0].Status().Running.Version == "1.1.0" })
+		return slices.ContainsFunc(s.robots, func(m *member0) bool { return m.Node.programs.Components[0].Status().Running.Version == "1.1.0" })
 	})
 	for _, m := range s.robots {
-		require.Empty(t, m.view().Alarm)
-	}
-}
-
-// A start or a list of members that a key which stays has signed cannot begin again: robots would not take it.
-func TestTheLastNumberOfAKeyThatCountsIsSaid(t *testing.T) {
-	_, err := following(math.MaxUint32, math.MaxUint32, false, 2)
-	require.ErrorIs(t, err, errLastNumber)
-	for n, want := range map[uint64]uint64{7: 8, math.MaxUint32 / 2: math.MaxUint32/2 + 1, math.MaxUint32 - 1: 2 * rootStride} {
-		got, err := following(n, math.MaxUint32, true, 2)
-		require.NoError(t, err)
-		require.Equal(t, want, got, n)
+		require.Empty(t, m.cluster.ReadyView().Alarm)
 	}
 }
 
@@ -130,23 +120,23 @@ func TestAttackAsAFrozenMirror(t *testing.T) {
 	<-s.op.gone
 	for i, m := range pair { // they wake up elsewhere, and know nobody's address
 		for _, name := range []string{"peers", "ports"} {
-			require.NoError(t, os.RemoveAll(m.dir.Path(name)))
+			require.NoError(t, os.RemoveAll(m.cluster.Dir.Path(name)))
 		}
 		pair[i] = s.restart(m)
-		s.wait("it runs", pair[i].taking)
+		s.wait("it runs", pair[i].cluster.IsReady)
 	}
 	robot, mirror := pair[0], pair[1]
 	reach := func(m *member0) {
-		_, err := robot.Reach(s.ctx, m.packets.LocalAddr().String())
+		_, err := robot.Reach(s.ctx, m.discovery.Ports.Packets.LocalAddr().String())
 		require.NoError(t, err)
 	}
 	runs := func(version string) func() bool {
-		return func() bool { return robot.Node.components[0].Status().Running.Version == version }
+		return func() bool { return robot.Node.programs.Components[0].Status().Running.Version == version }
 	}
 	reach(mirror)
-	s.wait("it has asked the mirror", func() bool { return robot.pull(s.ctx, mirror.key(), "") == nil })
+	s.wait("it has asked the mirror", func() bool { return robot.syncer.Pull(s.ctx, mirror.cluster.Key(), "") == nil })
 	s.wait("it keeps its release", runs("1.0.0"))
-	require.Equal(t, "1.0.0", robot.view().Order.Component("app").Active.Version, "his gain: it knows of no other")
+	require.Equal(t, "1.0.0", robot.cluster.ReadyView().Order.Component("app").Active.Version, "his gain: it knows of no other")
 
 	reach(s.robots[0])
 	s.wait("it has the new one", runs("1.1.0"))
@@ -156,15 +146,15 @@ func TestAttackAsAFrozenMirror(t *testing.T) {
 func TestAttackWithTheInviteOfARevokedRobot(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, "1.0.0")
-	s.wait("joined", s.robots[0].taking)
+	s.wait("joined", s.robots[0].cluster.IsReady)
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base", NoVote: true, Uses: 2})
 	require.NoError(t, err)
 	cfg := loopback(filepath.Join(s.dir, "stolen"))
 	cfg.Name, cfg.Invite = "stolen", i
 	stolen := s.start(cfg)
-	s.wait("it has joined", stolen.taking)
-	place := stolen.view().Self
+	s.wait("it has joined", stolen.cluster.IsReady)
+	place := stolen.cluster.ReadyView().Self
 	s.kill(stolen)
 
 	r, err := s.op.Replace(s.ctx, "stolen", ReplaceRequest{})
@@ -172,19 +162,19 @@ func TestAttackWithTheInviteOfARevokedRobot(t *testing.T) {
 	require.Contains(t, r.Revoked.Text, "starling invite rm "+i.ID, "one use is left, for any key")
 	require.NoError(t, s.op.Renew(s.ctx))
 	other := s.addRobot("r02")
-	s.wait("another has joined", other.taking)
-	require.Equal(t, place, other.view().Self)
+	s.wait("another has joined", other.cluster.IsReady)
+	require.Equal(t, place, other.cluster.ReadyView().Self)
 
-	q, err := i.Request(stolen.key(), "stolen", platform(), 1)
+	q, err := i.Request(stolen.cluster.Key(), "stolen", model.Platform(), 1)
 	require.NoError(t, err)
-	answer, err := s.op.answerJoin(s.ctx, stolen.key(), q.Encode())
+	answer, err := s.op.rpc.Dispatch(s.ctx, stolen.cluster.Key(), join.Protocol, q.Encode())
 	require.NoError(t, err)
 	reply, err := join.DecodeReply(answer)
 	require.NoError(t, err)
 	require.Equal(t, join.KeyInUse, reply.Refusal)
-	require.Nil(t, s.op.keeper.View().Member(stolen.key()))
+	require.Nil(t, s.op.cluster.View().Member(stolen.cluster.Key()))
 
 	cfg = loopback(filepath.Join(s.dir, "honest"))
 	cfg.Name, cfg.Invite = "honest", i
-	s.wait("the other use counts", s.start(cfg).taking)
+	s.wait("the other use counts", s.start(cfg).cluster.IsReady)
 }

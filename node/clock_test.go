@@ -11,13 +11,14 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/admin"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 // An operator's node whose clock is more than a year past all that was signed writes no invite and
 // starts no generation, until a person has said that the clock is right.
 func TestAWrongClockSignsNothing(t *testing.T) {
-	key := newKey(t)
+	key := NewKey(t)
 	keys := []envelope.Key{envelope.KeyOf(key)}
 	signers := trust.Signers{Owner: []ed25519.PrivateKey{key}, Operator: []ed25519.PrivateKey{key}}
 	b, err := trust.Init(keys, 1, keys, signers, time.Now().Add(-verified.LongestRest-time.Hour))
@@ -41,7 +42,7 @@ func TestAWrongClockSignsNothing(t *testing.T) {
 	require.ErrorIs(t, err, verified.ErrClock)
 	require.ErrorContains(t, err, "it says "+time.Now().Format(time.DateOnly))
 	require.ErrorIs(t, n.Begin(ctx, 1), verified.ErrClock)
-	require.False(t, startsUnasked(n.view()))
+	require.False(t, admin.BootstrapsAutomatically(n.cluster.ReadyView()))
 	require.True(t, slices.ContainsFunc(n.Status().Warnings, func(w Warning) bool { return w.Code == "clock" }))
 
 	b, err = trust.RotateRoot(b, trust.RootChange{}, signers, time.Now())
@@ -50,6 +51,6 @@ func TestAWrongClockSignsNothing(t *testing.T) {
 	require.NoError(t, err)
 	_, err = n.Invite(ctx, InviteRequest{})
 	require.NoError(t, err)
-	require.True(t, startsUnasked(n.view()))
+	require.True(t, admin.BootstrapsAutomatically(n.cluster.ReadyView()))
 	require.NoError(t, n.Begin(ctx, 1))
 }

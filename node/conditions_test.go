@@ -3,43 +3,12 @@ package node
 import (
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 )
-
-func TestWhatConditionsLack(t *testing.T) {
-	now := time.Unix(1000, 0)
-	later := now.Add(time.Minute)
-	for name, tt := range map[string]struct {
-		need   []Condition
-		said   map[Condition]bool
-		closed string
-		at     time.Time
-		want   string
-	}{
-		"nothing is needed":     {nil, nil, "app: in the air", now, ""},
-		"nobody says":           {[]Condition{Charging}, nil, "", now, "nobody says that it is charging"},
-		"said yes":              {[]Condition{Charging}, map[Condition]bool{Charging: true}, "", now, ""},
-		"said no":               {[]Condition{Charging, Still}, map[Condition]bool{Charging: true, Still: false}, "", now, "not still"},
-		"the word has expired":  {[]Condition{Still}, map[Condition]bool{Still: true}, "", later, "nobody says that it is still"},
-		"a gate is closed":      {[]Condition{Idle}, nil, "app: in the air", now, "not idle (app: in the air)"},
-		"all gates are open":    {[]Condition{Idle}, nil, "", now, ""},
-		"several are not there": {[]Condition{Charging, Still, Idle}, nil, "app: x", now, "not idle (app: x), nobody says that it is charging or still"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c, err := newConditions(tt.need)
-			require.NoError(t, err)
-			c.say(tt.said, later)
-			require.Equal(t, tt.want, c.lacks(tt.need, tt.at, tt.closed))
-		})
-	}
-	_, err := newConditions([]Condition{"flying"})
-	require.ErrorIs(t, err, ErrConfig)
-}
 
 // A robot that must charge to fetch waits, and says so to all who ask; charging, it
 // installs.
@@ -57,7 +26,7 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 		st := m.Status()
 		return len(st.Here) == 1 && st.Here[0].Reason == component.Waits+"nobody says that it is charging"
 	})
-	id := string(m.view().ID)
+	id := string(m.cluster.ReadyView().ID)
 	s.wait("the operator's node knows why", func() bool {
 		x, err := s.op.Explain(id)
 		return err == nil && x.Code == "fetch_waits"
@@ -104,6 +73,6 @@ func (s *swarm) again(i int, change func(*Config)) *member0 {
 	<-m.gone
 	change(&m.cfg)
 	s.robots[i] = s.restart(m)
-	s.wait("it takes part again", s.robots[i].taking)
+	s.wait("it takes part again", s.robots[i].cluster.IsReady)
 	return s.robots[i]
 }

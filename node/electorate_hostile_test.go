@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,14 +17,12 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/electorate"
-	"github.com/starling-swarm/starling/node/internal/statedir"
-	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 // spare is a running robot without a seat.
 func (s *swarm) spare() *member0 {
 	for _, m := range s.robots {
-		if !m.view().Votes() {
+		if !m.cluster.ReadyView().Votes() {
 			return m
 		}
 	}
@@ -34,8 +32,8 @@ func (s *swarm) spare() *member0 {
 
 // seatOf is the seat that a member would have in the next electorate.
 func seatOf(m *member0, state *rollout.State) order.Voter {
-	v := m.view()
-	return order.Voter{Member: v.Self, Key: m.key(), Server: string(v.ID) + "-v" + itoa(int(state.Electorate.Version)+1)}
+	v := m.cluster.ReadyView()
+	return order.Voter{Member: v.Self, Key: m.cluster.Key(), Server: string(v.ID) + "-v" + strconv.Itoa(int(state.Electorate.Version)+1)}
 }
 
 // whileItLeads calls f with the leader until it succeeds. An error counts unless the lead
@@ -44,7 +42,7 @@ func (s *swarm) whileItLeads(f func(leader *member0) error) {
 	s.t.Helper()
 	for {
 		leader := s.voter(true)
-		r := leader.Node.voter.replica.Load()
+		r := leader.Node.voter.Replica()
 		term := r.Term()
 		err := f(leader)
 		if err == nil {
@@ -52,7 +50,7 @@ func (s *swarm) whileItLeads(f func(leader *member0) error) {
 		}
 		require.NoError(s.t, s.ctx.Err(), err)
 		moved := !r.IsLeader() || slices.ContainsFunc(s.robots, func(m *member0) bool {
-			other := m.Node.voter.replica.Load()
+			other := m.Node.voter.Replica()
 			return other != nil && other.Term() != term
 		})
 		if !moved && !errors.Is(err, context.DeadlineExceeded) {
@@ -63,9 +61,9 @@ func (s *swarm) whileItLeads(f func(leader *member0) error) {
 
 // prepare makes a member ready for a seat, as a leader may at any time.
 func (s *swarm) prepare(leader *member0, in order.Voter) error {
-	r := leader.Node.voter.replica.Load()
+	r := leader.Node.voter.Replica()
 	state := r.State()
-	a, err := leader.askSeat(s.ctx, in.Key, electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: in.Server})
+	a, err := leader.voter.RequestSeat(s.ctx, in.Key, electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: in.Server})
 	if err == nil && a.Server != in.Server {
 		err = errors.New(a.Refusal)
 	}
@@ -78,10 +76,10 @@ func (s *swarm) prepare(leader *member0, in order.Voter) error {
 // refuses asks a voter for its word for a change, and is an error unless it refuses
 // because of this.
 func (s *swarm) refuses(from, to *member0, c *rollout.SetVoters, because string) error {
-	state := from.Node.voter.replica.Load().State()
-	a, err := from.askSeat(s.ctx, to.key(), electorate.Request{Kind: electorate.Endorse, Generation: state.Generation, Version: state.Electorate.Version, Change: c})
+	state := from.Node.voter.Replica().State()
+	a, err := from.voter.RequestSeat(s.ctx, to.cluster.Key(), electorate.Request{Kind: electorate.Endorse, Generation: state.Generation, Version: state.Electorate.Version, Change: c})
 	if err == nil && (a.Endorsement != nil || !strings.Contains(a.Refusal, because)) {
-		err = fmt.Errorf("%s says %q and not %q, endorsed %v", to.view().ID, a.Refusal, because, a.Endorsement != nil)
+		err = fmt.Errorf("%s says %q and not %q, endorsed %v", to.cluster.ReadyView().ID, a.Refusal, because, a.Endorsement != nil)
 	}
 	return err
 }
@@ -89,11 +87,11 @@ func (s *swarm) refuses(from, to *member0, c *rollout.SetVoters, because string)
 // deafen makes a voter believe that it has not heard another one for an hour: a captured
 // leader may have seen to that by jamming it.
 func (m *member0) deafen(to *member0) {
-	r := m.Node.voter.liveness
+	r := m.Node.voter.Liveness
 	r.Reset()
-	r.Watch(&m.Node.voter.replica.Load().State().Electorate, time.Now().Add(-time.Hour))
+	r.Watch(&m.Node.voter.Replica().State().Electorate, time.Now().Add(-time.Hour))
 	for range 1000 {
-		r.Note(to.key(), electorate.Answer{}, time.Now())
+		r.Note(to.cluster.Key(), electorate.Answer{}, time.Now())
 	}
 }
 
@@ -106,9 +104,9 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	friend := s.spare()
 	s.whileItLeads(func(leader *member0) error {
-		honest, r := s.voter(false), leader.Node.voter.replica.Load()
+		honest, r := s.voter(false), leader.Node.voter.Replica()
 		state := r.State()
-		in, out := seatOf(friend, state), honest.view().Self
+		in, out := seatOf(friend, state), honest.cluster.ReadyView().Self
 		if err := s.prepare(leader, in); err != nil {
 			return err
 		}
@@ -117,7 +115,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 			if m == leader || m == friend {
 				continue
 			}
-			s.wait("it knows that the friend is prepared", func() bool { return m.Node.voter.replica.Load().Prepared(in) })
+			s.wait("it knows that the friend is prepared", func() bool { return m.Node.voter.Replica().Prepared(in) })
 			m.deafen(honest)
 			for _, ask := range []struct {
 				c       *rollout.SetVoters
@@ -133,8 +131,8 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 		if err := s.refuses(honest, leader, c, "only the leader may ask"); err != nil {
 			return err
 		}
-		c.Endorse(state, leader.priv)
-		c.Endorse(state, friend.priv)
+		c.Endorse(state, leader.cluster.PrivateKey)
+		c.Endorse(state, friend.cluster.PrivateKey)
 		err := r.Propose(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindSetVoters, Time: time.Now().Unix(), SetVoters: c})
 		if !errors.Is(err, consensus.ErrRefused) {
 			return fmt.Errorf("not refused: %w", err)
@@ -142,7 +140,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 		require.EqualValues(t, 1, r.State().Electorate.Version)
 
 		// One that does not vote invites nobody.
-		b, err := friend.askSeat(s.ctx, honest.key(), electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: "x-v2"})
+		b, err := friend.voter.RequestSeat(s.ctx, honest.cluster.Key(), electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: "x-v2"})
 		if err == nil {
 			require.Contains(t, b.Refusal, "does not vote")
 		}
@@ -164,7 +162,7 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 	var leader *member0
 	s.whileItLeads(func(l *member0) error {
 		leader = l
-		err := s.prepare(l, seatOf(s.spare(), l.Node.voter.replica.Load().State()))
+		err := s.prepare(l, seatOf(s.spare(), l.Node.voter.Replica().State()))
 		if errors.Is(err, consensus.ErrRefused) {
 			return nil // the leader has found the voter dead, and is at it by itself
 		}
@@ -175,14 +173,14 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 	<-leader.gone
 	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == leader })
 	s.robots = append(s.robots, s.restart(leader))
-	s.wait("everybody is back", func() bool { return s.robots[len(s.robots)-1].taking() })
+	s.wait("everybody is back", func() bool { return s.robots[len(s.robots)-1].cluster.IsReady() })
 	s.replaced(dead)
-	require.EqualValues(t, 2, s.op.view().Electorate.Version)
+	require.EqualValues(t, 2, s.op.cluster.ReadyView().Electorate.Version)
 	require.NotContains(t, s.voters(), "op")
 	servers := func() int {
 		n := 0
 		for _, m := range s.robots {
-			if m.Node.voter.serving.Load() != nil {
+			if m.Node.voter.Serving.Load() != nil {
 				n++
 			}
 		}
@@ -202,55 +200,18 @@ func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	s.ship("1.1.0") // so that something is certified
 	hurt := s.voter(false)
-	name := string(hurt.view().ID)
-	s.wait("it has a certified order", func() bool { return hurt.view().Proven.Certificate != nil })
+	name := string(hurt.cluster.ReadyView().ID)
+	s.wait("it has a certified order", func() bool { return hurt.cluster.ReadyView().Proven.Certificate != nil })
 	hurt.stop()
 	<-hurt.gone
 	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == hurt })
-	require.NoError(t, os.RemoveAll(hurt.dir.Path("raft")))
+	require.NoError(t, os.RemoveAll(hurt.cluster.Dir.Path("raft")))
 	again := s.restart(hurt)
 	s.robots = append(s.robots, again)
 	s.wait("seated anew", func() bool {
-		e := s.op.view().Electorate
-		return e.Version == 2 && e.Voters[e.Seat(again.key())].Server == name+"-v2"
+		e := s.op.cluster.ReadyView().Electorate
+		return e.Version == 2 && e.Voters[e.Seat(again.cluster.Key())].Server == name+"-v2"
 	})
 	s.replaced("op") // has no seat anyway: waits for four that serve
 	s.ship("1.3.0")
-}
-
-// A directory that cannot be read, again and again, is set aside: then the seat counts
-// as lost. One failure, or an end for another reason, is none.
-func TestADamagedSeatIsGivenUpSlowly(t *testing.T) {
-	n := &Node{dir: statedir.Dir(t.TempDir()), wake: newBroadcast(), log: slog.New(slog.DiscardHandler), time: timings["local"]}
-	var err error
-	n.events, err = openEvents(n.dir.Path("history"))
-	require.NoError(t, err)
-	defer func() { require.NoError(t, n.events.close()) }()
-	w, err := n.newVoter()
-	require.NoError(t, err)
-	v := &verified.View{Genesis: &order.Genesis{Order: order.Order{Generation: 1}}, Proven: order.Proven{Certificate: &order.Certificate{}}}
-	require.NoError(t, os.MkdirAll(w.dirOf(v), 0o700))
-	there := func() bool { _, err := os.Stat(w.dirOf(v)); return err == nil }
-	for range maxDamaged - 1 {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
-	}
-	require.False(t, w.failed(v, "me", errors.New("something else"), 0))
-	for range maxDamaged - 1 {
-		require.False(t, w.failed(v, "me", consensus.ErrDiverged, 0))
-	}
-	require.False(t, w.failed(v, "me", consensus.ErrDamaged, time.Hour), "it ran for long")
-	require.True(t, there())
-	v.Proven.Certificate = nil
-	for range maxDamaged {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
-	}
-	require.True(t, there(), "nothing would tell it from a first start")
-	v.Proven.Certificate = &order.Certificate{}
-	for range maxDamaged {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
-	}
-	require.False(t, there())
-	require.DirExists(t, w.dirOf(v)+".damaged")
-	require.True(t, w.failed(v, "me", consensus.ErrLost, 0))
-	require.Equal(t, "me", w.seating.lost.server)
 }

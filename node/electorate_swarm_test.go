@@ -14,7 +14,7 @@ import (
 
 // voters are the names of those who vote, as the operator's node has verified.
 func (s *swarm) voters() []string {
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	if v.Electorate == nil {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (s *swarm) voter(leads bool) *member0 {
 	var out *member0
 	s.wait("a voter", func() bool {
 		for _, m := range s.robots {
-			if r := m.Node.voter.replica.Load(); m.view().Votes() && r != nil && r.IsLeader() == leads {
+			if r := m.Node.voter.Replica(); m.cluster.ReadyView().Votes() && r != nil && r.IsLeader() == leads {
 				out = m
 				return true
 			}
@@ -42,7 +42,7 @@ func (s *swarm) voter(leads bool) *member0 {
 
 // kill ends a robot for good.
 func (s *swarm) kill(m *member0) string {
-	name := string(m.view().ID)
+	name := string(m.cluster.ReadyView().ID)
 	m.stop()
 	<-m.gone
 	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == m })
@@ -55,14 +55,14 @@ func (s *swarm) replaced(name string) {
 	s.t.Helper()
 	s.wait(name+" has lost its seat", func() bool { return !slices.Contains(s.voters(), name) })
 	require.Len(s.t, s.voters(), 4)
-	version := s.op.view().Electorate.Version
+	version := s.op.cluster.ReadyView().Electorate.Version
 	s.wait("everybody knows the voters", func() bool {
 		serving := 0
 		for _, m := range append([]*member0{s.op}, s.robots...) {
-			if m.view().Electorate.Version < version {
+			if m.cluster.ReadyView().Electorate.Version < version {
 				return false
 			}
-			if m.Node.voter.serving.Load() != nil && m.view().Votes() {
+			if m.Node.voter.Serving.Load() != nil && m.cluster.ReadyView().Votes() {
 				serving++
 			}
 		}
@@ -77,7 +77,7 @@ func (s *swarm) ship(version string) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait(version+" done", func() bool {
-		return s.status() == order.Finished && s.op.view().Order.Component("app").Active.Version == version
+		return s.status() == order.Finished && s.op.cluster.ReadyView().Order.Component("app").Active.Version == version
 	})
 	s.wait("all on "+version, s.all(version))
 }
@@ -100,8 +100,8 @@ func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
 	s.replaced(second)
 	s.ship("1.3.0")
 	require.NotContains(t, s.voters(), "op")
-	require.EqualValues(t, 3, s.op.view().Electorate.Version)
-	require.Len(t, s.op.view().Chain, 2)
+	require.EqualValues(t, 3, s.op.cluster.ReadyView().Electorate.Version)
+	require.Len(t, s.op.cluster.ReadyView().Chain, 2)
 
 	var seen []string
 	for _, w := range s.op.Status().Quorum.Voters {
@@ -123,7 +123,7 @@ func TestSeatOfARevokedVoterIsGivenAway(t *testing.T) {
 	s := newSwarmFor(t, 6*time.Minute, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	stolen := s.voter(true)
-	name := stolen.view().ID
+	name := stolen.cluster.ReadyView().ID
 	begun := time.Now()
 	done, err := s.op.Revoke(s.ctx, name)
 	require.NoError(t, err)
@@ -133,12 +133,12 @@ func TestSeatOfARevokedVoterIsGivenAway(t *testing.T) {
 	require.Contains(t, s.voters(), "op")
 	require.Less(t, time.Since(begun), 2*time.Minute, "the others listened on")
 	s.wait("all have the new gossip key", func() bool {
-		return !slices.ContainsFunc(s.robots, func(m *member0) bool { return m.view().GossipKey != s.op.view().GossipKey })
+		return !slices.ContainsFunc(s.robots, func(m *member0) bool { return m.cluster.ReadyView().GossipKey != s.op.cluster.ReadyView().GossipKey })
 	})
 
 	s.addRobot("r05")
 	s.wait("a robot has taken over from the operator's node", func() bool { return slices.Contains(s.voters(), "r05") })
 	s.replaced("op")
 	s.ship("1.1.0")
-	require.Equal(t, member.ID("op"), s.op.view().ID)
+	require.Equal(t, member.ID("op"), s.op.cluster.ReadyView().ID)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/order/ordertest"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -23,9 +24,9 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 	cfg := loopback(s.dir + "/r01")
 	cfg.Name, cfg.Invite = "r01", i
 	base := s.start(cfg)
-	s.wait("the base node", base.taking)
+	s.wait("the base node", base.cluster.IsReady)
 
-	v := s.op.keeper.View()
+	v := s.op.cluster.View()
 	start := order.Order{Swarm: v.Swarm, Generation: 1, Roster: v.RosterRef, Trust: v.Trust.Ref()}
 	h := ordertest.Begin(s.operator, v.Trust.Roles(), start, "start")
 	truths := []order.Proven{h.Certify(5, 3, nil), h.Certify(5, 4, func(o *order.Order) { o.Halt = 7 })}
@@ -33,8 +34,8 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 		n := *m
 		n.stop()
 		<-n.gone
-		require.NoError(t, os.WriteFile(n.dir.Path("genesis"), h.Sealed.Encode(), 0o600))
-		k, err := verified.Open(n.dir, n.member, n.key(), n.log)
+		require.NoError(t, os.WriteFile(n.cluster.Dir.Path("genesis"), h.Sealed.Encode(), 0o600))
+		k, err := verified.Open(n.cluster.Dir, n.cluster.Membership, n.cluster.Key(), clustertest.Log)
 		require.NoError(t, err)
 		require.NoError(t, k.Take(&join.MetaReply{Order: verified.EncodeProofs(truths[i])}, true))
 		next := n.cfg
@@ -42,10 +43,10 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 		*m = s.start(next)
 	}
 	s.wait("both hold", func() bool {
-		return s.op.taking() && base.taking() && s.op.view().Alarm != "" && base.view().Alarm != ""
+		return s.op.cluster.IsReady() && base.cluster.IsReady() && s.op.cluster.ReadyView().Alarm != "" && base.cluster.ReadyView().Alarm != ""
 	})
 	for i, n := range []*member0{s.op, base} {
-		require.Equal(t, truths[i].Order.Digest(), n.view().Order.Digest(), "what was there first stays")
-		require.ErrorContains(t, n.arm(s.ctx, "app", manifest.Ref{}, false), "two different decisions")
+		require.Equal(t, truths[i].Order.Digest(), n.cluster.ReadyView().Order.Digest(), "what was there first stays")
+		require.ErrorContains(t, n.host.Permits.Request(s.ctx, "app", manifest.Ref{}, false), "two different decisions")
 	}
 }

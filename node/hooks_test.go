@@ -47,7 +47,7 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 	writeHooks(t, filepath.Join(s.dir, "hooks.d"), told)
 	s.hooks = filepath.Join(s.dir, "hooks.d")
 	m := s.addRobot("r01")
-	s.wait("joined", m.taking)
+	s.wait("joined", m.cluster.IsReady)
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("1.0.0", s.all("1.0.0"))
 	star := filepath.Join(s.dir, "1.1.0.star")
@@ -56,7 +56,7 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 	s.rollOut(rel)
 	s.wait("1.1.0 done", func() bool { return s.status() == order.Finished })
 	s.wait("1.1.0", s.all("1.1.0"))
-	plan := s.op.view().Order.Rollout.Plan
+	plan := s.op.cluster.ReadyView().Order.Rollout.Plan
 	_, err := m.Rollback(s.ctx, "app", "by hand")
 	require.NoError(t, err)
 	s.wait("1.0.0 again", func() bool {
@@ -98,13 +98,13 @@ func TestAHealthHookFailsATrial(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(s.hooks, "health", "10-fix"),
 		[]byte("#!/bin/sh\nmkdir asked && exit 21\n[ $STARLING_VERSION = 1.0.0 ] || { echo no fix >&2; exit 1; }\n"), 0o755))
 	m := s.addRobot("r01")
-	s.wait("joined", m.taking)
+	s.wait("joined", m.cluster.IsReady)
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("1.0.0", s.all("1.0.0"))
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
-	s.wait("gone back", func() bool { return m.here()[0].Phase == "reverted" })
-	require.Contains(t, m.here()[0].Reason, "health/10-fix: exit status 1: no fix")
+	s.wait("gone back", func() bool { return m.programs.Views()[0].Phase == "reverted" })
+	require.Contains(t, m.programs.Views()[0].Reason, "health/10-fix: exit status 1: no fix")
 }

@@ -18,7 +18,7 @@ import (
 const modulePath = "github.com/starling-swarm/starling/"
 
 // layerNames lists the layers from the lowest to the highest.
-var layerNames = []string{"base", "logic", "adapter", "service", "composition", "simulator", "command"}
+var layerNames = []string{"base", "logic", "adapter", "service", "runtime", "composition", "simulator", "command"}
 
 // An importRule is one line of testdata/layers.txt.
 type importRule struct {

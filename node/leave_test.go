@@ -17,7 +17,7 @@ import (
 func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, "1.0.0")
-	s.wait("the robot", s.robots[0].taking)
+	s.wait("the robot", s.robots[0].cluster.IsReady)
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("it runs 1.0.0", s.all("1.0.0"))
 	_, err := statedir.Leave(s.robots[0].cfg.Dir)
@@ -30,7 +30,7 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	cfg.Components = []Component{s.component(clone)}
 	require.NoError(t, statedir.Save(statedir.Dir(clone).Path("boots"), uint64(time.Now().Add(time.Hour).Unix())), "its reports are newer")
 	second := s.start(cfg)
-	s.wait("two are noticed", func() bool { return len(s.op.clones.recent()) > 0 })
+	s.wait("two are noticed", func() bool { return len(s.op.discovery.Clones.Recent()) > 0 })
 	require.NoError(t, second.Leave(s.ctx))
 	second.stop()
 	<-second.gone
@@ -46,11 +46,11 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	s.robots = append(s.robots, s.start(cfg))
 	s.wait("both run 1.0.0", s.all("1.0.0"))
-	require.Equal(t, first.cfg.Name+"-2", string(s.robots[1].view().ID))
-	require.NotEqual(t, first.key(), s.robots[1].key())
+	require.Equal(t, first.cfg.Name+"-2", string(s.robots[1].cluster.ReadyView().ID))
+	require.NotEqual(t, first.cluster.Key(), s.robots[1].cluster.Key())
 	s.wait("the first is heard again", func() bool {
-		h, _, ok := s.op.health.Newest(1, "app")
-		return ok && !h.Health.Leaving && s.op.gossip.Members()[1].State == gossip.Alive
+		h, _, ok := s.op.reports.Health.Newest(1, "app")
+		return ok && !h.Health.Leaving && s.op.cluster.Gossip.Members()[1].State == gossip.Alive
 	})
 }
 

@@ -12,17 +12,19 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/voter"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // addBase lets a base node in: it votes, and runs no payload.
 func (s *swarm) addBase(name string) *member0 {
 	i, err := join.New(join.Invite{
-		Swarm: "orchard-3", Root: s.op.view().Root, Operator: s.op.key(), Addrs: []string{s.op.bulk.Addr().String()},
+		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		Role: member.Base, Expires: time.Now().Add(time.Hour), Uses: 1,
 	})
 	require.NoError(s.t, err)
-	require.NoError(s.t, s.op.operator.book.Add(i))
+	require.NoError(s.t, s.op.admin.Book.Add(i))
 	cfg := loopback(filepath.Join(s.dir, name))
 	cfg.Name, cfg.Invite = name, i
 	m := s.start(cfg)
@@ -43,17 +45,17 @@ func waitsFor(m *member0) []LevelWait {
 // swarm comes to level 2 by itself.
 func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 	t.Parallel()
-	s := &swarm{t: t, older: unaskedLevel - 1}
+	s := &swarm{t: t, older: voter.MaxAutoLevel - 1}
 	s.begin(5*time.Minute, 0, "1.0.0")
-	s.older = unaskedLevel
+	s.older = voter.MaxAutoLevel
 	s.addBase("base")
 	for i := range 3 {
 		s.addRobot(fmt.Sprintf("r%02d", i+1))
 	}
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	require.Contains(t, s.voters(), "base")
-	require.EqualValues(t, unaskedLevel-1, s.op.view().Order.Level)
-	older := []LevelWait{{"op", unaskedLevel - 1}}
+	require.EqualValues(t, voter.MaxAutoLevel-1, s.op.cluster.ReadyView().Order.Level)
+	older := []LevelWait{{"op", voter.MaxAutoLevel - 1}}
 	for _, m := range s.robots {
 		s.wait("it names the laptop only", func() bool { return slices.Equal(waitsFor(m), older) })
 		w := m.Status().Warnings
@@ -70,20 +72,20 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 	require.ErrorIs(t, s.tryRollOut(rel), ErrProposal)
 	s.transfer = rollout.Transfer{}
 	s.ship("1.3.0")
-	require.EqualValues(t, unaskedLevel-1, s.op.view().Order.Level, "leaders looked for seconds")
+	require.EqualValues(t, voter.MaxAutoLevel-1, s.op.cluster.ReadyView().Order.Level, "leaders looked for seconds")
 
 	s.op.stop()
 	<-s.op.gone
 	s.op = s.start(s.op.cfg)
-	s.wait("the laptop takes part again", s.op.taking)
-	s.wait("level 2", func() bool { return s.op.view().Order.Level == unaskedLevel })
+	s.wait("the laptop takes part again", s.op.cluster.IsReady)
+	s.wait("level 2", func() bool { return s.op.cluster.ReadyView().Order.Level == voter.MaxAutoLevel })
 	for _, m := range append(s.robots, s.op) {
-		s.wait("all know it", func() bool { return m.view().Order.Level == unaskedLevel })
+		s.wait("all know it", func() bool { return m.cluster.ReadyView().Order.Level == voter.MaxAutoLevel })
 		require.Nil(t, m.Status().FeatureLevel)
 		require.False(t, slices.ContainsFunc(m.Status().Warnings, func(w Warning) bool { return w.Code == "level_waits" }))
 	}
 	for _, w := range s.op.Nodes().Nodes {
-		require.False(t, slices.ContainsFunc(w.Reports, func(r ReportView) bool { return r.Component == levelComponent }), w.ID)
+		require.False(t, slices.ContainsFunc(w.Reports, func(r ReportView) bool { return r.Component == model.LevelComponent }), w.ID)
 	}
 	s.transfer = rollout.Transfer{UpBytesPerSec: 64 << 20}
 	s.ship("1.4.0")
@@ -101,7 +103,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 		s.addRobot(fmt.Sprintf("r%02d", i+1))
 	}
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	level := func(m *member0) uint { return m.view().Order.Level }
+	level := func(m *member0) uint { return m.cluster.ReadyView().Order.Level }
 	err := s.op.RaiseLevel(s.ctx, order.Level)
 	require.ErrorIs(t, err, ErrProposal)
 	require.ErrorContains(t, err, fmt.Sprintf("waits for op (reads %d)", order.Level-1))
@@ -109,7 +111,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	s.op.stop()
 	<-s.op.gone
 	s.op = s.start(s.op.cfg)
-	s.wait("the laptop takes part again", s.op.taking)
+	s.wait("the laptop takes part again", s.op.cluster.IsReady)
 	offered := func() bool {
 		l := s.op.Status().FeatureLevel
 		return l != nil && l.Asks && len(l.WaitsFor) == 0 && l.Next == order.Level
@@ -128,13 +130,14 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 		s.wait("all know that it is off", func() bool { w, err := n.NodeByID("r04"); return err == nil && w.State != "alive" })
 	}
 	require.ErrorIs(t, s.op.RaiseLevel(s.ctx, order.Level), ErrProposal, "it may come back")
-	m := s.op.view().Roster.ByID("r04")
+	m := s.op.cluster.ReadyView().Roster.ByID("r04")
 	for _, n := range append(s.robots, s.op) {
 		s.wait("nobody waits for it", func() bool {
-			day := dayOf(n.view().Now()) - silentDays
-			n.absences.mu.Lock()
-			n.absences.note(absence{Member: m.Index, Joined: m.JoinedAt, Since: day, Last: day, Looks: silentLooks})
-			n.absences.mu.Unlock()
+			v, there := n.cluster.View(), n.cluster.Members()
+			delete(there, m.Index)
+			for _, daysAgo := range []int{32, 31, 30} {
+				n.discovery.Absences.Observe(v.Now().AddDate(0, 0, -daysAgo), time.Time{}, v, there)
+			}
 			l := n.Status().FeatureLevel
 			return l != nil && slices.Equal(l.LeftBehind, []member.ID{"r04"}) && len(l.WaitsFor) == 0
 		})
@@ -144,7 +147,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	require.ErrorIs(t, robot.RaiseLevel(s.ctx, order.Level), ErrNotOperator)
 	ask := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: order.Level}
 	require.ErrorIs(t, s.op.Propose(s.ctx, ask), ErrRequest, "whoever may use the socket may say that")
-	require.ErrorContains(t, robot.propose(s.ctx, ask), "only an operator's node may ask")
+	require.ErrorContains(t, robot.admin.Proposer.Submit(s.ctx, ask), "only an operator's node may ask")
 	require.EqualValues(t, order.Level-1, level(s.op))
 	require.NoError(t, s.op.RaiseLevel(s.ctx, order.Level))
 	for _, n := range append(s.robots, s.op) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/node/internal/diagnostics"
 )
 
 // A member need not keep to what this build does: neither the one who asks nor the one who answers.
@@ -14,26 +15,21 @@ func TestLogsBetweenMembers(t *testing.T) {
 	s := newSwarm(t, 1)
 	robot := s.robots[0]
 	s.wait("they hear each other", func() bool { return s.op.Status().Members.Alive == 2 && robot.Status().Members.Alive == 2 })
-	laptop, r01 := robot.view().Member(s.op.key()), s.op.view().Member(robot.key())
+	laptop, r01 := robot.cluster.ReadyView().Member(s.op.cluster.Key()), s.op.cluster.ReadyView().Member(robot.cluster.Key())
 
-	data, err := robot.confide(s.ctx, laptop, logsProtocol, canonical.Encode(LogsRequest{Format: 1, Lines: 5}), 1<<20)
+	data, err := robot.rpc.CallBulk(s.ctx, laptop, diagnostics.LogsProtocol, canonical.Encode(LogsRequest{Format: 1, Lines: 5}), 1<<20)
 	require.NoError(t, err)
-	refusal, err := robot.packer.Pack(canonical.Encode(Logs{Format: 1, Refusal: operatorsOnly}))
+	refusal, err := robot.rpc.Packer.Pack(canonical.Encode(Logs{Format: 1, Refusal: diagnostics.OperatorsOnly}))
 	require.NoError(t, err)
 	require.Equal(t, refusal, data)
-	data, err = robot.confide(s.ctx, laptop, preserveProtocol, canonical.Encode(EvidenceRequest{Format: 1, ID: "12345678"}), 1<<20)
+	data, err = robot.rpc.CallBulk(s.ctx, laptop, diagnostics.PreserveProtocol, canonical.Encode(EvidenceRequest{Format: 1, ID: "12345678"}), 1<<20)
 	require.NoError(t, err)
-	require.Equal(t, canonical.Encode(EvidencePiece{Format: 1, Refusal: operatorsOnly}), data)
+	require.Equal(t, canonical.Encode(EvidencePiece{Format: 1, Refusal: diagnostics.OperatorsOnly}), data)
 
-	_, err = s.op.confide(s.ctx, r01, "/starling/logs/2", nil, 1<<20)
+	_, err = s.op.rpc.CallBulk(s.ctx, r01, "/starling/logs/2", nil, 1<<20)
 	require.ErrorContains(t, err, "r01 runs an older Starling")
 
 	page, err := s.op.Logs(s.ctx, &LogsRequest{Node: "r01"})
 	require.NoError(t, err)
 	require.Equal(t, "an application runs this node, and has its log", page.Logs[0].Unread)
-	data, err = robot.packer.Pack(canonical.Encode(Logs{Format: 1, Logs: []LogPage{{Name: "app", Lines: []LogLine{{Text: "\x1b[2J\u202e"}}}}}))
-	require.NoError(t, err)
-	page = &Logs{}
-	require.NoError(t, unpackLogs(&s.op.packer, data, page))
-	require.Equal(t, `\x1b[2J\u202e`, page.Logs[0].Lines[0].Text)
 }

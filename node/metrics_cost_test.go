@@ -47,14 +47,14 @@ func (c meteredConn) Write(p []byte) (int, error) {
 func TestWhatAQuestionCosts(t *testing.T) {
 	s := newSwarm(t, 0, "1.0")
 	asked, asker := s.addRobot("r01"), s.addRobot("r02")
-	s.wait("both have joined", func() bool { return asked.taking() && asker.taking() })
+	s.wait("both have joined", func() bool { return asked.cluster.IsReady() && asker.cluster.IsReady() })
 	values := map[string]float64{}
 	for _, name := range []string{"cpu_percent", "memory_percent", "disk_percent", "disk_free_bytes", "temperature_celsius", "battery_percent", "program_restarts", "path_error_m"} {
 		values[name] = 12.34
 	}
 	require.NoError(t, asked.Record(values))
 	var bytes atomic.Int64
-	asker.cfg.Network = meteredNetwork{OSNetwork{}, asked.control.Addr().String(), &bytes}
+	asker.cfg.Network = meteredNetwork{OSNetwork{}, asked.rpc.Control.Addr().String(), &bytes}
 	ask := func() bool {
 		m, err := asker.Metrics(t.Context(), "r01", false)
 		return err == nil && len(m.Metrics) == len(values)

@@ -35,7 +35,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	s.beside = ""
 	bare := s.addRobot("r04")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	_, err := s.robots[0].component("")
+	_, err := s.robots[0].programs.Find("")
 	require.ErrorContains(t, err, "say which component: app or maps")
 
 	maps := publish("maps", "1.1.0")
@@ -45,12 +45,12 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	const why = "waits for maps 1.1.0, runs 1.0.0"
 	for _, m := range s.robots[:3] {
 		s.wait("it waits, ready to switch", func() bool {
-			st := m.components[0].Status()
+			st := m.programs.Components[0].Status()
 			return st.Phase == member.Staged && st.Result == member.Deferred && st.Reason == why && st.Running.Version == "1.0.0"
 		})
 	}
 	explained := func(m *member0) *Explanation {
-		x, err := s.op.Explain(string(m.view().ID))
+		x, err := s.op.Explain(string(m.cluster.ReadyView().ID))
 		require.NoError(t, err)
 		return x
 	}
@@ -60,17 +60,19 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	s.wait("and of all four", func() bool { r := s.op.Status().Rollout; return r != nil && r.Counts.Deferred == 4 })
 	r := s.op.Status().Rollout
 	require.Equal(t, []int{0, 0, 4}, []int{r.Counts.Committed, r.Counts.Failed, r.Counts.Deferred})
-	details := strings.Join(s.op.rolloutDetails(s.op.view()), "\n")
+	x, err := s.op.Explain("")
+	require.NoError(t, err)
+	details := strings.Join(x.Details, "\n")
 	require.Contains(t, details, "r02 "+why)
 	require.Contains(t, details, never)
 
 	// Going back waits for nothing, and who runs what was taken back goes.
-	v := *s.robots[0].view()
+	v := *s.robots[0].cluster.ReadyView()
 	o := *v.Order
 	later := manifest.Ref{Version: "1.2.0", Counter: app.Counter + 1, Digest: manifest.Sum([]byte("1.2.0"))}
 	o.Quarantine = []manifest.Digest{later.Digest}
 	v.Order = &o
-	e, err := s.robots[0].wanted(s.ctx, &v, "app", later)
+	e, err := s.robots[0].host.Wanted(s.ctx, &v, "app", later)
 	require.NoError(t, err)
 	require.Equal(t, app.Ref(), e.(update.Wanted).Release)
 	require.Empty(t, e.(update.Wanted).Waits)
@@ -78,6 +80,6 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	s.rollOut(maps)
 	s.robots = s.robots[:3]
 	s.wait("they go on by themselves", s.all("1.1.0"))
-	require.Equal(t, "1.0.0", bare.components[0].Status().Committed.Version)
-	require.Empty(t, bare.components[0].Status().Progress, "nothing is fetched in vain")
+	require.Equal(t, "1.0.0", bare.programs.Components[0].Status().Committed.Version)
+	require.Empty(t, bare.programs.Components[0].Status().Progress, "nothing is fetched in vain")
 }

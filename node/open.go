@@ -3,76 +3,132 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/starling-swarm/starling/artifacts"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/agent"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/network"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
-// open takes what must be open to have an address. The components come first. What this node
-// can do without does not stop it.
+// open opens everything that the node needs to have an address. The components come first. A failure
+// of something that the node can do without is only logged.
 func (n *Node) open() (err error) {
 	if err := n.openPrograms(); err != nil {
 		return err
 	}
 	if n.cfg.AtOnce {
-		n.startPrograms()
-		n.programs.started(n.components, n.log)
+		n.programs.Start()
+		n.programs.WaitStarted()
 	}
-	if err := n.dir.FinishLeaving(); err != nil {
+	cfg, c := n.cfg, n.cluster
+	if err := c.Dir.FinishLeaving(); err != nil {
 		return err
 	}
-	if err := n.openSelf(); err != nil {
+	if err := n.openIdentity(); err != nil {
 		return err
 	}
-	if err := n.listen(); err != nil {
-		return err
-	}
-	if n.cfg.OperatorKey != nil {
-		if n.operator, err = n.newOperator(); err != nil {
-			return err
-		}
-	}
-	n.exchange, err = artifacts.New(artifacts.Config{
-		Peers: peers{n}, Self: n.key(), Seed: n.cfg.OperatorKey != nil, Retry: n.time.fetch,
-		UploadBytesPerSec: n.cfg.UploadBytesPerSec, DownloadBytesPerSec: n.cfg.DownloadBytesPerSec, PeerBytesPerSec: n.cfg.PeerBytesPerSec, ControlBytesPerSec: n.cfg.ControlBytesPerSec, Look: n.look,
-		Events: n.transferEvent, Log: n.log,
+	n.discovery.Ports, err = network.Listen(network.ListenConfig{
+		Network: cfg.Network, Gossip: cfg.Gossip, Bulk: cfg.Bulk, Control: cfg.Control, AnyPort: cfg.AnyPort, File: c.Dir.Path("ports"), Log: cfg.Log,
 	})
 	if err != nil {
 		return err
 	}
-	n.cache.Hold = n.exchange.Hold
-	n.planLimits.limits = n.ownLimits()
+	err = n.rpc.Open(rpc.HostConfig{
+		Network: cfg.Network, Ports: n.discovery.Ports, Resolve: n.discovery.Resolve, Faults: n.transfer.Faults, CongestionControl: cfg.CongestionControl,
+	})
+	if err != nil {
+		return err
+	}
+	if c.OperatorNode {
+		if err := n.admin.Open(cfg.OperatorKey); err != nil {
+			return err
+		}
+	}
+	const silentReports = 4 // after this many missed reports, the audit records a robot as silent
+	audit := recorder.New(recorder.Config{
+		Dir: c.Dir.Path("audit"), Key: c.PrivateKey, View: c.View, Docs: c.Docs, Want: n.documents.Want, Image: n.images.Cache.At,
+		Batch: c.Timing.Retry, Silence: silentReports * max(c.Timing.Report, c.Timing.IdleReport), Log: cfg.Log,
+	})
+	n.records.Recorder, n.reports.Audit, n.voter.Audit = audit, audit, audit
+	return n.transfer.Open()
+}
+
+// openIdentity reads this machine's key and membership, and what it remembers of earlier runs.
+func (n *Node) openIdentity() error {
+	c, log := n.cluster, n.cfg.Log
+	if !n.cfg.NoReserve {
+		n.reserve.Open()
+	}
+	damaged, err := c.Dir.Mend()
+	if err != nil {
+		log.Warn("copies of the key and the membership not written; this node goes on", "err", err)
+	}
+	if c.PrivateKey, err = c.Dir.Key(); err != nil {
+		return err
+	}
+	n.discovery.Open()
+	if m, err := c.Dir.Membership(); err == nil {
+		c.SetMembership(m)
+	} else if !errors.Is(err, ErrNotJoined) || n.cfg.Invite == nil {
+		return err
+	}
+	if err := n.history.Open(c.Dir.Path("history"), c.ID()); err != nil {
+		log.Warn("history not read or not written", "err", err)
+	}
+	for _, name := range damaged {
+		text := fmt.Sprintf("the disk had damaged the file %s; its copy is in its place", c.Dir.Path(name))
+		log.Warn(text)
+		n.history.Record(Event{Kind: "file-damaged", Member: string(c.ID()), Text: text})
+	}
 	return nil
 }
 
-// openSelf reads who this machine is, and what it remembers.
-func (n *Node) openSelf() (err error) {
-	n.openReserve()
-	damaged, err := n.dir.Mend()
-	if err != nil {
-		n.log.Warn("copies of the key and the membership not written; this node goes on", "err", err)
-	}
-	if n.priv, err = n.dir.Key(); err != nil {
+// openPrograms locks the state directory and creates the components.
+func (n *Node) openPrograms() (err error) {
+	if n.lock, err = n.cluster.Dir.Lock(); err != nil {
 		return err
 	}
-	if n.addressBook, err = openAddressBook(n.dir.Path("peers")); err != nil {
-		n.log.Warn("addresses of the last run unreadable, starting without", "err", err)
-	}
-	if err := n.absences.open(n.dir.Path("absences")); err != nil {
-		n.log.Warn("absences of the last run unreadable, starting without", "err", err)
-	}
-	if n.member, err = n.dir.Membership(); err == nil {
-		n.called.Store(&n.member.ID)
-	} else if !errors.Is(err, statedir.ErrNotJoined) || n.cfg.Invite == nil {
-		return err
-	}
-	if err := n.events.open(n.dir.Path("history"), n.id()); err != nil {
-		n.log.Warn("history not read or not written", "err", err)
-	}
-	for _, name := range damaged {
-		text := fmt.Sprintf("the disk had damaged the file %s; its copy is in its place", n.dir.Path(name))
-		n.log.Warn(text)
-		n.note(Event{Kind: "file-damaged", Member: string(n.id()), Text: text})
+	for _, c := range n.cfg.Components {
+		if c.Name == "" {
+			c.Name = manifest.DefaultComponent
+		}
+		if c.Installer == nil || !manifest.ValidName(c.Name) {
+			return fmt.Errorf("%w: component %q needs a good name and an Installer", ErrConfig, c.Name)
+		}
+		if _, self := c.Installer.(*agent.Driver); self {
+			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
+		}
+		r, err := component.New(component.Config(c), component.Env{
+			Dir: n.cluster.Dir.Path("state", c.Name), Cache: n.images.Cache, Releases: n.cluster.Releases,
+			Retry: n.cluster.Timing.Retry, Call: n.cluster.Timing.Call, ProgressApart: n.cluster.Timing.Report / 2, Log: n.cfg.Log, Measure: n.metrics.Board.Program,
+		}, n.host)
+		if err != nil {
+			return err
+		}
+		if agent.IsStarlingd(c.Installer) {
+			n.programs.Agent = r
+		} else {
+			n.programs.Components = append(n.programs.Components, r)
+		}
 	}
 	return nil
+}
+
+// release closes what is open, in the reverse order of opening.
+func (n *Node) release() error {
+	n.programs.Stop()
+	n.records.Close()
+	errs := []error{n.images.Cache.Close()}
+	for _, r := range n.programs.All() {
+		errs = append(errs, r.Close())
+	}
+	errs = append(errs, n.rpc.Close(), n.discovery.Close(), n.history.Close())
+	n.reserve.Close()
+	if n.lock != nil {
+		errs = append(errs, n.lock.Unlock())
+	}
+	return errors.Join(errs...)
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,12 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/own"
-	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 func withoutNull(t *testing.T, v any) {
@@ -63,13 +59,15 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	require.Equal(t, []PiecesView{{"app", "1.1.0", o.Pieces[0].Pieces, strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
 	require.Equal(t, []string{"app", "1.1.0", "committed", ""}, []string{o.Programs[0].Component, o.Programs[0].Running, o.Programs[0].Phase, o.Programs[0].Lock})
 	require.True(t, slices.ContainsFunc(o.Metrics, func(m MetricView) bool { return m.Name == "path_error_m" && m.Value == 0.12 }))
-	require.Less(t, len(r01.own(r01.view(), true).Encode()), 512)
+	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), own.Protocol, own.Question())
+	require.NoError(t, err)
+	require.Less(t, len(response), 512)
 	withoutNull(t, o)
 
-	id, voters := s.op.view().Order.Rollout.ID, 0
+	id, voters := s.op.cluster.ReadyView().Order.Rollout.ID, 0
 	for _, m := range append(s.robots, s.op) {
 		c, err := m.Course(s.ctx, id)
-		require.NoError(t, err, m.id())
+		require.NoError(t, err, m.cluster.ID())
 		withoutNull(t, c)
 		var stages, robots []string
 		for _, x := range c.Stages {
@@ -80,8 +78,8 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 		require.Equal(t, []string{"canary", "wave", "wave", "soak"}, stages)
 		require.ElementsMatch(t, []string{"r01", "r02", "r03", "r04", "r05"}, robots)
 		require.EqualValues(t, 1, c.Stages[0].SoakSeconds)
-		require.NotNil(t, m.view().Roster.ByID(c.ToldBy))
-		if c.ToldBy == m.id() {
+		require.NotNil(t, m.cluster.ReadyView().Roster.ByID(c.ToldBy))
+		if c.ToldBy == m.cluster.ID() {
 			voters++
 		}
 	}
@@ -93,8 +91,8 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	s.wait("a robot hears that it fails", ask(r02, "r01", fails))
 	require.Empty(t, o.Programs[0].Probes[0].Text, "it may not have logs")
 
-	_, err = s.op.ask(s.ctx, r01.key(), "/starling/own/9", own.Question(), own.MaxBytes)
-	require.ErrorContains(t, s.op.unanswered(s.ctx, "r01", err), "r01 runs an older Starling")
+	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", own.Question(), own.MaxBytes)
+	require.ErrorContains(t, s.op.rpc.DescribeFailure(s.ctx, "r01", err), "r01 runs an older Starling")
 	r02.stop()
 	<-r02.gone
 	_, err = s.op.Own(s.ctx, "r02")
@@ -117,44 +115,4 @@ func TestOwnViewBeforeTheNodeRuns(t *testing.T) {
 	withoutNull(t, o)
 	_, err = n.Own(context.Background(), "r01")
 	require.ErrorIs(t, err, ErrNotReady)
-}
-
-func TestLinksToStrangersAreLeftOut(t *testing.T) {
-	v := &verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "op"}, {Index: 1, ID: "r01"}}}}
-	o := viewOwn(v, "r01", &own.View{Links: []own.Link{{Member: 0, Up: 3}, {Member: 1}, {Member: math.MaxUint16}}})
-	require.Equal(t, []OwnLink{{Member: "op", Up: 3}}, o.Links)
-}
-
-func TestCoursesOfOthersAreNotBelieved(t *testing.T) {
-	parse := func(id uint64, c *rollout.Course) (*rollout.Course, error) {
-		return parseCourse(canonical.Encode(courseMessage{courseFormat, id, c}), 3)
-	}
-	stages := func(s ...rollout.CourseStage) *rollout.Course { return &rollout.Course{Stages: s} }
-	metric := rollout.CourseMetric{Watch: rollout.Watch{Name: "x"}, Finding: "robot 0 \x1b[2J\n" + strings.Repeat("é", 500)}
-	for name, c := range map[string]*rollout.Course{
-		"none":             nil,
-		"no such stage":    stages(rollout.CourseStage{Stage: 99}),
-		"twice":            stages(rollout.CourseStage{Stage: order.Canary}, rollout.CourseStage{Stage: order.Canary}),
-		"backwards":        stages(rollout.CourseStage{Stage: order.Soak}, rollout.CourseStage{Stage: order.Canary}),
-		"wave 0":           stages(rollout.CourseStage{Stage: order.Wave}),
-		"wave 200":         stages(rollout.CourseStage{Stage: order.Wave, Wave: 200}),
-		"too many robots":  stages(rollout.CourseStage{Stage: order.Soak, Robots: slices.Repeat(member.Set{255}, 200)}),
-		"too many metrics": {Metrics: slices.Repeat([]rollout.CourseMetric{metric}, 9)},
-		"no name":          {Metrics: []rollout.CourseMetric{{Watch: rollout.Watch{Name: "\x1b"}}}},
-	} {
-		_, err := parse(3, c)
-		require.Error(t, err, name)
-	}
-	_, err := parse(4, &rollout.Course{})
-	require.Error(t, err, "of another rollout")
-
-	largest := &rollout.Course{Metrics: slices.Repeat([]rollout.CourseMetric{metric}, rollout.MaxWatched)}
-	for wave := range uint8(rollout.MaxWaves) {
-		largest.Stages = append(largest.Stages, rollout.CourseStage{Stage: order.Wave, Wave: wave + 1, Robots: slices.Repeat(member.Set{255}, member.MaxMembers/8)})
-	}
-	c, err := parse(3, largest)
-	require.NoError(t, err)
-	got := viewCourse(&verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "r00"}}}}, "r00", 3, c)
-	require.Regexp(t, `^r00 \\x1b\[2J é+$`, got.Metrics[0].Finding)
-	require.LessOrEqual(t, len(got.Metrics[0].Finding), maxFindingBytes)
 }

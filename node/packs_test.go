@@ -31,14 +31,14 @@ func (s *swarm) exportTo(rel *manifest.Release, path string) {
 
 // forget removes the pack between two images from the operator's node, if it is there.
 func (s *swarm) forget(from, to manifest.Digest) {
-	x, err := s.op.cache.Notice(s.op.view(), from, to)
+	x, err := s.op.images.Cache.Notice(s.op.cluster.ReadyView(), from, to)
 	if err != nil {
 		return
 	}
-	if s.op.cache.At(x.Pack) != nil {
-		require.NoError(s.t, s.op.cache.Remove(x.Pack))
+	if s.op.images.Cache.At(x.Pack) != nil {
+		require.NoError(s.t, s.op.images.Cache.Remove(x.Pack))
 	}
-	require.NoError(s.t, os.Remove(s.op.dir.Path("docs", string(join.DeltaDocument), delta.Name(from, to).String())))
+	require.NoError(s.t, os.Remove(s.op.cluster.Dir.Path("docs", string(join.DeltaDocument), delta.Name(from, to).String())))
 }
 
 // A robot that is given a file with a pack hands it to those beside it; nobody else has it.
@@ -56,14 +56,14 @@ func TestAPackComesInAFile(t *testing.T) {
 		carried := filepath.Join(s.dir, "carried.star")
 		s.exportTo(fresh, carried)
 		s.forget(from, to)
-		require.NoError(t, s.op.cache.Remove(to))
+		require.NoError(t, s.op.images.Cache.Remove(to))
 		b, err := bundle.Open(carried)
 		require.NoError(t, err)
 		defer b.Close()
 		whole, err := b.Manifest(to)
 		require.NoError(t, err)
 		room := func() int64 {
-			need, err := s.robots[0].cache.RoomFor(b)
+			need, err := s.robots[0].images.Cache.RoomFor(b)
 			require.NoError(t, err)
 			return need
 		}
@@ -75,7 +75,7 @@ func TestAPackComesInAFile(t *testing.T) {
 		require.Equal(t, b.Packs()[0].Bytes(), room(), "the image is here")
 	})
 	require.Equal(t, 3, s.noted("patched"), "all but the one that has the image from the file")
-	st, held := s.robots[0].exchange.Stats(to)
+	st, held := s.robots[0].transfer.Exchange.Stats(to)
 	require.True(t, held)
 	require.Zero(t, st.SentBytes, "no robot needed a chunk of the image")
 	// Who used the pack carries it on.
@@ -95,7 +95,7 @@ func packOf(t *testing.T, data []byte) bundle.Held {
 	require.NoError(t, os.WriteFile(in, data, 0o600))
 	_, err := bundle.Build(t.Context(), bundle.Spec{
 		Component: "app", Version: "0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: in, Driver: "dirslot"}},
-	}, newKey(t), star, nil)
+	}, NewKey(t), star, nil)
 	require.NoError(t, err)
 	b, err := bundle.Open(star)
 	require.NoError(t, err)
@@ -113,9 +113,9 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		rel, star := s.buildProgram(version, shift)
 		_, err := s.op.Import(s.ctx, star)
 		require.NoError(t, err)
-		b, err := trust.Publish(s.op.view().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
+		b, err := trust.Publish(s.op.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 		require.NoError(t, err)
-		require.NoError(t, s.op.keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
+		require.NoError(t, s.op.cluster.Keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
 		return rel, star
 	}
 	old, _ := sign("1.1.0", 0)
@@ -133,7 +133,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		require.Len(t, b.Packs(), 1, "those that lead to this release, and no others")
 		img, err := b.Packs()[0].Image()
 		require.NoError(t, err)
-		x, err := s.op.cache.Notice(s.op.view(), from, rel.Variants[0].Manifest)
+		x, err := s.op.images.Cache.Notice(s.op.cluster.ReadyView(), from, rel.Variants[0].Manifest)
 		require.NoError(t, err)
 		return x, b.Packs()[0].Notice(), img
 	}
@@ -145,7 +145,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		change(&c)
 		return c.Seal(root, key).Encode()
 	}
-	same, root := func(*delta.Notice) {}, s.op.view().Root
+	same, root := func(*delta.Notice) {}, s.op.cluster.ReadyView().Root
 	unsigned := x.Seal(root, s.operator)
 	unsigned.Signatures = nil
 
@@ -176,7 +176,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		{name: "no notice", packs: []bundle.Carried{{Image: img}}, not: 1},
 		{name: "unsigned", packs: []bundle.Carried{{Notice: unsigned.Encode(), Image: img}}, not: 1},
 		{name: "signed by the owner, who plans nothing", packs: []bundle.Carried{{Notice: sealed(root, s.owner, same), Image: img}}, not: 1},
-		{name: "signed by a stranger", packs: []bundle.Carried{{Notice: sealed(root, newKey(t), same), Image: img}}, not: 1},
+		{name: "signed by a stranger", packs: []bundle.Carried{{Notice: sealed(root, NewKey(t), same), Image: img}}, not: 1},
 		{name: "signed for other swarms", packs: []bundle.Carried{{Notice: sealed(manifest.Sum(nil), s.operator, same), Image: img}}, not: 1},
 		{name: "of another release", packs: []bundle.Carried{{Notice: otherNotice, Image: otherImg}}, not: 1},
 		{name: "of another release by its bytes", packs: []bundle.Carried{{Notice: notice, Image: otherImg}}, not: 1},
@@ -197,20 +197,20 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 			data[lastOfData(data)] ^= 1
 		}
 		require.NoError(t, os.WriteFile(path, data, 0o600))
-		require.NoError(t, s.op.cache.Remove(to))
+		require.NoError(t, s.op.images.Cache.Remove(to))
 
 		in, err := s.op.Import(s.ctx, path)
 		require.NoError(t, err, c.name)
 		require.Len(t, in.Refused, c.not, "%s: %v", c.name, in.Refused)
 		require.Equal(t, c.here, in.Packs, c.name)
-		require.NotNil(t, s.op.cache.At(to), c.name)
-		require.Equal(t, c.here == 1, s.op.cache.At(x.Pack) != nil, c.name)
-		_, err = s.op.cache.Notice(s.op.view(), from, to)
+		require.NotNil(t, s.op.images.Cache.At(to), c.name)
+		require.Equal(t, c.here == 1, s.op.images.Cache.At(x.Pack) != nil, c.name)
+		_, err = s.op.images.Cache.Notice(s.op.cluster.ReadyView(), from, to)
 		require.Equal(t, c.here == 1, err == nil, c.name)
 		check, err := s.op.VerifyStore(s.ctx)
 		require.NoError(t, err, c.name)
 		require.True(t, check.OK, "%s: %s", c.name, check.Text)
-		images, unfinished, err := s.op.cache.List()
+		images, unfinished, err := s.op.images.Cache.List()
 		require.NoError(t, err, c.name)
 		require.Empty(t, unfinished, c.name)
 		require.Len(t, images, 4+c.here, c.name)

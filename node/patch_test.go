@@ -69,14 +69,14 @@ func (s *swarm) update(rel *manifest.Release, star string, before func()) {
 	}
 	s.rollOut(rel)
 	s.wait(rel.Version+" done", func() bool {
-		return s.status() == order.Finished && s.op.view().Order.Component("app").Active == rel.Ref()
+		return s.status() == order.Finished && s.op.cluster.ReadyView().Order.Component("app").Active == rel.Ref()
 	})
 	s.wait("all on "+rel.Version, s.all(rel.Version))
 }
 
 // sent is how many bytes of an image the operator's node has put on the wire.
 func (s *swarm) sent(d manifest.Digest) int64 {
-	x, ok := s.op.exchange.Stats(d)
+	x, ok := s.op.transfer.Exchange.Stats(d)
 	require.True(s.t, ok, "image %s is not served", d.Short())
 	return x.SentBytes
 }
@@ -85,7 +85,7 @@ func (s *swarm) sent(d manifest.Digest) int64 {
 func (s *swarm) noted(kind string) int {
 	n := 0
 	for _, m := range s.robots {
-		if slices.ContainsFunc(m.events.since(0), func(e Event) bool { return e.Kind == kind }) {
+		if slices.ContainsFunc(m.history.Since(0), func(e Event) bool { return e.Kind == kind }) {
 			n++
 		}
 	}
@@ -107,18 +107,18 @@ func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
 		p := packs.Packs[0]
 		t.Logf("%d bytes missing, %d as chunks, %d with the pack: %s", p.Missing, p.Wire, p.Fetch, p.Text)
 		require.Less(t, p.Fetch, p.Wire/10)
-		x, err = s.op.notice(s.ctx, from, to)
+		x, err = s.op.transfer.Notice(s.ctx, from, to)
 		require.NoError(t, err)
 	})
 	require.Equal(t, 4, s.noted("patched"))
 	require.Zero(t, s.sent(to), "no robot needed a chunk of the image")
 	require.NotZero(t, s.sent(x.Pack))
 	require.LessOrEqual(t, s.sent(x.Pack), 4*int64(x.Bytes))
-	s.wait("the operator may leave", func() bool { st, _ := s.op.exchange.Stats(to); return st.Safe })
+	s.wait("the operator may leave", func() bool { st, _ := s.op.transfer.Exchange.Stats(to); return st.Safe })
 	// A robot hands the notice and the pack on when the operator has gone.
-	_, err := s.robots[0].docs.Get(join.DeltaDocument, delta.Name(from, to))
+	_, err := s.robots[0].cluster.Docs.Get(join.DeltaDocument, delta.Name(from, to))
 	require.NoError(t, err)
-	_, held := s.robots[0].exchange.Stats(x.Pack)
+	_, held := s.robots[0].transfer.Exchange.Stats(x.Pack)
 	require.True(t, held)
 }
 
@@ -130,7 +130,7 @@ func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
 	t.Parallel()
 	s, old, fresh, star := newLinkedSwarm(t)
 	s.publish(fresh, star)
-	s.op.exchange.SetLimits(artifacts.Limits{Up: 100 << 10}) // the image would take twenty seconds
+	s.op.transfer.Exchange.SetLimits(artifacts.Limits{Up: 100 << 10}) // the image would take twenty seconds
 	s.rollOut(fresh)
 	to := fresh.Variants[0].Manifest
 	s.wait("the canary fetches chunks", func() bool { return s.sent(to) > 0 })
@@ -159,13 +159,13 @@ func TestABadPackIsDropped(t *testing.T) {
 
 // signBadPack makes a pack whose last segment makes wrong bytes, and serves it.
 func (s *swarm) signBadPack(from, to manifest.Digest) {
-	a, err := s.op.cache.Open(from)
+	a, err := s.op.images.Cache.Open(from)
 	require.NoError(s.t, err)
 	defer a.Close()
-	b, err := s.op.cache.Open(to)
+	b, err := s.op.images.Cache.Open(to)
 	require.NoError(s.t, err)
 	defer b.Close()
-	dir, err := os.MkdirTemp(s.op.dir.Path("images"), images.Unfinished)
+	dir, err := os.MkdirTemp(s.op.cluster.Dir.Path("images"), images.Unfinished)
 	require.NoError(s.t, err)
 	path := filepath.Join(dir, delta.PackFile)
 	f, err := os.Create(path)
@@ -177,5 +177,5 @@ func (s *swarm) signBadPack(from, to manifest.Digest) {
 	require.NoError(s.t, err)
 	data[20] ^= 1 // in the first frame
 	require.NoError(s.t, os.WriteFile(path, data, 0o600))
-	require.NoError(s.t, s.op.cache.KeepPack(s.ctx, s.op.view(), s.operator, dir, delta.Notice{From: from, To: to, Bytes: uint64(st.Pack), Covers: uint64(st.Covered), Wire: uint64(st.Saved)}))
+	require.NoError(s.t, s.op.images.Cache.KeepPack(s.ctx, s.op.cluster.ReadyView(), s.operator, dir, delta.Notice{From: from, To: to, Bytes: uint64(st.Pack), Covers: uint64(st.Covered), Wire: uint64(st.Saved)}))
 }

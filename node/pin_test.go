@@ -19,14 +19,14 @@ func TestAPinnedRobotStays(t *testing.T) {
 	s.noCanary = true // it might be the pinned one
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	kept := s.robots[2]
-	id := kept.view().ID
+	id := kept.cluster.ReadyView().ID
 	require.NoError(t, s.op.SetLabels(s.ctx, id, map[string]string{member.PinLabel("app"): member.Pin{Version: "1.0.0", Reason: "on show"}.Label()}))
 	star := s.dir + "/1.1.0.star"
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("it is done", func() bool { r := s.op.Status().Rollout; return r != nil && r.Final })
-	runs := func(m *member0) string { return m.components[0].Status().Committed.Version }
+	runs := func(m *member0) string { return m.programs.Components[0].Status().Committed.Version }
 	for _, m := range s.robots {
 		want := "1.1.0"
 		if m == kept {

@@ -1,43 +1,20 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"path/filepath"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/starling-swarm/starling/node/internal/component"
-	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/agent"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/statedir"
 )
-
-const (
-	// firstStart is how long New waits at most until the components' programs are being started.
-	firstStart = 10 * time.Second
-	// keptEvery is how often KeepPrograms says how the components stand.
-	keptEvery = time.Second
-)
-
-// programs is what drives the components: from New on, or from Run, until that or Close ends
-// it. It needs nothing of the node but the lock, the components' records and their drivers.
-type programs struct {
-	group *errgroup.Group // nil before it has begun
-	stop  context.CancelFunc
-}
-
-// startPrograms has each component run what it has committed; it does nothing the second time.
-func (n *Node) startPrograms() {
-	if n.programs.group != nil {
-		return
-	}
-	ctx, stop := context.WithCancel(context.Background()) // they may begin before Run, and end when that is told to
-	g, ctx := errgroup.WithContext(ctx)
-	n.programs = programs{g, stop}
-	for _, r := range n.runners() {
-		g.Go(func() error { return r.Run(ctx) })
-	}
-}
 
 // StartPrograms starts what the components have committed, and leaves it running: for a robot
 // whose node cannot be made of its configuration. Only Dir, Components and Log count. What runs
@@ -51,16 +28,16 @@ func StartPrograms(cfg Config) error {
 // KeepPrograms is StartPrograms for as long as ctx lasts: what ends is started again by the usual
 // rule. It tells how the components stand, again and again.
 func KeepPrograms(ctx context.Context, cfg Config, tell func([]ComponentView)) error {
-	n := newNode(cfg)
+	n := assemble(cfg, cluster.Timing{})
 	if err := n.openPrograms(); err != nil {
 		return errors.Join(err, n.Close())
 	}
-	n.startPrograms()
-	n.programs.started(n.components, n.log)
-	tick := time.NewTicker(keptEvery)
+	n.programs.Start()
+	n.programs.WaitStarted()
+	tick := time.NewTicker(programs.StatusInterval)
 	defer tick.Stop()
 	for {
-		tell(n.here())
+		tell(n.programs.Views())
 		select {
 		case <-ctx.Done():
 			return n.Close()
@@ -69,48 +46,25 @@ func KeepPrograms(ctx context.Context, cfg Config, tell func([]ComponentView)) e
 	}
 }
 
-// openPrograms takes the directory for this process and prepares the components.
-func (n *Node) openPrograms() (err error) {
-	if n.lock, err = n.dir.Lock(); err != nil {
-		return err
+// Supervise lets the program that embeds a node be a component of that node, as starlingd is: the Installer is for the
+// Component of that name, and dir is Config.Dir. Call it first in main. In the program that was installed it becomes
+// the file run of the release whose turn it is, with the same arguments, and then does not return. A release that ends
+// at three starts is passed over, and goes back.
+//
+// restart is called for a switch, and must not wait: have Run end, without Leave, and exit. Something must start the
+// installed program again whenever it ends or hangs, such as systemd with Restart=always and WatchdogSec. log may be nil.
+func Supervise(dir, component string, restart func(), log *slog.Logger) (Installer, error) {
+	component = cmp.Or(component, manifest.DefaultComponent)
+	if dir == "" || restart == nil || !manifest.ValidName(component) {
+		return nil, fmt.Errorf("%w: Supervise needs a directory, a good name and a way to restart", ErrConfig)
 	}
-	return n.openComponents()
-}
-
-// started returns when each component's program runs or cannot be started now, or has none.
-func (p *programs) started(all []*component.Runner, log *slog.Logger) {
-	limit := time.NewTimer(firstStart)
-	defer limit.Stop()
-	for _, r := range all {
-		select {
-		case <-r.Began():
-		case <-limit.C:
-			log.Warn("the program takes long to start; the node goes on without waiting for it", "component", r.Name())
-			return
-		}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// run waits for them, until ctx ends them. What runs goes on.
-func (p *programs) run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, p.stop)()
-	return p.group.Wait()
-}
-
-// end ends them if Run has not. Whoever called that knows of errors.
-func (p *programs) end() {
-	if p.group != nil {
-		p.stop()
-		_ = p.group.Wait()
+	d, err := agent.Supervise(statedir.Dir(dir), component, restart, cmp.Or(log, slog.New(slog.DiscardHandler)))
+	if err != nil {
+		return nil, err
 	}
-}
-
-// seen is what this node has verified, also before it takes part; nil while it has not looked.
-func (n *Node) seen() *verified.View {
-	select {
-	case <-n.kept:
-		return n.keeper.View()
-	default:
-		return nil
-	}
+	return d, nil
 }

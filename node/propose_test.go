@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
 // files lists what lies below a directory.
@@ -37,11 +38,11 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 	s := newSwarm(t, 0, "1.0.0")
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("this node leads", func() bool { return s.op.Status().Self.Leader })
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	l, _ := v.Trust.Release("app", "1.0.0")
-	rel, err := s.op.docs.Get("release", l.Ref.Digest)
+	rel, err := s.op.cluster.Docs.Get("release", l.Ref.Digest)
 	require.NoError(t, err)
-	thief := newKey(t)
+	thief := NewKey(t)
 	unlisted := &manifest.Release{Format: 1, Component: "app", Version: "6.6.6", Counter: 66, Variants: []manifest.Variant{
 		{Name: "all", Manifest: manifest.Sum([]byte("m")), ManifestBytes: 1, Bytes: 1, Driver: "dirslot"},
 	}}
@@ -53,15 +54,15 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 	report := rollout.Report{Format: rollout.ReportFormat, Stage: order.Sim, Release: l.Ref.Digest, Passed: true, By: "sim"}
 	elsewhere := envelope.New(envelope.Intent, rollout.IntentFormat, envelope.SwarmScope("another-swarm"), in)
 
-	propose := func(d rollout.Decision) verdict {
+	propose := func(d rollout.Decision) voter.Verdict {
 		d.Format, d.Time = rollout.DecisionFormat, time.Now().Unix()
-		data, err := s.op.answerPropose(s.ctx, envelope.KeyOf(thief), canonical.Encode(proposal{Format: 1, Decision: d.Encode()}))
+		data, err := s.op.rpc.Dispatch(s.ctx, envelope.KeyOf(thief), voter.ProposeProtocol, canonical.Encode(voter.Proposal{Format: 1, Decision: d.Encode()}))
 		require.NoError(t, err)
-		var a verdict
+		var a voter.Verdict
 		require.NoError(t, canonical.DecodeFormat(data, 2<<10, "verdict", 1, &a))
 		return a
 	}
-	before, index := files(t, s.op.dir.Path("docs")), s.op.voter.replica.Load().State().Index
+	before, index := files(t, s.op.cluster.Dir.Path("docs")), s.op.voter.Replica().State().Index
 	for _, c := range []struct {
 		name string
 		d    rollout.Decision
@@ -86,28 +87,17 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := propose(c.d)
-			require.Equal(t, refused, a.Code, a.Text)
+			require.Equal(t, voter.Refused, a.Code, a.Text)
 			require.NotEmpty(t, a.Text)
-			require.Equal(t, before, files(t, s.op.dir.Path("docs")), "something of it was kept")
-			require.Equal(t, index, s.op.voter.replica.Load().State().Index, "it went to the log")
+			require.Equal(t, before, files(t, s.op.cluster.Dir.Path("docs")), "something of it was kept")
+			require.Equal(t, index, s.op.voter.Replica().State().Index, "it went to the log")
 		})
 	}
 	// A start that proves itself is kept and goes to the log, which refuses this one.
 	a := propose(rollout.Decision{Kind: rollout.KindStart, Start: &rollout.Start{Intent: intent(s.operator), Plan: p(s.operator), Release: rel}})
-	require.Equal(t, refused, a.Code)
-	require.NotEqual(t, before, files(t, s.op.dir.Path("docs")))
-	require.Greater(t, s.op.voter.replica.Load().State().Index, index)
-}
-
-// A leader that has not got the trust metadata yet by which a release is listed says
-// so, and does not refuse: the proposer would give up.
-func TestALeaderThatLagsDoesNotRefuse(t *testing.T) {
-	b := newBench(t)
-	s := &rollout.State{Trust: b.second.Ref()}
-	require.False(t, lags(b.view, s, rollout.KindStart))
-	require.False(t, lags(&verified.View{Trust: b.first}, s, rollout.KindPublish), "that is how it gets it")
-	require.True(t, lags(&verified.View{Trust: b.first}, s, rollout.KindStart))
-	require.True(t, lags(&verified.View{}, s, rollout.KindStart))
+	require.Equal(t, voter.Refused, a.Code)
+	require.NotEqual(t, before, files(t, s.op.cluster.Dir.Path("docs")))
+	require.Greater(t, s.op.voter.Replica().State().Index, index)
 }
 
 // An intent whose answer was lost counts once, and whoever brings it again hears that
@@ -117,22 +107,22 @@ func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
 	s := newSwarm(t, 0, "1.0.0")
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("this node leads", func() bool { return s.op.Status().Self.Leader })
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	l, _ := v.Trust.Release("app", "1.0.0")
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: v.Swarm, Counter: 9, Verb: rollout.VerbRollback, Rollout: v.Order.Rollouts, To: l.Ref}
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(s.operator).Encode()}
-	require.NoError(t, s.op.propose(s.ctx, d), "it is active already")
-	err := s.op.propose(s.ctx, d)
+	require.NoError(t, s.op.admin.Proposer.Submit(s.ctx, d), "it is active already")
+	err := s.op.admin.Proposer.Submit(s.ctx, d)
 	require.ErrorIs(t, err, ErrProposal)
-	require.ErrorIs(t, err, errRepeated)
+	require.ErrorIs(t, err, voter.ErrRepeated)
 	require.ErrorIs(t, err, rollout.ErrSeen)
 
 	in.Counter = 10
 	d.Intent = in.Seal().Sign(s.operator).Encode()
 	asks := 0
-	require.NoError(t, s.op.insist(s.ctx, func(v *verified.View) error {
+	require.NoError(t, s.op.admin.Proposer.Retry(s.ctx, func(v *verified.View) error {
 		asks++
-		err := s.op.proposeOnce(s.ctx, v, d)
+		err := s.op.admin.Proposer.ProposeOnce(s.ctx, v, d)
 		if asks == 1 {
 			require.NoError(t, err)
 			return errors.New("the answer was lost")
@@ -144,7 +134,7 @@ func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	answers := []error{errors.New("the leader lacks a roster"), context.Canceled}
-	require.ErrorContains(t, s.op.insist(ctx, func(*verified.View) (err error) {
+	require.ErrorContains(t, s.op.admin.Proposer.Retry(ctx, func(*verified.View) (err error) {
 		if len(answers) == 1 {
 			cancel()
 			return answers[0]
@@ -165,8 +155,11 @@ func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	s.wait("all is published", func() bool { return !s.op.operator.owes(s.op.view()) })
-	before := s.op.view()
+	s.wait("all is published", func() bool {
+		v := s.op.View()
+		return v.Order.Trust == v.Trust.Ref() && v.Order.Roster == v.RosterRef
+	})
+	before := s.op.cluster.ReadyView()
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
 	s.sign(rel, star)
@@ -176,7 +169,7 @@ func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
 	v, o := *before, *before.Order
 	v.Order, o.Roster.Epoch, o.Roster.Digest = &o, v.RosterRef.Epoch-1, v.Roster.Previous
 	x := rollout.Extract{Trust: v.Trust.Ref().Digest, Roster: v.RosterRef}
-	err := s.op.proposeOnce(s.ctx, &v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{Extract: x}})
+	err := s.op.admin.Proposer.ProposeOnce(s.ctx, &v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{Extract: x}})
 	require.ErrorContains(t, err, "not yet decided")
 	require.NotErrorIs(t, err, ErrProposal, "it is asked again")
 }

@@ -20,11 +20,11 @@ import (
 // addLaptop lets a second operator's node in, which does not vote.
 func (s *swarm) addLaptop(name string) *member0 {
 	i, err := join.New(join.Invite{
-		Swarm: "orchard-3", Root: s.op.view().Root, Operator: s.op.key(), Addrs: []string{s.op.bulk.Addr().String()},
+		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		NoVote: true, Expires: time.Now().Add(time.Hour), Uses: 1,
 	})
 	require.NoError(s.t, err)
-	require.NoError(s.t, s.op.operator.book.Add(i))
+	require.NoError(s.t, s.op.admin.Book.Add(i))
 	cfg := loopback(filepath.Join(s.dir, name))
 	cfg.Name, cfg.Invite, cfg.OperatorKey = name, i, s.operator
 	return s.start(cfg)
@@ -35,14 +35,14 @@ func (s *swarm) addLaptop(name string) *member0 {
 func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4)
-	s.wait("the swarm has started", func() bool { return s.op.view().Order != nil })
+	s.wait("the swarm has started", func() bool { return s.op.cluster.ReadyView().Order != nil })
 	south := s.addLaptop("south")
 	s.wait("both laptops have what is decided", func() bool {
-		return south.taking() && south.view().Order != nil && south.view().Me() != nil &&
-			s.op.view().Trust.Ref() == south.view().Order.Trust && s.op.view().RosterRef == s.op.view().Order.Roster
+		return south.cluster.IsReady() && south.cluster.ReadyView().Order != nil && south.cluster.ReadyView().Me() != nil &&
+			s.op.cluster.ReadyView().Trust.Ref() == south.cluster.ReadyView().Order.Trust && s.op.cluster.ReadyView().RosterRef == s.op.cluster.ReadyView().Order.Roster
 	})
 	laptops := []*member0{s.op, south}
-	base := s.op.view().Trust.Bundle()
+	base := s.op.cluster.ReadyView().Trust.Bundle()
 	var rels []*manifest.Release
 	var bundles []*trust.Bundle
 	for _, v := range []string{"1.1.0", "1.3.0"} {
@@ -76,14 +76,14 @@ func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 
 	rel := rels[loser]
 	rel.Counter = 9 // the other one took its place
-	b, err := trust.Publish(l.view().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
+	b, err := trust.Publish(l.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(t, err)
 	ok, err := l.TakeTrust(s.ctx, b.Encode())
 	require.NoError(t, errors.Join(err, s.ctx.Err()))
 	require.True(t, ok)
 	for _, l := range laptops {
 		s.wait("both are listed", func() bool {
-			return len(l.view().Trust.Releases()) == 2 && l.view().Trust.Ref() == l.view().Order.Trust
+			return len(l.cluster.ReadyView().Trust.Releases()) == 2 && l.cluster.ReadyView().Trust.Ref() == l.cluster.ReadyView().Order.Trust
 		})
 	}
 }
@@ -106,17 +106,17 @@ func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	w := rollout.Publish{
 		Format: rollout.PublishFormat, Swarm: v.Swarm, ExpectTrust: v.Order.Trust.Digest, ExpectRoster: v.Order.Roster.Digest,
 		Trust: v.Order.Trust, Roster: order.RosterRef{Epoch: v.Order.Roster.Epoch + 1, Digest: manifest.Sum([]byte("lost"))}, Roles: v.Roles(),
 	}
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: w.Seal().Sign(s.operator).Encode()}
 	s.wait("the leader says what it lacks", func() bool {
-		err := s.op.proposeOnce(s.ctx, s.op.view(), d)
+		err := s.op.admin.Proposer.ProposeOnce(s.ctx, s.op.cluster.ReadyView(), d)
 		require.Error(t, err)
 		return strings.Contains(err.Error(), "has not got what is to be published")
 	})
 	require.NoError(t, s.op.SetLabels(s.ctx, "r01", map[string]string{"site": "north"}))
-	s.wait("r01 has its label", func() bool { return s.robots[1].view().Roster.ByID("r01").Labels["site"] == "north" })
+	s.wait("r01 has its label", func() bool { return s.robots[1].cluster.ReadyView().Roster.ByID("r01").Labels["site"] == "north" })
 }

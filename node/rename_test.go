@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/admin"
 )
 
 // A robot whose configuration gives it another name gets it, also in the eyes of others and
@@ -13,31 +14,33 @@ import (
 func TestRenamed(t *testing.T) {
 	s := newSwarm(t, 2)
 	r := s.robots[0]
-	s.wait("both there", func() bool { return s.op.view().Roster.ByID("r02") != nil && r.taking() })
+	s.wait("both there", func() bool { return s.op.cluster.ReadyView().Roster.ByID("r02") != nil && r.cluster.IsReady() })
 	again := func(name string) {
 		r = s.again(0, func(c *Config) { c.Name, c.Named = name, true })
-		s.wait("taking part as "+name, func() bool { return r.taking() })
+		s.wait("taking part as "+name, func() bool { return r.cluster.IsReady() })
 	}
 	again("tractor")
-	s.wait("renamed", func() bool { return r.view().ID == "tractor" && s.op.view().Roster.ByID("tractor") != nil })
-	require.Nil(t, s.op.view().Roster.ByID("r01"))
+	s.wait("renamed", func() bool {
+		return r.cluster.ReadyView().ID == "tractor" && s.op.cluster.ReadyView().Roster.ByID("tractor") != nil
+	})
+	require.Nil(t, s.op.cluster.ReadyView().Roster.ByID("r01"))
 	require.Equal(t, member.ID("tractor"), r.Status().Self.ID)
 
 	again("r02")
-	s.wait("with a number", func() bool { return r.view().ID == "r02-2" })
-	epoch := s.op.view().RosterRef.Epoch
+	s.wait("with a number", func() bool { return r.cluster.ReadyView().ID == "r02-2" })
+	epoch := s.op.cluster.ReadyView().RosterRef.Epoch
 	again("r02")
-	require.NoError(t, r.keepName(s.ctx))
-	require.Equal(t, epoch, s.op.view().RosterRef.Epoch, "nothing is signed for a name that it has")
-	_, err := s.op.rename(s.ctx, r.key(), "no name!")
+	require.NoError(t, r.joiner.KeepName(s.ctx))
+	require.Equal(t, epoch, s.op.cluster.ReadyView().RosterRef.Epoch, "nothing is signed for a name that it has")
+	_, err := s.op.rpc.Dispatch(s.ctx, r.cluster.Key(), admin.RenameProtocol, []byte("no name!"))
 	require.ErrorIs(t, err, ErrRequest)
 }
 
 func TestMemberKeepsItsFormerName(t *testing.T) {
 	s := newSwarm(t, 1)
-	s.wait("joined", s.robots[0].taking)
+	s.wait("joined", s.robots[0].cluster.IsReady)
 	r := s.again(0, func(c *Config) { c.Name, c.Named, c.FormerName = "010", true, "r01" })
-	s.wait("restarted", r.taking)
-	require.NoError(t, r.keepName(s.ctx))
-	require.NotNil(t, s.op.view().Roster.ByID("r01"))
+	s.wait("restarted", r.cluster.IsReady)
+	require.NoError(t, r.joiner.KeepName(s.ctx))
+	require.NotNil(t, s.op.cluster.ReadyView().Roster.ByID("r01"))
 }

@@ -7,10 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/consensus"
-	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 // A generation is renewed: the voters stay, rollouts go on, and who joins next gets the
@@ -21,75 +17,40 @@ func TestAGenerationIsRenewed(t *testing.T) {
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	var gone *member0
 	for i, m := range s.robots {
-		if !m.view().Votes() {
+		if !m.cluster.ReadyView().Votes() {
 			gone = m
 			s.robots = append(s.robots[:i:i], s.robots[i+1:]...)
 			break
 		}
 	}
-	place := gone.view().Self
-	_, err := s.op.Revoke(s.ctx, gone.view().ID)
+	place := gone.cluster.ReadyView().Self
+	_, err := s.op.Revoke(s.ctx, gone.cluster.ReadyView().ID)
 	require.NoError(t, err)
-	voters := s.op.view().Electorate.Voters
+	voters := s.op.cluster.ReadyView().Electorate.Voters
 
-	other := envelope.KeyOf(newKey(t))
+	other := envelope.KeyOf(NewKey(t))
 	for _, m := range s.robots { // another laptop came first
-		require.True(t, m.Node.voter.renewal.promise(1, other, time.Now()))
+		require.True(t, m.Node.voter.Renewal.Promise(1, other, time.Now()))
 	}
 	err = s.op.Renew(s.ctx)
 	require.ErrorIs(t, err, ErrRequest)
 	require.ErrorContains(t, err, "another operator's node")
-	require.EqualValues(t, 1, s.op.view().Order.Generation)
+	require.EqualValues(t, 1, s.op.cluster.ReadyView().Order.Generation)
 	for _, m := range s.robots {
-		r := &m.Node.voter.renewal
-		r.mu.Lock()
-		r.at = time.Now().Add(-renewOnce)
-		r.mu.Unlock()
+		require.True(t, m.voter.Renewal.Promise(1, other, time.Now().Add(-time.Hour)), "the promise has expired")
 	}
 
 	require.NoError(t, s.op.Renew(s.ctx))
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	require.EqualValues(t, 2, v.Order.Generation)
 	require.Equal(t, voters, v.Electorate.Voters)
-	require.True(t, free(&v.Roster.Members[place]))
+	require.Zero(t, v.Roster.Members[place].JoinedAt, "the place is free")
 	s.addRobot("r09")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	require.Equal(t, place, s.robots[len(s.robots)-1].view().Self)
+	require.Equal(t, place, s.robots[len(s.robots)-1].cluster.ReadyView().Self)
 	s.ship("1.1.0")
 	for _, m := range s.robots {
-		require.EqualValues(t, 2, m.view().Order.Generation)
-		require.Empty(t, m.view().Alarm)
+		require.EqualValues(t, 2, m.cluster.ReadyView().Order.Generation)
+		require.Empty(t, m.cluster.ReadyView().Alarm)
 	}
-}
-
-// Whoever asks again and again holds up a voter for half of the time at most.
-func TestARenewalPausesForAWhile(t *testing.T) {
-	w, now, paused := &renewal{}, time.Now(), 0
-	for range 1000 {
-		now = now.Add(time.Second)
-		if w.pause(now, 30*time.Second); now.Sub(w.paused) < 30*time.Second {
-			paused++
-		}
-	}
-	require.InDelta(t, 500, paused, 30)
-	w.resume()
-	require.True(t, w.pause(now, 30*time.Second), "nobody was told yes")
-}
-
-// A person is asked in time.
-func TestRenewSoon(t *testing.T) {
-	v := &verified.View{Order: &order.Order{Generation: 3}, Roster: &member.Roster{Members: make([]member.Member, 20)}}
-	v.Chain = make([]order.Proven, manyChanges-1)
-	require.Empty(t, renewSoon(v))
-	v.Chain = append(v.Chain, order.Proven{})
-	require.Contains(t, renewSoon(v), "96 times since the swarm's last start")
-	require.Greater(t, consensus.MaxChain, manyChanges)
-	v.Chain = nil
-	v.Roster.Members = make([]member.Member, member.MaxMembers-fewPlaces)
-	for i := range v.Roster.Members {
-		v.Roster.Members[i].JoinedAt = 1
-	}
-	require.Contains(t, renewSoon(v), "places for 64 more machines")
-	v.Roster.Members[7] = member.Member{Revoked: true}
-	require.Empty(t, renewSoon(v), "a free one")
 }

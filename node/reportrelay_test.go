@@ -24,14 +24,14 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 		listeners := []*member0{s.op}
 		since := map[member.Index]uint64{}
 		for _, m := range s.robots {
-			if since[m.view().Self] = m.sequence.Load(); m.view().Votes() {
+			if since[m.cluster.ReadyView().Self] = m.reports.Sequence.Load(); m.cluster.ReadyView().Votes() {
 				listeners = append(listeners, m)
 			}
 		}
 		s.wait(what, func() bool {
 			for _, l := range listeners {
 				for robot, sequence := range since {
-					if h, _, _ := l.health.Newest(robot, "app"); h.Sequence <= sequence {
+					if h, _, _ := l.reports.Health.Newest(robot, "app"); h.Sequence <= sequence {
 						return false
 					}
 				}
@@ -41,49 +41,49 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 	}
 	heard("all are heard by all who listen")
 	voter := func(robot *member0) string {
-		v := robot.view()
+		v := robot.cluster.ReadyView()
 		voters := v.Electorate.Voters
-		return v.NameOf(voters[(uint32(v.Self)+robot.listener.Load())%uint32(len(voters))].Member)
+		return v.NameOf(voters[(uint32(v.Self)+robot.reports.Recipient.Load())%uint32(len(voters))].Member)
 	}
 	var teller *member0
 	s.wait("a robot has no connection with some voter", func() bool {
 		for _, robot := range s.robots {
-			if !robot.view().Votes() && len(robot.control.Connected()) < electorate.FoundingVoters {
+			if !robot.cluster.ReadyView().Votes() && len(robot.rpc.Control.Connected()) < electorate.FoundingVoters {
 				teller = robot
 			}
 		}
 		return teller != nil
 	})
-	require.True(t, slices.ContainsFunc(teller.view().Electorate.Voters, func(to order.Voter) bool {
-		return to.Key == teller.documentFrom(teller.view())[0]
+	require.True(t, slices.ContainsFunc(teller.cluster.ReadyView().Electorate.Voters, func(to order.Voter) bool {
+		return to.Key == teller.documents.Sources(teller.cluster.ReadyView())[0]
 	}), "for documents it asks a voter first")
-	s.wait("then all others", func() bool { return len(teller.documentFrom(teller.view())) == 7 }) // a busy machine has some take others for dead
-	asks := teller.catchUpFrom(teller.view())[0]
-	require.NoError(t, teller.pull(s.ctx, asks, ""))
-	require.NotEqual(t, s.op.key(), asks)
+	s.wait("then all others", func() bool { return len(teller.documents.Sources(teller.cluster.ReadyView())) == 7 }) // a busy machine has some take others for dead
+	asks := teller.syncer.Sources(teller.cluster.ReadyView())[0]
+	require.NoError(t, teller.syncer.Pull(s.ctx, asks, ""))
+	require.NotEqual(t, s.op.cluster.Key(), asks)
 	again := 0
 	for range 40 {
-		whom := teller.usualSource(teller.view())
-		require.NotEqual(t, s.op.key(), whom, "what a robot missed it asks of other robots")
-		if slices.Contains(teller.bulk.Connected(), whom) {
+		whom := teller.syncer.UsualSource(teller.cluster.ReadyView())
+		require.NotEqual(t, s.op.cluster.Key(), whom, "what a robot missed it asks of other robots")
+		if slices.Contains(teller.rpc.Bulk.Connected(), whom) {
 			again++
 		}
 	}
 	require.Greater(t, again, 20, "mostly of one to whom a connection stands")
-	epoch := s.op.view().RosterRef.Epoch
+	epoch := s.op.cluster.ReadyView().RosterRef.Epoch
 	for i := range 3 {
 		s.addRobot(fmt.Sprintf("late%d", i+1))
 	}
 	s.wait("late ones are in, too", s.all("1.0.0"))
-	require.Equal(t, epoch+3, s.op.view().RosterRef.Epoch)
-	gone, version := voter(teller), teller.view().Electorate.Version
+	require.Equal(t, epoch+3, s.op.cluster.ReadyView().RosterRef.Epoch)
+	gone, version := voter(teller), teller.cluster.ReadyView().Electorate.Version
 	for _, m := range s.robots {
-		if string(m.view().ID) == gone {
+		if string(m.cluster.ReadyView().ID) == gone {
 			s.kill(m)
 			break
 		}
 	}
 	s.wait("it tells another voter than "+gone, func() bool { return voter(teller) != gone })
-	require.Equal(t, version, teller.view().Electorate.Version, "it does not wait until the seat is given away")
+	require.Equal(t, version, teller.cluster.ReadyView().Electorate.Version, "it does not wait until the seat is given away")
 	heard("they are heard without " + gone)
 }

@@ -13,34 +13,35 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 // backedUp is a swarm that decides, and the spare node of its operator's backup.
 func backedUp(t *testing.T) (*swarm, *Heir) {
-	s, key := newSwarmFor(t, 2*time.Minute, 4), newKey(t)
+	s, key := newSwarmFor(t, 2*time.Minute, 4), NewKey(t)
 	s.wait("the swarm decides", s.rosterDecided)
-	require.NoError(t, s.op.asOperator(s.ctx, func(ctx context.Context, v *verified.View) error {
+	require.NoError(t, s.op.admin.Do(s.ctx, func(ctx context.Context, v *verified.View) error {
 		next, err := WithOperator(v.Roster, v.RosterRef.Digest, envelope.KeyOf(key), true)
 		if err != nil {
 			return err
 		}
-		return s.op.operator.signRoster(ctx, v, next)
+		return s.op.admin.SignRoster(ctx, v, next)
 	}))
 	s.wait("the spare is a member", s.rosterDecided)
 	hand, err := s.op.Handover(s.ctx)
 	require.NoError(t, err)
-	return s, &Heir{Swarm: s.op.view().Swarm, Root: s.op.view().Root, Key: key, Documents: hand.Documents}
+	return s, &Heir{Swarm: s.op.cluster.ReadyView().Swarm, Root: s.op.cluster.ReadyView().Root, Key: key, Documents: hand.Documents}
 }
 
 // rosterDecided reports whether every node's order names the operator's roster, and has it. Revoked ones hear nothing.
 func (s *swarm) rosterDecided() bool {
-	want := s.op.view()
+	want := s.op.cluster.ReadyView()
 	for _, m := range append([]*member0{s.op}, s.robots...) {
-		if !m.taking() {
+		if !m.cluster.IsReady() {
 			return false
 		}
-		v := m.view()
+		v := m.cluster.ReadyView()
 		if want.Roster.ByID(v.ID) != nil && (v.Order == nil || v.Order.Roster != want.RosterRef || v.RosterRef != want.RosterRef) {
 			return false
 		}
@@ -58,17 +59,17 @@ func (s *swarm) restore(h *Heir) *member.Roster {
 	require.NoError(s.t, err)
 	s.op = s.start(cfg)
 	s.wait("the heir is no spare any more", func() bool {
-		_, err := os.Stat(s.op.dir.Path("replaces"))
-		return errors.Is(err, fs.ErrNotExist) && s.op.taking() && s.op.view().Me().Labels[SpareLabel] == "" && s.rosterDecided()
+		_, err := os.Stat(s.op.cluster.Dir.Path("replaces"))
+		return errors.Is(err, fs.ErrNotExist) && s.op.cluster.IsReady() && s.op.cluster.ReadyView().Me().Labels[SpareLabel] == "" && s.rosterDecided()
 	})
-	return s.op.view().Roster
+	return s.op.cluster.ReadyView().Roster
 }
 
 // Whenever the heir is lost in its turn, the roster says which laptop was in use.
 func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
 	t.Parallel()
 	s, h := backedUp(t)
-	before := s.op.view().Roster.Epoch
+	before := s.op.cluster.ReadyView().Roster.Epoch
 	h.Replaces = "op"
 	r := s.restore(h)
 	require.Nil(t, r.ByID("op"))
@@ -89,10 +90,10 @@ func TestAHeirReplacesAMemberYoungerThanItsBackup(t *testing.T) {
 	t.Parallel()
 	s, h := backedUp(t)
 	s.addRobot("r05")
-	s.wait("the backup is behind", func() bool { return s.op.view().Roster.ByID("r05") != nil && s.rosterDecided() })
-	before := s.op.view().Roster.Epoch
+	s.wait("the backup is behind", func() bool { return s.op.cluster.ReadyView().Roster.ByID("r05") != nil && s.rosterDecided() })
+	before := s.op.cluster.ReadyView().Roster.Epoch
 	h.Replaces = "r05"
 	r := s.restore(h)
-	require.True(t, entryOf(r, "r05").Revoked)
+	require.True(t, model.RosterEntry(r, "r05").Revoked)
 	require.Equal(t, before+1, r.Epoch)
 }

@@ -64,7 +64,7 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	star := filepath.Join(s.dir, "1.1.0.star")
 	next := s.build("1.1.0", star)
 	require.Equal(t, map[member.ID]int64{"r01": 0, "r02": 0, "r03": 0, "small": 0}, lacks(next), "nobody has signed it yet")
-	busy, err := s.robots[0].measuring.take(s.ctx, s.op.key())
+	busy, err := s.robots[0].rpc.Inspections.Acquire(s.ctx, s.op.cluster.Key())
 	require.NoError(t, err)
 	require.Equal(t, map[member.ID]int64{"r02": 0, "r03": 0, "small": 0}, lacks(next), "r01 does not answer in time")
 	busy()
@@ -76,7 +76,7 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	s.rollOut(next)
 	var reported string
 	s.wait("it has no room", func() bool {
-		st := small.components[0].Status()
+		st := small.programs.Components[0].Status()
 		reported = st.Reason
 		return st.Result == member.Deferred && reported != ""
 	})

@@ -19,7 +19,7 @@ func TestARefusedImportLeavesNothing(t *testing.T) {
 	cfg := s.op.cfg
 	cfg.ReserveBytes = 1 << 60
 	s.op = s.start(cfg)
-	s.wait("operator ready", func() bool { return s.op.taking() })
+	s.wait("operator ready", func() bool { return s.op.cluster.IsReady() })
 	_, err := s.op.Import(s.ctx, star)
 	require.ErrorIs(t, err, store.ErrFull)
 	c, err := s.op.VerifyStore(s.ctx)
@@ -33,7 +33,7 @@ func TestAnImportBringsBackWhatWasDeleted(t *testing.T) {
 	all, err := s.op.Stored()
 	require.NoError(t, err)
 	require.Len(t, all.Images, 1)
-	dir, _ := s.op.cache.Paths(all.Images[0].Image)
+	dir, _ := s.op.images.Cache.Paths(all.Images[0].Image)
 	require.NoError(t, store.Remove(dir))
 	_, err = s.op.Import(s.ctx, filepath.Join(s.dir, "1.0.0.star"))
 	require.NoError(t, err)

@@ -52,7 +52,7 @@ func newLoneRobot(t *testing.T) *loneRobot {
 	require.NoError(t, halt.Create(filepath.Join(dir, "halt"), "orchard-3"))
 	require.NoError(t, statedir.Save(filepath.Join(dir, "membership"), statedir.Membership{
 		Format: 1, Swarm: "orchard-3", Root: manifest.Sum([]byte("root")), Index: 3, ID: "r03",
-		Operator: envelope.KeyOf(newKey(t)), Addrs: []string{"192.0.2.1:7947"},
+		Operator: envelope.KeyOf(NewKey(t)), Addrs: []string{"192.0.2.1:7947"},
 	}))
 	d, err := install.NewDirSlot(install.DirSlotConfig{Root: filepath.Join(dir, "slots"), Component: "app", Grace: time.Second})
 	require.NoError(t, err)
@@ -100,12 +100,12 @@ func (r *loneRobot) start() (stop func()) {
 func (r *loneRobot) until(what string, cond func(component.Standing) bool) {
 	r.t.Helper()
 	end := time.After(2 * time.Minute)
-	for !cond(r.node.components[0].Status()) {
+	for !cond(r.node.programs.Components[0].Status()) {
 		select {
 		case <-r.node.Changed():
 		case <-time.After(20 * time.Millisecond): // not every step of the machine wakes people
 		case <-end:
-			require.Fail(r.t, "timed out waiting for: "+what, "%s", r.node.components[0].Status().Status)
+			require.Fail(r.t, "timed out waiting for: "+what, "%s", r.node.programs.Components[0].Status().Status)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestAloneTheCommittedSlotRuns(t *testing.T) {
 	r.start()
 	r.until("the program", func(s component.Standing) bool { return s.Healthy > 0 })
 	require.Equal(t, "1.0.0\n", r.ran())
-	require.False(t, r.node.taking(), "it knows no roster")
+	require.False(t, r.node.cluster.IsReady(), "it knows no roster")
 }
 
 // onTrial is a robot that lost power while 1.1.0 was on trial.
@@ -151,12 +151,12 @@ func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 	r.until("back on 1.0.0", func(s component.Standing) bool {
 		return s.Phase == member.Reverted && s.Running.Version == "1.0.0" && s.Healthy > 0
 	})
-	require.Contains(t, r.node.components[0].Status().Reason, "not healthy for")
+	require.Contains(t, r.node.programs.Components[0].Status().Reason, "not healthy for")
 	require.Regexp(t, `^(1\.1\.0\n)?1\.0\.0\n$`, r.ran(), "a busy machine may not get to 1.1.0 in the second that it has")
 	link, err := os.Readlink(filepath.Join(r.cfg.Dir, "slots", "app", "current"))
 	require.NoError(t, err)
 	require.Equal(t, "a", link)
-	require.False(t, r.node.taking())
+	require.False(t, r.node.cluster.IsReady())
 	rec, err := r.disk.Load()
 	require.NoError(t, err)
 	require.Equal(t, []update.Failure{{Release: b.Release.Digest, Rollout: 7}}, rec.Failed, "its rollout does not bring it again")
@@ -170,15 +170,15 @@ func TestTheLastWordsOfAPayloadAreReported(t *testing.T) {
 	r.onTrial("echo starting; echo 'no such camera: /dev/video0' >&2; exit 3")
 	r.start()
 	r.until("back on 1.0.0", func(s component.Standing) bool { return s.Phase == member.Reverted && s.Running.Version == "1.0.0" })
-	h := r.node.components[0].Health()
+	h := r.node.programs.Components[0].Health()
 	require.Equal(t, "program ended: exit status 3: no such camera: /dev/video0", h.Reason)
-	here := r.node.here()[0]
+	here := r.node.programs.Views()[0]
 	require.Equal(t, "exit status 3: no such camera: /dev/video0", here.LastExit)
 	data, err := os.ReadFile(here.Log)
 	require.NoError(t, err)
 	require.Equal(t, "starting\nno such camera: /dev/video0\n", string(data))
 	noted := false
-	for _, e := range r.node.events.since(0) {
+	for _, e := range r.node.history.Since(0) {
 		noted = noted || (e.Kind == "payload-ended" && e.Text == "app ended: exit status 3: no such camera: /dev/video0; its log is "+here.Log)
 	}
 	require.True(t, noted)

@@ -27,16 +27,16 @@ func TestAHaltIsPassedOn(t *testing.T) {
 	}
 	s.wait("all have heard of the laptop", func() bool {
 		for _, m := range s.robots {
-			if !m.taking() || len(m.gossip.Members()) < 2 { // the operator's node, at least
+			if !m.cluster.IsReady() || len(m.cluster.Gossip.Members()) < 2 { // the operator's node, at least
 				return false
 			}
 		}
-		return len(s.op.gossip.Members()) == 3
+		return len(s.op.cluster.Gossip.Members()) == 3
 	})
 	token := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: 1, Halted: true, Reason: "fire"}
 	begun := time.Now()
-	require.NoError(t, s.robots[0].keeper.Offer(s.ctx, &join.MetaReply{Halt: token.Seal().Sign(s.operator).Encode()}))
-	s.wait("the others are halted", func() bool { return s.robots[1].view().Halted && s.op.view().Halted })
+	require.NoError(t, s.robots[0].cluster.Keeper.Offer(s.ctx, &join.MetaReply{Halt: token.Seal().Sign(s.operator).Encode()}))
+	s.wait("the others are halted", func() bool { return s.robots[1].cluster.ReadyView().Halted && s.op.cluster.ReadyView().Halted })
 	require.Less(t, time.Since(begun), 10*time.Second, "they found out by asking")
 
 	token.Reason = "water"
@@ -48,25 +48,25 @@ func TestAHaltIsPassedOn(t *testing.T) {
 // It does not switch any more.
 func TestGoodbyeReachesTheOthers(t *testing.T) {
 	s := newSwarm(t, 2)
-	s.wait("two robots", func() bool { return s.robots[0].taking() && s.robots[1].taking() })
+	s.wait("two robots", func() bool { return s.robots[0].cluster.IsReady() && s.robots[1].cluster.IsReady() })
 	require.NoError(t, s.op.Begin(s.ctx, 3))
 	s.wait("all know the order", func() bool {
 		for _, m := range s.robots {
-			if m.view().Order == nil || len(m.gossip.Members()) < 3 {
+			if m.cluster.ReadyView().Order == nil || len(m.cluster.Gossip.Members()) < 3 {
 				return false
 			}
 		}
 		return s.op.Status().Quorum.Leader != ""
 	})
 
-	gone := s.robots[1].view().Self
+	gone := s.robots[1].cluster.ReadyView().Self
 	ctx, cancel := context.WithTimeout(s.ctx, 20*time.Second) // gossip alone may take 10
 	defer cancel()
 	require.NoError(t, s.robots[1].Leave(ctx))
-	require.ErrorIs(t, s.robots[1].arm(ctx, "app", manifest.Ref{}, false), errLeaving)
+	require.ErrorContains(t, s.robots[1].host.Permits.Request(ctx, "app", manifest.Ref{}, false), "being switched off")
 	s.wait("r02 has left", func() bool {
-		g, ok := s.op.gossip.Lookup(gone)
-		h, _, heard := s.op.health.Newest(gone, "app")
+		g, ok := s.op.cluster.Gossip.Lookup(gone)
+		h, _, heard := s.op.reports.Health.Newest(gone, "app")
 		return ok && g.State == gossip.Left && heard && h.Leaving
 	})
 	x, err := s.op.Explain("r02")

@@ -15,8 +15,8 @@ func TestAnImageOutlivesItsReleaseDocument(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))
-	active := s.op.view().Order.Component("app").Active
-	require.NoError(t, os.Remove(s.op.dir.Path("docs", string(join.ReleaseDocument), active.Digest.String())))
+	active := s.op.cluster.ReadyView().Order.Component("app").Active
+	require.NoError(t, os.Remove(s.op.cluster.Dir.Path("docs", string(join.ReleaseDocument), active.Digest.String())))
 	gone, err := s.op.Collect(s.ctx, true)
 	require.NoError(t, err)
 	require.Empty(t, gone.Removed)
@@ -34,9 +34,9 @@ func TestAnExportKeepsItsImages(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.op.RemoveRelease(s.ctx, "app", "1.2.0")
 	require.ErrorIs(t, err, ErrNoImage)
-	require.NotNil(t, s.op.cache.At(image))
+	require.NotNil(t, s.op.images.Cache.At(image))
 	require.NoError(t, e.Close())
 	_, err = s.op.RemoveRelease(s.ctx, "app", "1.2.0")
 	require.NoError(t, err)
-	require.Nil(t, s.op.cache.At(image))
+	require.Nil(t, s.op.images.Cache.At(image))
 }

@@ -62,7 +62,7 @@ type member0 struct {
 	err  error
 }
 
-func newKey(t *testing.T) ed25519.PrivateKey {
+func NewKey(t *testing.T) ed25519.PrivateKey {
 	_, k, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
 	return k
@@ -87,12 +87,12 @@ func (s *swarm) start(cfg Config) *member0 {
 	n, err := New(cfg)
 	require.NoError(s.t, err)
 	if s.heartbeat > 0 {
-		n.time.heartbeat = s.heartbeat
+		n.cluster.Timing.Heartbeat = s.heartbeat
 	}
 	if s.crowd > 0 {
-		n.largeFrom = s.crowd
+		n.cluster.LargeFrom = s.crowd
 	}
-	n.older, n.unasked = s.older, s.unasked
+	n.cluster.MaxLevel, n.cluster.MaxAutoLevel = s.older, s.unasked
 	ctx, cancel := context.WithCancel(s.ctx)
 	m := &member0{Node: n, cfg: cfg, stop: cancel, gone: make(chan struct{})}
 	go func() {
@@ -130,7 +130,7 @@ func (s *swarm) begin(limit time.Duration, robots int, releases ...string) {
 	t := s.t
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
-	s.ctx, s.dir, s.owner, s.operator = ctx, t.TempDir(), newKey(t), newKey(t)
+	s.ctx, s.dir, s.owner, s.operator = ctx, t.TempDir(), NewKey(t), NewKey(t)
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(s.owner)}, 1, []envelope.Key{envelope.KeyOf(s.operator)}, s.signers(), time.Now())
 	require.NoError(t, err)
 	var stars []string
@@ -150,7 +150,7 @@ func (s *swarm) begin(limit time.Duration, robots int, releases ...string) {
 	cfg := loopback(dir)
 	cfg.OperatorKey = s.operator
 	s.op = s.start(cfg)
-	s.wait("operator ready", func() bool { return s.op.taking() })
+	s.wait("operator ready", func() bool { return s.op.cluster.IsReady() })
 	for _, star := range stars {
 		_, err := s.op.Import(ctx, star)
 		require.NoError(t, err)
@@ -196,11 +196,11 @@ func (s *swarm) buildOf(component, version, star string, needs ...manifest.Need)
 
 func (s *swarm) addRobot(name string) *member0 {
 	i, err := join.New(join.Invite{
-		Swarm: "orchard-3", Root: s.op.view().Root, Operator: s.op.key(), Addrs: []string{s.op.bulk.Addr().String()},
+		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		Labels: map[string]string{"model": "mk1"}, Expires: time.Now().Add(time.Hour), Uses: 1,
 	})
 	require.NoError(s.t, err)
-	require.NoError(s.t, s.op.operator.book.Add(i))
+	require.NoError(s.t, s.op.admin.Book.Add(i))
 	dir := filepath.Join(s.dir, name)
 	cfg := loopback(dir)
 	cfg.Name, cfg.Invite = name, i
@@ -236,10 +236,10 @@ func (s *swarm) wait(what string, cond func() bool) {
 		case <-time.After(50 * time.Millisecond): // other nodes change without telling the operator's
 		case <-s.ctx.Done():
 			for _, m := range append([]*member0{s.op}, s.robots...) {
-				if m.taking() {
-					v := m.view()
-					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.gossip.Members()), len(m.components))
-					for _, r := range m.Node.components {
+				if m.cluster.IsReady() {
+					v := m.cluster.ReadyView()
+					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.cluster.Gossip.Members()), len(m.programs.Components))
+					for _, r := range m.Node.programs.Components {
 						s.t.Logf("   %s", r.Status().Status)
 					}
 				}
@@ -252,10 +252,10 @@ func (s *swarm) wait(what string, cond func() bool) {
 func (s *swarm) all(version string) func() bool {
 	return func() bool {
 		for _, m := range s.robots {
-			if !m.taking() {
+			if !m.cluster.IsReady() {
 				return false
 			}
-			for _, r := range m.Node.components {
+			for _, r := range m.Node.programs.Components {
 				if st := r.Status(); st.Committed.Version != version || st.Running.Version != version {
 					return false
 				}
@@ -289,20 +289,20 @@ func (s *swarm) plan(from, to manifest.Ref) *rollout.Plan {
 func (s *swarm) sign(rel *manifest.Release, star string) {
 	_, err := s.op.Import(s.ctx, star)
 	require.NoError(s.t, err)
-	b, err := trust.Publish(s.op.view().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
+	b, err := trust.Publish(s.op.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(s.t, err)
-	require.NoError(s.t, s.op.keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
+	require.NoError(s.t, s.op.cluster.Keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
 }
 
 func (s *swarm) publish(rel *manifest.Release, star string) {
 	s.sign(rel, star)
-	s.wait("trust published", func() bool { return s.op.view().Order.Trust == s.op.view().Trust.Ref() })
+	s.wait("trust published", func() bool { return s.op.cluster.ReadyView().Order.Trust == s.op.cluster.ReadyView().Trust.Ref() })
 }
 
 func (s *swarm) rollOut(rel *manifest.Release) { require.NoError(s.t, s.tryRollOut(rel)) }
 
 func (s *swarm) tryRollOut(rel *manifest.Release) error {
-	v := s.op.view()
+	v := s.op.cluster.ReadyView()
 	p := s.plan(v.Order.Component(rel.Component).Active, rel.Ref())
 	p.Component = rel.Component
 	sealed := p.Seal().Sign(s.operator)
@@ -310,16 +310,16 @@ func (s *swarm) tryRollOut(rel *manifest.Release) error {
 	require.NoError(s.t, err)
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: v.Swarm, Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}
 	for _, d := range [][2]any{{join.PlanDocument, sealed.Encode()}, {join.ReleaseDocument, rel.Encode()}} {
-		_, err := s.op.docs.Put(d[0].(join.DocumentKind), d[1].([]byte))
+		_, err := s.op.cluster.Docs.Put(d[0].(join.DocumentKind), d[1].([]byte))
 		require.NoError(s.t, err)
 	}
-	return s.op.propose(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{
+	return s.op.admin.Proposer.Submit(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{
 		Intent: in.Seal().Sign(s.operator).Encode(), Plan: sealed.Encode(), Release: rel.Encode(), Extract: x,
 	}})
 }
 
 func (s *swarm) status() order.Status {
-	if o := s.op.view().Order; o != nil && o.Rollout != nil {
+	if o := s.op.cluster.ReadyView().Order; o != nil && o.Rollout != nil {
 		return o.Rollout.Status
 	}
 	return order.Running
@@ -343,10 +343,10 @@ func TestASwarmTakesAGoodReleaseAndThrowsBackABadOne(t *testing.T) {
 	s.rollOut(bad)
 	s.wait("it is taken back", func() bool { return s.status() == order.Reverted })
 	s.wait("all on 1.1.0 again", s.all("1.1.0"))
-	o := s.op.view().Order
+	o := s.op.cluster.ReadyView().Order
 	require.True(t, o.Quarantined(bad.Digest()))
-	t.Log(rollout.Named(rollout.Explain(o), s.op.view().Roster))
-	require.Equal(t, member.ID("op"), s.op.view().ID)
+	t.Log(rollout.Named(rollout.Explain(o), s.op.cluster.ReadyView().Roster))
+	require.Equal(t, member.ID("op"), s.op.cluster.ReadyView().ID)
 }
 
 // restart runs a node again in the directory of one that was stopped.
@@ -375,7 +375,7 @@ func TestARobotThatWasAwayCatchesUp(t *testing.T) {
 		s.publish(rel, star)
 		s.rollOut(rel)
 		s.wait(v+" done", func() bool {
-			return s.status() == order.Finished && s.op.view().Order.Component("app").Active.Version == v
+			return s.status() == order.Finished && s.op.cluster.ReadyView().Order.Component("app").Active.Version == v
 		})
 	}
 	s.wait("four on 1.3.0", s.all("1.3.0"))

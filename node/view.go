@@ -37,7 +37,7 @@ type View struct {
 
 // View is what the node has verified of its swarm; nil before it has joined.
 func (n *Node) View() *View {
-	v := n.view()
+	v := n.cluster.ReadyView()
 	if v == nil {
 		return nil
 	}

@@ -20,7 +20,7 @@ func (s *swarm) halted(counter uint64, reason string) {
 	require.NoError(s.t, err)
 	s.wait("all are halted", func() bool {
 		for _, m := range s.robots {
-			if !m.view().Halted {
+			if !m.cluster.ReadyView().Halted {
 				return false
 			}
 		}
@@ -49,7 +49,7 @@ func TestRobotsGoBackUnderAHalt(t *testing.T) {
 	require.NoError(t, s.op.Propose(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(s.operator).Encode()}))
 	s.wait("all on 1.0.0 again", s.all("1.0.0"))
 	for _, m := range s.robots {
-		require.True(t, m.view().Halted)
+		require.True(t, m.cluster.ReadyView().Halted)
 	}
 }
 
@@ -62,17 +62,19 @@ func TestAHaltThatOthersOutdoIsNotCalledHeard(t *testing.T) {
 	cfg := loopback(filepath.Join(s.dir, "r01"))
 	cfg.Name, cfg.Invite = "r01", i
 	r := s.start(cfg)
-	s.wait("both hear each other", func() bool { return r.taking() && len(r.gossip.Members()) == 2 && len(s.op.gossip.Members()) == 2 })
+	s.wait("both hear each other", func() bool {
+		return r.cluster.IsReady() && len(r.cluster.Gossip.Members()) == 2 && len(s.op.cluster.Gossip.Members()) == 2
+	})
 
 	token := func(counter uint64, halted bool) []byte {
 		t := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: counter, Halted: halted}
 		return t.Seal().Sign(s.operator).Encode()
 	}
-	require.NoError(t, r.keeper.Offer(s.ctx, &join.MetaReply{Halt: token(9, false)}))
+	require.NoError(t, r.cluster.Keeper.Offer(s.ctx, &join.MetaReply{Halt: token(9, false)}))
 	_, err = s.op.Halt(s.ctx, token(5, true))
 	require.ErrorIs(t, err, halt.ErrOld)
 	require.ErrorContains(t, err, "known is 9")
 	_, err = s.op.Halt(s.ctx, token(10, true))
 	require.NoError(t, err)
-	s.wait("r01 is halted", func() bool { return r.view().Halted })
+	s.wait("r01 is halted", func() bool { return r.cluster.ReadyView().Halted })
 }

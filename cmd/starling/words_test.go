@@ -21,7 +21,7 @@ var internalTerm = regexp.MustCompile(`(?i)\b(payloads?|halt(s|ed)?|genesis|elec
 // and identifiers, and logs are for developers, so neither is checked.
 func TestMessagesSpeakToUsers(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/status*.go", "../../node/warn*.go", "../../node/explain*.go",
+	for _, pattern := range []string{"../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/internal/status/*.go",
 		"../internal/ui/*.go", "../internal/sight/*.go", "../internal/tree/*.go", "../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
 		found, err := filepath.Glob(pattern)
 		require.NoError(t, err)

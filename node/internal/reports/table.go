@@ -1,5 +1,5 @@
-// Package reports keeps the health reports of a swarm's robots: the newest of each, and on a
-// voter those that it is to pass on to the others.
+// Package reports signs and sends this robot's health reports, receives those of other robots, and
+// on a voter forwards them. Table keeps the newest report of each robot and component.
 package reports
 
 import (

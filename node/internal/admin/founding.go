@@ -1,0 +1,148 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/electorate"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+const (
+	// freshShare sets how long a probe response counts: timing.steady divided by this. That is
+	// longer than a typical fade, and shorter than gossip takes to declare a member dead.
+	freshShare = 3
+	// maxFounderProbes bounds the robots that are probed at a time. The others wait for gossip.
+	maxFounderProbes = 2 * electorate.FoundingVoters
+)
+
+// founding selects the voters of the first generation. A robot that joins and is then switched off
+// must not get a seat, so a founder must have been present for the steady time, and must still be.
+//
+// Gossip proves both if it has held the robot alive throughout. On a link that fades it never
+// does, because every fade causes a suspicion. Such a robot qualifies by responding to a probe.
+//
+// founding does no I/O and is safe for concurrent use.
+type founding struct {
+	steady time.Duration
+
+	mu     sync.Mutex
+	robots map[member.Index]presence // bounded by the roster
+}
+
+// presence is a period in which a robot was never silent for as long as the steady time.
+type presence struct {
+	since, last time.Time // the first and the latest sign of life
+	responded   time.Time // to a probe; zero is never
+}
+
+// A prospect is a robot that is present and may vote.
+type prospect struct {
+	seat      order.Voter
+	left      time.Duration // until it has been present for the steady time
+	qualified bool
+}
+
+func newFounding(steady time.Duration) *founding {
+	return &founding{steady: steady, robots: map[member.Index]presence{}}
+}
+
+// seen records a sign of life. probed reports that it is the response to a probe.
+func (f *founding) seen(now time.Time, i member.Index, probed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, known := f.robots[i]
+	if !known || now.Sub(p.last) >= f.steady {
+		p = presence{since: now}
+	}
+	if p.last = now; probed {
+		p.responded = now
+	}
+	f.robots[i] = p
+}
+
+// observe records what gossip reports.
+func (f *founding) observe(now time.Time, there map[member.Index]gossip.Member) {
+	for i, g := range there {
+		switch g.State {
+		case gossip.Alive:
+			f.seen(now, i, false)
+		case gossip.Left:
+			f.mu.Lock()
+			delete(f.robots, i)
+			f.mu.Unlock()
+		}
+	}
+}
+
+// prospects lists the robots that are present and may vote, in roster order.
+func (f *founding) prospects(now time.Time, v *verified.View, there map[member.Index]gossip.Member) []prospect {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var out []prospect
+	for _, m := range v.Roster.Members {
+		g, heard := there[m.Index]
+		p := f.robots[m.Index]
+		if !cluster.MayVote(&m) || !heard || g.State > gossip.Suspect || now.Sub(p.last) >= f.steady {
+			continue
+		}
+		c := prospect{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}
+		c.left = max(0, f.steady-now.Sub(p.since))
+		c.qualified = g.State == gossip.Alive && now.Sub(g.Since) >= f.steady ||
+			c.left == 0 && now.Sub(p.responded) < f.steady/freshShare
+		out = append(out, c)
+	}
+	return out
+}
+
+// chooseFounders returns the first FoundingVoters qualified prospects. If there are too few, it
+// returns the prospects that are worth probing instead.
+func chooseFounders(all []prospect) (voters, probe []order.Voter) {
+	for _, c := range all {
+		if c.qualified {
+			voters = append(voters, c.seat)
+		}
+		if c.left == 0 { // also if it is qualified: its response must be fresh when its next fade begins
+			probe = append(probe, c.seat)
+		}
+	}
+	switch {
+	case len(voters) >= electorate.FoundingVoters:
+		return voters[:electorate.FoundingVoters], nil
+	case len(all) < electorate.FoundingVoters:
+		return nil, nil
+	}
+	return nil, probe[:min(len(probe), maxFounderProbes)]
+}
+
+// describe names the robots that the start waits for. It is empty if too few are present.
+func (f *founding) describe(all []prospect) string {
+	if len(all) < electorate.FoundingVoters {
+		return ""
+	}
+	var waits []string
+	for _, c := range all {
+		switch {
+		case c.qualified:
+		case c.left > 0:
+			waits = append(waits, fmt.Sprintf("%s (%s left)", c.seat.Server, (c.left+time.Second-1).Truncate(time.Second)))
+		default:
+			waits = append(waits, c.seat.Server+" (no response yet)")
+		}
+	}
+	text := fmt.Sprintf("%s: the swarm starts when %d of them have been online for %s", model.EnoughRobots, electorate.FoundingVoters, f.steady)
+	if more := len(waits) - model.MaxNamed; more > 0 {
+		waits = append(waits[:model.MaxNamed], fmt.Sprintf("and %d more", more))
+	}
+	if len(waits) > 0 {
+		text += "; waiting for " + strings.Join(waits, ", ")
+	}
+	return text
+}

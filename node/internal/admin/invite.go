@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// DefaultInviteLife is how long an invite counts if nothing else is asked.
+	DefaultInviteLife = time.Hour
+	// MaxInviteLife bounds it: an invite is a key.
+	MaxInviteLife = 30 * 24 * time.Hour
+)
+
+// InviteRequest says what an invite shall be.
+type InviteRequest struct {
+	// Labels are what the robots will have.
+	Labels map[string]string `json:"labels"`
+	// Uses is how many robots may use it; 0 is one.
+	Uses int `json:"uses"`
+	// Seconds is how long it counts; 0 is DefaultInviteLife.
+	Seconds int64 `json:"seconds"`
+	// Role is "robot" (or empty) or "base".
+	Role   string `json:"role"`
+	NoVote bool   `json:"no_vote"`
+	// Addresses are host:port of this node's bulk listener, as robots reach it;
+	// empty is what the node knows of itself.
+	Addresses []string `json:"addresses"`
+}
+
+// Invite writes an invite into the operator's book and returns it.
+func (ad *Service) Invite(ctx context.Context, r InviteRequest) (*join.Invite, error) {
+	var out *join.Invite
+	err := ad.Do(ctx, func(_ context.Context, v *verified.View) error {
+		i, err := ad.newInvite(v, r)
+		if err != nil {
+			return err
+		}
+		out = i
+		return ad.Book.Add(i)
+	})
+	return out, err
+}
+
+func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, error) {
+	if err := v.CheckClock(); err != nil {
+		return nil, err
+	}
+	life := time.Duration(r.Seconds) * time.Second
+	if life == 0 {
+		life = DefaultInviteLife
+	}
+	if r.Seconds < 0 || r.Seconds > int64(MaxInviteLife/time.Second) {
+		return nil, fmt.Errorf("%w: an invite for %.1f days: want more than none, and up to %d", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))
+	}
+	role := member.Robot
+	switch r.Role {
+	case "", member.Robot.String():
+	case member.Base.String():
+		role = member.Base
+	default:
+		return nil, fmt.Errorf(`%w: role %q: want "robot" or "base"`, model.ErrRequest, r.Role)
+	}
+	if len(r.Addresses) == 0 {
+		if r.Addresses = ad.Discovery.InviteAddresses(v); len(r.Addresses) == 0 {
+			return nil, fmt.Errorf("%w: this machine has no network, so no robot could reach it; connect it to the robots' network, or name an address", model.ErrRequest)
+		}
+	}
+	for _, a := range r.Addresses {
+		if _, _, err := net.SplitHostPort(a); err != nil {
+			return nil, fmt.Errorf("%w: address %q: want host:port", model.ErrRequest, a)
+		}
+	}
+	i, err := join.New(join.Invite{
+		Swarm: v.Swarm, Root: v.Root, Operator: ad.Cluster.Key(), Addrs: r.Addresses, Labels: r.Labels, Role: role, NoVote: r.NoVote,
+		Expires: time.Now().Add(life).UTC().Truncate(time.Second), Uses: max(r.Uses, 1), Profile: ad.Cluster.Profile,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	return i, nil
+}

@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// In a crowd a roster that only lets robots in waits for more of them. One that takes
+// somebody out waits for nobody, nor do those who join after it.
+func TestARosterOfJoinsWaitsInACrowd(t *testing.T) {
+	o := &publisher{Cluster: &cluster.State{LargeFrom: cluster.LargeSwarm}}
+	ref := func(epoch uint64) order.RosterRef {
+		return order.RosterRef{Epoch: epoch, Digest: manifest.Sum([]byte{byte(epoch)})}
+	}
+	at := func(epoch uint64) *verified.View {
+		return &verified.View{RosterRef: ref(epoch), Order: &order.Order{Roster: ref(5)}}
+	}
+	letIn := func(epoch uint64) { // as operator.letIn
+		waits, next := o.mayWait(at(epoch-1)), ref(epoch).Digest
+		if waits {
+			o.joinsOnly.Store(&next)
+		}
+	}
+	require.True(t, o.mayWait(at(5)), "the swarm's own")
+	letIn(6)
+	letIn(7)
+	require.True(t, o.mayWait(at(7)))
+	require.False(t, o.mayWait(at(8)), "a revocation")
+	letIn(9)
+	require.False(t, o.mayWait(at(9)), "it carries the revocation")
+
+	of := func(members int) *verified.View {
+		return &verified.View{Roster: &member.Roster{Members: make([]member.Member, members)}}
+	}
+	require.Zero(t, o.joinPause(of(cluster.LargeSwarm-1)))
+	require.Equal(t, 6*time.Second, o.joinPause(of(300)))
+}
+
+// A refused publish waits longer each time; other content does not wait.
+func TestARefusedPublishIsNotProposedAtOnce(t *testing.T) {
+	at, tm := time.Unix(1_800_000_000, 0), cluster.Profiles["lan"]
+	p := &rollout.Publish{Roster: order.RosterRef{Epoch: 7}}
+	var r refusal
+	require.False(t, r.waits(p, at))
+	for _, want := range []time.Duration{tm.Retry, 2 * tm.Retry, 4 * tm.Retry} {
+		r.note(p, at, tm)
+		require.True(t, r.waits(p, at.Add(want-1)), want)
+		at = at.Add(want)
+		require.False(t, r.waits(p, at), want)
+	}
+	for range 20 {
+		r.note(p, at, tm)
+	}
+	require.True(t, r.waits(p, at.Add(refusedMost*tm.Call-1)))
+	require.False(t, r.waits(p, at.Add(refusedMost*tm.Call)))
+	require.False(t, r.waits(&rollout.Publish{Roster: p.Roster, ExpectRoster: manifest.Sum(nil)}, at))
+}

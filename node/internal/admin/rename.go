@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+const (
+	// RenameProtocol carries a member's request for another name. The response is the name it got.
+	RenameProtocol = "/starling/rename/1"
+	// MaxNameBytes bounds the request and the response.
+	MaxNameBytes = 32
+)
+
+// HasName reports whether id is a name, or what a member gets when that is taken.
+func HasName(id member.ID, name string) bool {
+	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(text.Clip(name, 27))+`-\d+$`).MatchString(string(id))
+}
+
+// handleRename gives a member another name; admit has made sure that it is one.
+func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	id, err := ad.rename(ctx, peer, string(request))
+	return []byte(id), err
+}
+
+// rename signs a roster in which the member with this key has the name, or that with a
+// number if another one has it.
+func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
+	if !manifest.ValidName(name) {
+		return "", fmt.Errorf("%w: name %q", model.ErrRequest, name)
+	}
+	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		m := v.Roster.ByKey(key)
+		if m == nil {
+			return fmt.Errorf("%w: %s", model.ErrNoMember, key.Short())
+		}
+		if id = m.ID; HasName(id, name) {
+			return nil
+		}
+		if stays, err := ad.Book.Overruled(key, name); stays || err != nil { // an older build asks all the same
+			return err
+		}
+		next := nextRoster(v.Roster)
+		id = freeName(v.Roster, name)
+		next.Members[m.Index].ID = id
+		if err := ad.SignRoster(ctx, v, next); err != nil {
+			return err
+		}
+		ad.Log.Info("member renamed", "member", id, "before", m.ID)
+		ad.History.Record(model.Event{Kind: "renamed", Member: string(id), Text: fmt.Sprintf("%s is called %s now", m.ID, id)})
+		return nil
+	})
+	return id, err
+}

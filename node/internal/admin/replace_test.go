@@ -1,0 +1,35 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// However long the name, and whether the old place is free or not, each computer gets another place
+// and each name stands once.
+func TestAReplacedComputerGivesUpItsName(t *testing.T) {
+	for _, id := range []member.ID{"r07", member.ID(strings.Repeat("r", 32))} {
+		r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{{ID: id, Key: envelope.Key{1}}}}
+		for i := range 12 {
+			old := model.RosterEntry(r, id)
+			old.Revoked, old.JoinedAt = true, uint64(i%3) // 0: freed by a new start
+			was := *old
+			place, former, ok := succeed(r, id)
+			require.True(t, ok)
+			require.NotEqual(t, was.Index, place)
+			was.ID = former
+			require.Equal(t, was, r.Members[was.Index])
+			r.Members[place] = member.Member{Index: place, ID: freeName(r, string(id)), Key: envelope.Key{2, byte(i)}}
+			require.Equal(t, id, r.Members[place].ID)
+			require.NoError(t, r.Check())
+			_, err := replaceable(r, former)
+			require.ErrorContains(t, err, "has been replaced")
+		}
+	}
+}

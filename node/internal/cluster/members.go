@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// ReportRecipients are the voters, and the operators that gossip holds alive or suspect.
+func (cl *State) ReportRecipients() []envelope.Key {
+	v := cl.View()
+	var out []envelope.Key
+	if v.Electorate != nil {
+		for _, s := range v.Electorate.Voters {
+			if s.Member != v.Self {
+				out = append(out, s.Key)
+			}
+		}
+	}
+	for _, m := range cl.Gossip.Members() {
+		key := v.KeyOf(m.Index)
+		if m.Index == v.Self || m.State > gossip.Suspect || key.IsZero() || v.Roster.At(m.Index).Role != member.Operator {
+			continue
+		}
+		if v.Electorate == nil || v.Electorate.Seat(key) < 0 {
+			out = append(out, key)
+		}
+	}
+	return out
+}
+
+// MayBeOnline reports whether gossip holds a member alive or suspect.
+func (cl *State) MayBeOnline(peer envelope.Key) bool {
+	m := cl.View().Member(peer)
+	if m == nil {
+		return false
+	}
+	g, known := cl.Gossip.Lookup(m.Index)
+	return known && g.State <= gossip.Suspect
+}
+
+// MissesMembers reports whether this node hears nobody, or, if any will do, whether it does not
+// hear somebody of the roster.
+func (cl *State) MissesMembers(v *verified.View, any bool) bool {
+	alive := 0
+	for _, m := range cl.Gossip.Members() {
+		if m.State <= gossip.Suspect && m.Index != v.Self {
+			alive++
+		}
+	}
+	members := 0
+	if v.Roster != nil {
+		for _, m := range v.Roster.Members {
+			if !m.Revoked && m.Index != v.Self {
+				members++
+			}
+		}
+	}
+	return members > 0 && (alive == 0 || (any && alive < members))
+}
+
+// Candidates lists the members that are worth asking: operators first, because they seed, then
+// the other live members, nearest first. Suspects come last. After a fade of its own link a node
+// suspects healthy members, and clearing that takes several probe intervals.
+func (cl *State) Candidates() []envelope.Key {
+	if !cl.IsReady() {
+		return nil // nobody is known before gossip
+	}
+	v := cl.View()
+	operators, others := cl.membersIn(v, gossip.Alive)
+	all := append(operators, ByRoundTrip(others)...)
+	operators, others = cl.membersIn(v, gossip.Suspect)
+	return append(append(all, operators...), ByRoundTrip(others)...)
+}
+
+// OnlineOperators lists the operators' nodes that are alive, but for this one.
+func (cl *State) OnlineOperators(v *verified.View) []envelope.Key {
+	operators, _ := cl.membersIn(v, gossip.Alive)
+	return operators
+}
+
+// membersIn lists the other members that gossip holds in a state.
+func (cl *State) membersIn(v *verified.View, state gossip.State) (operators []envelope.Key, others []Distance) {
+	for _, m := range cl.Gossip.Members() {
+		if m.State != state || m.Index == v.Self {
+			continue
+		}
+		switch key := v.KeyOf(m.Index); {
+		case key.IsZero():
+		case v.Roster.At(m.Index).Role == member.Operator:
+			operators = append(operators, key)
+		default:
+			others = append(others, Distance{key, cl.Gossip.RoundTrip(m.Index)})
+		}
+	}
+	return operators, others
+}
+
+// Reachable are the members that may be reached: all but those known to be gone.
+func (cl *State) Reachable(v *verified.View) []envelope.Key {
+	there := cl.Members()
+	var out []envelope.Key
+	for _, m := range v.Roster.Members {
+		if g, heard := there[m.Index]; m.Index != v.Self && !m.Revoked && heard && g.State <= gossip.Suspect {
+			out = append(out, m.Key)
+		}
+	}
+	return out
+}
+
+// Members is what gossip says of the members, by index.
+func (cl *State) Members() map[member.Index]gossip.Member {
+	all := cl.Gossip.Members()
+	out := make(map[member.Index]gossip.Member, len(all))
+	for _, m := range all {
+		out[m.Index] = m
+	}
+	return out
+}

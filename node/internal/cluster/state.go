@@ -1,0 +1,167 @@
+// Package cluster holds a node's identity and its knowledge of the swarm: the verified metadata, the
+// gossip membership, and the timing profile. It sends nothing. All other services read from it.
+package cluster
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// State is the identity of a node and its knowledge of the swarm. A node starts in three steps, and
+// each step sets fields that are read-only afterwards.
+type State struct {
+	Dir          statedir.Dir
+	Docs         verified.Documents
+	Releases     *verified.Releases
+	Profile      string // the name of Timing
+	Timing       Timing
+	OperatorNode bool      // the node has an operator's key
+	Started      time.Time // counters that live in memory start here
+	Leaving      atomic.Bool
+
+	// Tests lower these limits.
+	LargeFrom    int  // the number of members from which a swarm is large
+	MaxLevel     uint // the highest feature level that the node supports; 0 is order.Level
+	MaxAutoLevel uint // the highest level that a leader proposes without an operator; 0 is the default
+
+	// Step 1: the state directory is open. A new robot gets its Membership when it joins.
+	PrivateKey ed25519.PrivateKey
+	Membership statedir.Membership
+	name       atomic.Pointer[member.ID]
+
+	// Step 2: the stored metadata is verified. See Loaded.
+	Keeper *verified.Keeper
+	loaded chan struct{}
+
+	// Step 3: the node takes part in the swarm. See Ready.
+	Gossip *gossip.Membership
+	ready  chan struct{}
+}
+
+// New returns the state of a node that has opened nothing yet.
+func New(dir statedir.Dir, profile string, t Timing) *State {
+	docs := verified.DocumentsIn(dir.Path("docs"))
+	return &State{
+		Dir: dir, Docs: docs, Releases: verified.ReleasesIn(docs), Profile: cmp.Or(profile, DefaultProfile), Timing: t,
+		Started: time.Now(), LargeFrom: LargeSwarm, loaded: make(chan struct{}), ready: make(chan struct{}),
+	}
+}
+
+// SetMembership records which member of which swarm this node is.
+func (cl *State) SetMembership(m statedir.Membership) {
+	cl.Membership = m
+	cl.name.Store(&m.ID)
+}
+
+// Loaded is closed when Keeper is set.
+func (cl *State) Loaded() <-chan struct{} { return cl.loaded }
+
+// MarkLoaded closes Loaded.
+func (cl *State) MarkLoaded() { close(cl.loaded) }
+
+// Ready is closed when all fields are set and the node takes part in the swarm.
+func (cl *State) Ready() <-chan struct{} { return cl.ready }
+
+// MarkReady closes Ready.
+func (cl *State) MarkReady() { close(cl.ready) }
+
+// View returns the newest verified metadata. Keeper must be set.
+func (cl *State) View() *verified.View { return cl.Keeper.View() }
+
+// IsEager reports whether this node may spend extra packets to save time. That is cheap in a small
+// swarm on separate links. On a shared radio or in a large swarm it would add to the congestion
+// that caused the delay.
+func (cl *State) IsEager(v *verified.View) bool { return cl.Timing.eager && !cl.IsLarge(v) }
+
+// PeerName is a member's name, or the beginning of a stranger's key.
+func (cl *State) PeerName(k envelope.Key) string {
+	if cl.IsReady() {
+		if m := cl.View().Member(k); m != nil {
+			return string(m.ID)
+		}
+	}
+	return k.Short()
+}
+
+// IsLarge reports whether robots tell one voter only.
+func (cl *State) IsLarge(v *verified.View) bool {
+	return cl.LargeFrom > 0 && v.Roster != nil && len(v.Roster.Members) >= cl.LargeFrom
+}
+
+// Level is the newest feature level that this build reads.
+func (cl *State) Level() uint { return cmp.Or(cl.MaxLevel, order.Level) }
+
+// Founder is the member that Found made. Of several operators' nodes only its own starts
+// the first generation unasked: two that were on and did not hear each other yet would
+// each write a genesis, and the swarm would hold still over the two truths.
+const Founder member.Index = 0
+
+// MayVote reports whether a member may sit among the founding voters.
+func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
+
+// SpareLabel marks an operator's node that waits in a backup. Nobody waits for its word.
+const SpareLabel = "spare"
+
+func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
+
+// ID is this node's name in the roster.
+func (cl *State) ID() member.ID {
+	if v := cl.ReadyView(); v != nil {
+		return v.ID
+	}
+	if id := cl.name.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// IsOperator reports whether the roster gives a key that role.
+func (cl *State) IsOperator(k envelope.Key) bool {
+	m := cl.View().Member(k)
+	return m != nil && m.Role == member.Operator
+}
+
+// Key is the node's identity.
+func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
+
+// ReadyView is what the node has verified of its swarm; nil before it has joined.
+func (cl *State) ReadyView() *verified.View {
+	select {
+	case <-cl.ready:
+		return cl.Keeper.View()
+	default:
+		return nil
+	}
+}
+
+// IsReady reports whether the node takes part, so that its fields may be read.
+func (cl *State) IsReady() bool {
+	select {
+	case <-cl.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// IsMember reports members of the roster, for the hosts' limits.
+func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
+
+// LoadedView is what this node has verified, also before it takes part; nil while it has not looked.
+func (cl *State) LoadedView() *verified.View {
+	select {
+	case <-cl.loaded:
+		return cl.Keeper.View()
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,64 @@
+package diagnostics
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// Audit returns a page of what a member has recorded. An operator's node may ask any member, others only
+// themselves. Nothing in it is verified.
+func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
+	if !rd.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	if q.Seal != "" {
+		d, err := manifest.ParseDigest(q.Seal)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		}
+		return &audit.Page{Schema: audit.Schema, Signature: audit.Collected.Sign(rd.Cluster.PrivateKey, d)}, nil
+	}
+	m, err := rd.confidant(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	p, from := &audit.Page{}, rd.Cluster.ID()
+	if m == nil {
+		p = rd.Recorder.Answer(ctx, q)
+	} else {
+		from = m.ID
+		ask := *q
+		ask.Format = audit.Format
+		data, err := rd.RPC.CallBulk(ctx, m, audit.Protocol, canonical.Encode(ask), audit.MaxAnswerBytes)
+		if err != nil {
+			return nil, err
+		}
+		if err := canonical.DecodeFormat(data, audit.MaxAnswerBytes, "audit", audit.Format, p); err != nil {
+			return nil, fmt.Errorf("%s has sent something else than its audit: %s", from, logs.Clean(err.Error()))
+		}
+	}
+	if p.Refusal != "" {
+		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Clean(p.Refusal))
+	}
+	p.Schema = audit.Schema
+	return p, nil
+}
+
+// answerAudit answers an operator's node.
+func (rd *Records) answerAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	if !rd.Cluster.IsOperator(peer) {
+		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may ask another machine for its audit"}), nil
+	}
+	var q audit.Request
+	if err := canonical.DecodeFormat(request, audit.MaxRequestBytes, "audit", audit.Format, &q); err != nil {
+		return nil, err
+	}
+	return canonical.Encode(rd.Recorder.Answer(ctx, &q)), nil
+}

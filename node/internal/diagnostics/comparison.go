@@ -1,0 +1,99 @@
+package diagnostics
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+const (
+	// comparisonProtocol asks a voter for the newest comparison of a rollout: orders have room for one
+	// sentence of it.
+	comparisonProtocol = "/starling/comparison/1"
+	comparisonFormat   = 1
+	maxComparisonBytes = 16 << 10
+	// comparisonTime is how long a person waits for it.
+	comparisonTime = 5 * time.Second
+)
+
+// comparisonMessage is the question, and with Comparison, if there is one, the answer.
+type comparisonMessage struct {
+	Format     uint                `cbor:"0,keyasint"`
+	Rollout    uint64              `cbor:"1,keyasint"`
+	Comparison *rollout.Comparison `cbor:"2,keyasint"`
+}
+
+// answerComparison answers by this voter's state.
+func (ro *Rollouts) answerComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	var m comparisonMessage
+	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", comparisonFormat, &m); err != nil {
+		return nil, err
+	}
+	r := ro.Replica()
+	if r == nil {
+		return nil, model.ErrStarting
+	}
+	m.Comparison = r.State().ComparisonOf(m.Rollout)
+	return canonical.Encode(m), nil
+}
+
+// ExplainMetrics says in sentences what the newest comparison of the last rollout has found, and how
+// much that shows; nothing if its plan watches no metrics. It asks a deciding robot, and says so if
+// none answers.
+func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
+	v := ro.Cluster.ReadyView()
+	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < rollout.MetricsLevel {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, comparisonTime)
+	defer cancel()
+	r := v.Order.Rollout
+	p := ro.Plans.Plan(v, r)
+	if p == nil || len(p.Metrics) == 0 {
+		return nil
+	}
+	c, err := ro.askComparison(ctx, v, r.ID)
+	switch {
+	case err != nil:
+		ro.Log.Debug("comparison not known", "err", err)
+		return []string{"what its metrics have shown is not known here: no deciding robot answers"}
+	case c == nil && r.Status.Final():
+		return nil
+	case c == nil:
+		return []string{"its metrics are compared when a watch time is over"}
+	}
+	out := c.Explain(p)
+	for i := range out {
+		out[i] = model.WithMemberNames(v, out[i])
+	}
+	return out
+}
+
+func (ro *Rollouts) askComparison(ctx context.Context, v *verified.View, id uint64) (*rollout.Comparison, error) {
+	if r := ro.Replica(); r != nil {
+		return r.State().ComparisonOf(id), nil
+	}
+	var voters []envelope.Key
+	for _, s := range v.Electorate.Voters {
+		voters = append(voters, s.Key)
+	}
+	request := canonical.Encode(comparisonMessage{Format: comparisonFormat, Rollout: id})
+	data, err := async.Hedge(ctx, voters, comparisonTime/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+		return ro.RPC.Call(ctx, to, comparisonProtocol, request, maxComparisonBytes)
+	})
+	if err != nil {
+		return nil, err
+	}
+	var m comparisonMessage
+	if err := canonical.DecodeFormat(data, maxComparisonBytes, "comparison", comparisonFormat, &m); err != nil {
+		return nil, err
+	}
+	return m.Comparison, nil
+}

@@ -1,0 +1,157 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/onlooker"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+// Rollouts queries the details of a rollout that only voters have.
+type Rollouts struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Plans   *plans.Tracker
+	// Replica returns this node's Raft replica, or nil.
+	Replica func() *consensus.Replica
+	Log     *slog.Logger
+}
+
+// Protocols lists the protocols that Rollouts serves.
+func (ro *Rollouts) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: courseProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.answerCourse},
+		{Name: comparisonProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.answerComparison},
+	}
+}
+
+const (
+	// courseProtocol asks a voter for the course of a rollout: orders tell only of the stage that is open.
+	courseProtocol = "/starling/course/1"
+	courseFormat   = 1
+	maxCourseBytes = 16 << 10
+	// maxFindingBytes bounds the sentence on one metric.
+	maxFindingBytes = 600
+	// courseTime is how long a person waits for it.
+	courseTime = 5 * time.Second
+)
+
+// courseMessage is the question, and with Course, if the voter has one, the answer.
+type courseMessage struct {
+	Format  uint            `cbor:"0,keyasint"`
+	Rollout uint64          `cbor:"1,keyasint"`
+	Course  *rollout.Course `cbor:"2,keyasint"`
+}
+
+// Course is the way of a rollout through its stages. A voter has it without the network; others ask one.
+// Voters keep the newest rollout, over or not, and those that are unfinished. Errors wrap ErrNotReady,
+// ErrNoRollout, ErrNotSpoken or ErrNoAnswer.
+func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
+	v := ro.Cluster.ReadyView()
+	if v == nil {
+		return nil, model.ErrNotReady
+	}
+	forgotten := fmt.Errorf("%w: the deciding robots keep the stages of the newest rollout and of unfinished ones, not of %d", model.ErrNoRollout, id)
+	if r := ro.Replica(); r != nil {
+		s := r.State()
+		if c := s.CourseOf(id); c != nil {
+			return viewCourse(v, ro.Cluster.ID(), id, c), nil
+		}
+		if id > 0 && id <= s.Rollouts {
+			return nil, forgotten
+		}
+	}
+	if v.Order == nil || id == 0 || id > v.Order.Rollouts {
+		return nil, fmt.Errorf("%w: %d", model.ErrNoRollout, id)
+	}
+	if onlooker.Looks() {
+		return nil, model.ErrNoAnswer
+	}
+	c, from, err := ro.askCourse(ctx, v, id)
+	switch {
+	case errors.Is(err, model.ErrNoRollout):
+		return nil, forgotten
+	case err != nil:
+		return nil, ro.RPC.DescribeFailure(ctx, "the deciding robot that was asked", err)
+	}
+	return viewCourse(v, member.ID(ro.Cluster.PeerName(from)), id, c), nil
+}
+
+// askCourse takes the first good answer of another voter: one that lags or talks nonsense is passed by.
+func (ro *Rollouts) askCourse(ctx context.Context, v *verified.View, id uint64) (c *rollout.Course, from envelope.Key, err error) {
+	ctx, cancel := context.WithTimeout(ctx, courseTime)
+	defer cancel()
+	var voters []envelope.Key
+	for _, s := range v.Electorate.Voters {
+		if s.Key != ro.Cluster.Key() {
+			voters = append(voters, s.Key)
+		}
+	}
+	request := canonical.Encode(courseMessage{Format: courseFormat, Rollout: id})
+	data, err := async.Hedge(ctx, voters, courseTime/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+		data, err := ro.RPC.Call(ctx, to, courseProtocol, request, maxCourseBytes)
+		if err == nil {
+			_, err = parseCourse(data, id)
+		}
+		return append(to[:], data...), err
+	})
+	if err != nil {
+		return nil, from, err
+	}
+	c, err = parseCourse(data[copy(from[:], data):], id)
+	return c, from, err
+}
+
+func parseCourse(data []byte, id uint64) (*rollout.Course, error) {
+	var m courseMessage
+	if err := canonical.DecodeFormat(data, maxCourseBytes, "course", courseFormat, &m); err != nil {
+		return nil, err
+	}
+	if m.Course == nil || m.Rollout != id {
+		return nil, model.ErrNoRollout
+	}
+	return m.Course, m.Course.Check()
+}
+
+// answerCourse answers by this voter's state.
+func (ro *Rollouts) answerCourse(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	var m courseMessage
+	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", courseFormat, &m); err != nil {
+		return nil, err
+	}
+	r := ro.Replica()
+	if r == nil {
+		return nil, model.ErrStarting
+	}
+	m.Course = r.State().CourseOf(m.Rollout)
+	return canonical.Encode(m), nil
+}
+
+func viewCourse(v *verified.View, by member.ID, id uint64, c *rollout.Course) *Course {
+	out := &Course{
+		Schema: CourseSchema, Time: time.Now().UTC(), ToldBy: by, Rollout: id, InUse: c.InUse, Stages: []CourseStage{}, Metrics: []CourseMetric{},
+	}
+	for _, s := range c.Stages {
+		out.Stages = append(out.Stages, CourseStage{s.Stage.String(), s.Wave, model.MemberNames(v, s.Robots), int(s.MayFail), s.SoakSeconds, s.ExposureSeconds})
+	}
+	for _, m := range c.Metrics {
+		out.Metrics = append(out.Metrics, CourseMetric{m.Watch.Name, m.Watch.LimitPermille, text.Plain(model.WithMemberNames(v, m.Finding), maxFindingBytes), m.Holds})
+	}
+	return out
+}

@@ -1,0 +1,197 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/spool"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Records serves logs, audit records and evidence. They may contain secrets, so only an operator's
+// node gets them from another member.
+type Records struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	History   *history.Log
+	Metrics   *Metrics
+	Recorder  *recorder.Recorder // set before the node is ready
+	// Status and Nodes return the node's status documents, which are part of the evidence.
+	Status func() *model.Status
+	Nodes  func() *model.Nodes
+	Log    *slog.Logger
+
+	spools spool.Shelf
+}
+
+// Protocols lists the protocols that Records serves.
+func (rd *Records) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: LogsProtocol, Bulk: true, MaxRequest: maxLogsRequestBytes, Handler: rd.answerLogs},
+		{Name: PreserveProtocol, Bulk: true, MaxRequest: maxPreserveRequestBytes, Handler: rd.answerPreserve},
+		{Name: audit.Protocol, Bulk: true, MaxRequest: audit.MaxRequestBytes, Handler: rd.answerAudit},
+	}
+}
+
+// Close removes the evidence that is being served.
+func (rd *Records) Close() { rd.spools.Close() }
+
+const (
+	// LogsProtocol, on the bulk host, asks a member for a page of its logs; the answer is packed.
+	LogsProtocol        = "/starling/logs/1"
+	maxLogsRequestBytes = logs.MaxRequestBytes
+	// LogsSchema is that of Logs.
+	LogsSchema = "starling.logs/v1"
+	// OperatorsOnly is what a member tells others who ask for its logs.
+	OperatorsOnly = "logs may hold secrets, and only an operator's node may ask another machine for them"
+)
+
+type (
+	// LogsRequest asks a machine for its last lines, or for those after cursors.
+	LogsRequest = logs.Request
+	// Logs are a page of each log that was asked for.
+	Logs = logs.Answer
+	// LogPage is a page of one program's, or of the daemon's.
+	LogPage = logs.Log
+	// LogLine is one line, harmless in a terminal.
+	LogLine = logs.Line
+)
+
+// Logs returns a page of what programs and daemon have printed: here, also before the node has joined, or
+// on an operator's node at any member. The daemon's lines are there if Config.Log is daemon.Logger's.
+func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
+	if err := q.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	m, err := rd.confidant(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	a, from := &Logs{}, rd.Cluster.ID()
+	if m == nil {
+		a = rd.readLogs(ctx, q)
+	} else {
+		from = m.ID
+		ask := *q
+		ask.Format = logs.Format
+		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(ask), join.MaxPackedBytes(logs.MaxAnswerBytes))
+		if err != nil {
+			return nil, err
+		}
+		if err := unpackLogs(&rd.RPC.Packer, data, a); err != nil {
+			return nil, fmt.Errorf("%s has sent something else than logs: %s", from, logs.Clean(err.Error()))
+		}
+	}
+	if a.Refusal != "" {
+		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, a.Refusal)
+	}
+	a.Schema, a.Node, a.PauseMillis = LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
+	return a, nil
+}
+
+// unpackLogs reads a member's answer, which need not have been cleaned there.
+func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
+	data, err := packer.Unpack(answer, logs.MaxAnswerBytes)
+	if err != nil {
+		return err
+	}
+	return errors.Join(canonical.DecodeFormat(data, logs.MaxAnswerBytes, "logs", logs.Format, a), a.Tidy())
+}
+
+// confidant is the member with this name, if this node may ask it for secrets; nil is this node itself.
+func (rd *Records) confidant(name string) (*member.Member, error) {
+	if name == "" || name == string(rd.Cluster.ID()) {
+		return nil, nil
+	}
+	v := rd.Cluster.ReadyView()
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	m := v.Roster.ByID(member.ID(name))
+	switch {
+	case m == nil:
+		var names []string
+		for i := range v.Roster.Members {
+			names = append(names, string(v.Roster.Members[i].ID))
+		}
+		if near := human.Nearest(name, names); near != "" && near != name {
+			return nil, fmt.Errorf("%w: %q; %s is a member", model.ErrNoMember, name, near)
+		}
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
+	case !rd.Cluster.IsOperator(rd.Cluster.Key()):
+		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, OperatorsOnly)
+	}
+	return m, nil
+}
+
+// answerLogs answers an operator's node.
+func (rd *Records) answerLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
+	if rd.Cluster.IsOperator(peer) {
+		var q LogsRequest
+		if err := errors.Join(canonical.DecodeFormat(request, logs.MaxRequestBytes, "logs", logs.Format, &q), q.Check()); err != nil {
+			return nil, err
+		}
+		a = rd.readLogs(ctx, &q)
+	}
+	return rd.RPC.Packer.Pack(canonical.Encode(a))
+}
+
+// readLogs reads this machine's. A command that hangs leaves time to say so.
+func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
+	ctx, cancel := context.WithTimeout(ctx, rd.Cluster.Timing.Call*2/3)
+	defer cancel()
+	var streams []logs.Stream
+	if q.Daemon || !q.Program && q.Component == "" {
+		s := logs.Stream{Name: logs.Daemon, Elsewhere: "an application runs this node, and has its log"}
+		if h, ok := rd.Log.Handler().(logs.Handler); ok {
+			s = logs.Stream{Name: logs.Daemon, Source: h.Ring}
+		}
+		streams = append(streams, s)
+	}
+	programs, has := len(streams), "none"
+	for i, r := range rd.Programs.Components {
+		if has += ", " + r.Name(); i == 0 {
+			has = r.Name()
+		}
+		if r.Name() != q.Component && (q.Component != "" || q.Daemon && !q.Program) {
+			continue
+		}
+		s := logs.Stream{Name: r.Name()}
+		if all := r.Logs(); len(all) > 0 {
+			s.Source = logs.Of(all[0])
+		} else {
+			s.Elsewhere = outputElsewhere(r.Output())
+		}
+		streams = append(streams, s)
+	}
+	if len(streams) == programs && (q.Component != "" || len(streams) == 0) {
+		return &Logs{Format: logs.Format, Refusal: "it has no such component; it has " + has}
+	}
+	return logs.Read(ctx, q, streams)
+}
+
+// outputElsewhere is what is said of a component whose driver names no log.
+func outputElsewhere(output string) string {
+	if output != "" {
+		return "its output is not read from here; on the machine: " + output
+	}
+	return "Starling starts no program for it: it is data, or its driver decides where the output goes"
+}

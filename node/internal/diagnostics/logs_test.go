@@ -1,0 +1,20 @@
+package diagnostics
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// The member that responds may not have cleaned its lines.
+func TestReceivedLogsAreCleaned(t *testing.T) {
+	var packer join.Packer
+	data, err := packer.Pack(canonical.Encode(Logs{Format: 1, Logs: []LogPage{{Name: "app", Lines: []LogLine{{Text: "\x1b[2J\u202e"}}}}}))
+	require.NoError(t, err)
+	var page Logs
+	require.NoError(t, unpackLogs(&packer, data, &page))
+	require.Equal(t, `\x1b[2J\u202e`, page.Logs[0].Lines[0].Text)
+}

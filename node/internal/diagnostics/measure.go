@@ -1,0 +1,139 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/measure"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/series"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+// MetricsConfig holds the dependencies of Metrics.
+type MetricsConfig struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	History   *history.Log
+	Measure   Measure
+	Log       *slog.Logger
+}
+
+// Metrics measures this machine, stores the values, and queries those of other members.
+type Metrics struct {
+	MetricsConfig
+	Board    measure.Board
+	Series   *series.Store
+	switched chan struct{} // a component runs another release; capacity 1
+}
+
+// OpenMetrics reads the stored values. Run and the components' programs start the measurements.
+func OpenMetrics(cfg MetricsConfig) *Metrics {
+	mt := &Metrics{MetricsConfig: cfg, switched: make(chan struct{}, 1)}
+	var err error
+	if mt.Series, err = series.Open(cfg.Cluster.Dir.Path("metrics")); err != nil {
+		cfg.Log.Warn("metrics of the last run unreadable, starting without", "err", err)
+	}
+	mt.openBoard()
+	return mt
+}
+
+// Protocols lists the protocols that Metrics serves.
+func (mt *Metrics) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxQuestionBytes, Handler: mt.handleQuery},
+		{Name: voter.SampleProtocol, VotersOnly: true, MaxRequest: voter.MaxQuestionBytes, Handler: mt.handleSample},
+	}
+}
+
+// Runs records which release a component runs.
+func (mt *Metrics) Runs(component string, release manifest.Digest) {
+	if mt.Series.Runs(time.Now(), component, release) {
+		async.Signal(mt.switched)
+	}
+}
+
+// Exited counts an unexpected exit of a component's program.
+func (mt *Metrics) Exited(component string) { mt.Board.Exited(time.Now(), component) }
+
+// Measure says what a machine measures beside what its releases name and what Record is told. Its zero value
+// measures nothing.
+type Measure struct {
+	// Root is where proc, sys and etc lie, "/" on a robot: the machine then measures itself, and has facts.
+	Root string
+	// Measures are its sources and thresholds: see install.MachineMeasures.
+	install.Measures
+}
+
+// openBoard readies what measures and judges; Run and the components' programs start it.
+func (mt *Metrics) openBoard() {
+	mt.Board.Open(measure.Config{
+		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,
+		Note: func(component string, over bool, words string) {
+			ev := model.Event{Kind: "threshold", Member: string(mt.Cluster.ID()), Component: component, Text: words}
+			if over {
+				ev.Kind = "threshold-over"
+			}
+			mt.Log.Info(ev.Kind, "component", component, "reason", words)
+			mt.History.Record(ev)
+		},
+	})
+}
+
+func (mt *Metrics) Run(ctx context.Context) error {
+	var names []string
+	for _, r := range mt.Programs.Components {
+		names = append(names, r.Name())
+	}
+	return mt.Board.Run(ctx, names)
+}
+
+// saveSeries is how often what was measured is written down, and so what a power cut costs of it.
+const saveSeries = 10 * time.Minute
+
+// Record keeps values of this machine's metrics, by name, as measured now: rollouts compare them, and
+// people look at them. It may be called at any time after New. Those that are good are kept; the
+// error, which wraps ErrRequest, names the others.
+func (mt *Metrics) Record(values map[string]float64) error {
+	var errs []error
+	now := time.Now()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		errs = append(errs, mt.Board.Add(now, name, values[name]))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	return nil
+}
+
+// SavePeriodically writes them down now and then, and when a component runs another release.
+func (mt *Metrics) SavePeriodically(ctx context.Context) error {
+	tick := time.NewTicker(saveSeries)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-mt.switched:
+		}
+		if err := mt.Series.Save(time.Now()); err != nil {
+			mt.Log.Warn("metrics not written down", "err", err)
+		}
+	}
+	return nil
+}

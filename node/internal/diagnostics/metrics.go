@@ -1,0 +1,189 @@
+// Package diagnostics serves the queries with which people inspect a swarm, and sends them to other
+// members. Metrics covers measurements, Inspector the state of a member, Rollouts the voters' details
+// of a rollout, and Records logs, audit records and evidence.
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/measure"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+// MetricsSchema is that of a MetricsView.
+const MetricsSchema = "starling.metrics/v1"
+
+var (
+	ErrNoMetrics      = errors.New("it runs an older Starling, which has no metrics")
+	ErrMetricsUnheard = errors.New("it does not answer")
+)
+
+// MetricsView is how a machine fares, as it says itself. Times are by the clock of who has asked.
+//
+// What a daemon measures by itself is called cpu_percent, memory_percent, disk_percent, disk_free_bytes,
+// temperature_celsius, battery_percent and program_restarts; a machine that cannot tell one lacks it.
+type MetricsView struct {
+	Schema  string       `json:"schema"`
+	Node    member.ID    `json:"node"`
+	Time    time.Time    `json:"time"`
+	Metrics []MetricView `json:"metrics"` // by name
+	// Facts are what changes seldom: "system", "kernel", "drivers", "firmware", "hardware".
+	Facts map[string]string `json:"facts"`
+	// Breached are the thresholds that are breached now, Failing the sources that give no values.
+	Breached []MetricTrouble `json:"breached"`
+	Failing  []MetricTrouble `json:"failing"`
+}
+
+// MetricView is one metric: its newest value, however old that is.
+type MetricView struct {
+	Name       string     `json:"name"`
+	Value      float64    `json:"value"`
+	AgeSeconds int64      `json:"age_seconds"`
+	Day        *MetricDay `json:"day,omitempty"` // if it was asked for, and has values
+}
+
+// MetricDay is the last 24 hours of a metric, to seven digits.
+type MetricDay struct {
+	Count  int64   `json:"count"` // of values
+	Min    float32 `json:"min"`
+	Median float32 `json:"median"`
+	Max    float32 `json:"max"`
+	// Hours has the median of each, oldest first; nil where there was no value.
+	Hours []*float32 `json:"hours"`
+}
+
+// MetricTrouble is a threshold that is breached, or a source that fails. Name stays the same while it lasts.
+type MetricTrouble struct {
+	Name  string    `json:"name"`
+	Words string    `json:"words"`
+	Since time.Time `json:"since"`
+}
+
+// Metric finds one by its name.
+func (v *MetricsView) Metric(name string) (MetricView, bool) {
+	for _, m := range v.Metrics {
+		if m.Name == name {
+			return m, true
+		}
+	}
+	return MetricView{}, false
+}
+
+// View asks a member how it fares; the empty id is this machine, which answers at any time after New.
+// Without day the answer has a few hundred bytes. Errors wrap ErrNotReady, ErrNoMember, ErrNoMetrics or
+// ErrMetricsUnheard.
+func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
+	detail := measure.Now
+	if day {
+		detail = measure.LastDay
+	}
+	if id == "" || id == mt.Cluster.ID() {
+		return viewMetrics(mt.Cluster.ID(), mt.Board.Report(time.Now(), detail)), nil
+	}
+	v := mt.Cluster.ReadyView()
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	m := v.Roster.ByID(id)
+	if m == nil {
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	r, err := mt.askMetrics(ctx, m.Key, detail)
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for its metrics: %w", id, err)
+	}
+	return viewMetrics(id, r), nil
+}
+
+func (mt *Metrics) askMetrics(ctx context.Context, to envelope.Key, d measure.Detail) (*measure.Report, error) {
+	if to == mt.Cluster.Key() {
+		return mt.Board.Report(time.Now(), d), nil
+	}
+	data, err := mt.RPC.Call(ctx, to, measure.Protocol, measure.Question(d), measure.MaxReportBytes)
+	switch {
+	case errors.Is(err, p2p.ErrRefused):
+		return nil, ErrNoMetrics
+	case err != nil && ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		mt.Log.Debug("metrics not known", "peer", to.Short(), "err", err)
+		if errors.Is(err, rpc.ErrRateLimited) {
+			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, rpc.ErrRateLimited)
+		}
+		return nil, ErrMetricsUnheard
+	}
+	return measure.ParseReport(data)
+}
+
+// handleQuery answers each member once at a time.
+func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	d, err := measure.ParseQuestion(request)
+	if err != nil {
+		return nil, err
+	}
+	done, err := mt.RPC.Inspections.Acquire(ctx, peer)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return mt.Board.Report(time.Now(), d).Encode(), nil
+}
+
+func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
+	now := time.Now().UTC()
+	troubles := func(list []measure.Trouble) []MetricTrouble {
+		out := []MetricTrouble{}
+		for _, t := range list {
+			out = append(out, MetricTrouble{t.Name, t.Words, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
+		}
+		return out
+	}
+	out := &MetricsView{
+		Schema: MetricsSchema, Node: id, Time: now, Metrics: []MetricView{}, Facts: map[string]string{},
+		Breached: troubles(r.Breaches), Failing: troubles(r.Faults),
+	}
+	maps.Copy(out.Facts, r.Facts)
+	for _, v := range r.Values {
+		m := MetricView{Name: v.Name, Value: v.Value, AgeSeconds: int64(v.Age)}
+		if d := v.Day; d != nil {
+			m.Day = &MetricDay{Count: int64(d.Count), Min: d.Min, Median: d.Median, Max: d.Max, Hours: d.Hours[:]}
+		}
+		out.Metrics = append(out.Metrics, m)
+	}
+	return out
+}
+
+// handleSample says how this robot's metrics stand, of those that the operator's plan names.
+func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	var q voter.SampleRequest
+	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", rollout.SampleFormat, &q); err != nil {
+		return nil, err
+	}
+	v := mt.Cluster.View()
+	p, err := mt.Documents.Plan(ctx, v, q.Question.Plan)
+	if err != nil {
+		return nil, err
+	}
+	m := rollout.Sample{Format: rollout.SampleFormat, Robot: v.Self, Question: q.Question, Measures: make([]rollout.Measure, len(p.Metrics))}
+	if r, err := mt.Programs.Find(p.Component); err == nil { // else it is no measure of any release
+		now := time.Now()
+		since := mt.Series.Since(now, p.Component)
+		m.Running, m.RanSeconds = r.Status().Running.Digest, uint32(min(max(0, now.Sub(since).Seconds()), math.MaxUint32))
+		for i, w := range p.Metrics {
+			m.Measures[i] = mt.Series.Measure(w.Name, now, since, time.Duration(q.Question.Seconds)*time.Second, m.Running == p.Release.Digest)
+		}
+	}
+	return m.Seal(v.Swarm).Sign(mt.Cluster.PrivateKey).Encode(), nil
+}

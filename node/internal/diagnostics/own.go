@@ -1,0 +1,170 @@
+package diagnostics
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/electorate"
+	"github.com/starling-swarm/starling/node/internal/measure"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/own"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/transfer"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// An Inspector queries the state of members: links, programs, system facts and disk space.
+type Inspector struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	Transfer  *transfer.Service
+	Metrics   *Metrics
+	// Probe sends a member the cheapest request that every build responds to.
+	Probe func(context.Context, envelope.Key) (electorate.Answer, error)
+	// ReserveBytes is the disk space that images may not use.
+	ReserveBytes int64
+	Log          *slog.Logger
+}
+
+// Protocols lists the protocols that the Inspector serves.
+func (ip *Inspector) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: own.Protocol, MaxRequest: own.MaxQuestionBytes, Handler: ip.answerOwn},
+		{Name: own.LinksProtocol, MaxRequest: own.MaxQuestionBytes, Handler: ip.answerLinks},
+		{Name: roomProtocol, Idempotent: true, MaxRequest: maxRoomBytes, Handler: ip.answerRoom},
+	}
+}
+
+// Own asks a member for what only it knows. The empty id is this machine, which answers at any time after
+// New, without the network, and changes nothing by it. Why a probe fails may hold secrets, as logs do: other
+// members tell it to an operator's node alone. The disk is told by a machine that measures itself (Measure.Root).
+// Errors wrap ErrNotReady, ErrNoMember, ErrNotSpoken or ErrNoAnswer.
+func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
+	v := ip.Cluster.ReadyView()
+	if id == "" || id == ip.Cluster.ID() {
+		return viewOwn(v, ip.Cluster.ID(), ip.own(v, true)), nil
+	}
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	m := v.Roster.ByID(id)
+	if m == nil {
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	data, err := ip.RPC.Call(ctx, m.Key, own.Protocol, own.Question(), own.MaxBytes)
+	if err != nil {
+		return nil, ip.RPC.DescribeFailure(ctx, string(id), err)
+	}
+	o, err := own.Parse(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w in a way that can be read: %w", id, model.ErrNoAnswer, err)
+	}
+	return viewOwn(v, id, o), nil
+}
+
+// answerOwn answers each member once at a time.
+func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	if err := own.CheckQuestion(request); err != nil {
+		return nil, err
+	}
+	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return ip.own(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
+}
+
+// own is this machine's view; v is nil before it takes part. why adds the words of probes that fail.
+func (ip *Inspector) own(v *verified.View, why bool) *own.View {
+	o := &own.View{}
+	if v != nil {
+		ip.ownLinks(v, o)
+	}
+	for _, r := range ip.Programs.Visible() {
+		var rolling manifest.Ref
+		if v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Component == r.Name() {
+			rolling = v.Order.Rollout.Release
+		}
+		o.Programs = append(o.Programs, r.Own(rolling, versionWords, why))
+	}
+	if ip.Metrics.Measure.Root != "" {
+		free, all, err := store.Disk(string(ip.Cluster.Dir))
+		if err != nil {
+			ip.Log.Debug("disk not known", "err", err)
+		}
+		o.Free, o.Disk = uint64(free), uint64(all)
+	}
+	for _, m := range ip.Metrics.Board.Report(time.Now(), measure.Now).Values {
+		o.Metrics = append(o.Metrics, own.Metric{Name: m.Name, Value: m.Value, Age: m.Age})
+	}
+	o.Bound()
+	return o
+}
+
+// versionWords is what people call a release; empty is none.
+func versionWords(r manifest.Ref) string {
+	if r.IsZero() {
+		return ""
+	}
+	return model.ReleaseByRef("", r).String()
+}
+
+// ownLinks adds the members that are alive and have answered a ping or traded pieces.
+func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
+	for _, m := range ip.Cluster.Gossip.Members() {
+		key := v.KeyOf(m.Index)
+		if m.Index == v.Self || m.State != gossip.Alive || key.IsZero() {
+			continue
+		}
+		o.Hears++
+		trip := ip.Cluster.Gossip.RoundTrip(m.Index)
+		if up, down := ip.Transfer.Exchange.Flow(key); trip > 0 || up > 0 || down > 0 {
+			micros := min((trip+time.Microsecond-1)/time.Microsecond, math.MaxUint32)
+			o.Links = append(o.Links, own.Link{Member: m.Index, RoundTripMicros: uint32(micros), Up: uint64(up), Down: uint64(down)})
+		}
+	}
+}
+
+// viewOwn leaves out links to members that the roster here does not have.
+func viewOwn(v *verified.View, id member.ID, o *own.View) *OwnView {
+	out := &OwnView{
+		Schema: OwnSchema, Node: id, Time: time.Now().UTC(), Hears: int(o.Hears), FreeBytes: int64(o.Free), DiskBytes: int64(o.Disk),
+		Links: []OwnLink{}, Pieces: []PiecesView{}, Programs: []OwnProgram{}, Metrics: []MetricView{},
+	}
+	for _, l := range o.Links {
+		if v == nil || v.Roster == nil {
+			break
+		}
+		if m := v.Roster.At(l.Member); m != nil && m.ID != id {
+			out.Links = append(out.Links, OwnLink{string(m.ID), int64(l.RoundTripMicros), int64(l.Up), int64(l.Down)})
+		}
+	}
+	for _, p := range o.Programs {
+		probes := []OwnProbe{}
+		for _, x := range p.Probes {
+			probes = append(probes, OwnProbe{x.Name, x.Result.String(), x.Text, int64(x.Age)})
+		}
+		out.Programs = append(out.Programs, OwnProgram{p.Component, p.Running, p.Phase.String(), p.Lock, probes})
+		if p.Pieces > 0 {
+			out.Pieces = append(out.Pieces, PiecesView{p.Component, p.Version, int(p.Pieces), p.Parts})
+		}
+	}
+	for _, m := range o.Metrics {
+		out.Metrics = append(out.Metrics, MetricView{Name: m.Name, Value: m.Value, AgeSeconds: int64(m.Age)})
+	}
+	return out
+}

@@ -1,0 +1,94 @@
+package diagnostics
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/evidence"
+	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/spool"
+)
+
+const (
+	// PreserveProtocol, on the bulk host, asks a member for a piece of its evidence.
+	PreserveProtocol        = "/starling/preserve/1"
+	maxPreserveRequestBytes = 256
+	maxPreserveAnswerBytes  = spool.MaxPieceBytes + 4<<10
+	// EvidenceSchema is that of an EvidencePiece.
+	EvidenceSchema = "starling.evidence/v1"
+)
+
+type (
+	// EvidenceRequest asks a machine for a piece of all that it knows of itself.
+	EvidenceRequest = spool.Request
+	// EvidencePiece is a part of the stream that package evidence reads.
+	EvidencePiece = spool.Piece
+)
+
+// Evidence returns a piece of what a machine knows of itself, signed by it: documents, history, metrics and
+// whole logs, as they were at the first request. An operator's node may ask any member, others only themselves.
+func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidencePiece, error) {
+	if !rd.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	if q.Seal != "" {
+		list, err := manifest.ParseDigest(q.Seal)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		}
+		return &EvidencePiece{Schema: EvidenceSchema, Data: evidence.Collected.Sign(rd.Cluster.PrivateKey, list)}, nil
+	}
+	m, err := rd.confidant(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	p, from := &EvidencePiece{}, rd.Cluster.ID()
+	if m == nil {
+		p = rd.giveEvidence(ctx, q)
+	} else {
+		from = m.ID
+		ask := *q
+		ask.Format = spool.Format
+		data, err := rd.RPC.CallBulk(ctx, m, PreserveProtocol, canonical.Encode(ask), maxPreserveAnswerBytes)
+		if err != nil {
+			return nil, err
+		}
+		if err := canonical.DecodeFormat(data, maxPreserveAnswerBytes, "evidence", spool.Format, p); err != nil {
+			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Clean(err.Error()))
+		}
+	}
+	if p.Refusal != "" {
+		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Clean(p.Refusal))
+	}
+	p.Schema = EvidenceSchema
+	return p, nil
+}
+
+// answerPreserve answers an operator's node.
+func (rd *Records) answerPreserve(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	if !rd.Cluster.IsOperator(peer) {
+		return canonical.Encode(EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}), nil
+	}
+	var q EvidenceRequest
+	if err := canonical.DecodeFormat(request, maxPreserveRequestBytes, "evidence", spool.Format, &q); err != nil {
+		return nil, err
+	}
+	return canonical.Encode(rd.giveEvidence(ctx, &q)), nil
+}
+
+func (rd *Records) giveEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {
+	id, of := q.ID, q.Of
+	p, err := rd.spools.Piece(ctx, q, string(rd.Cluster.Dir), func(ctx context.Context, put func([]byte, bool) error) error {
+		w := witness{records: rd, v: rd.Cluster.View(), Writer: evidence.NewWriter(put)}
+		w.testify(ctx, id, of)
+		return w.Close(rd.Cluster.PrivateKey)
+	})
+	if err != nil {
+		return &EvidencePiece{Format: spool.Format, Refusal: logs.Clean(err.Error())}
+	}
+	return p
+}

@@ -1,0 +1,134 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+const (
+	// roomProtocol asks a robot whether it has room for an image. Those that do not speak it
+	// say nothing about theirs.
+	roomProtocol = "/starling/room/1"
+	roomFormat   = 1
+	// maxRoomBytes bounds the question and the answer.
+	maxRoomBytes = 256
+)
+
+type roomRequest struct {
+	Format    uint            `cbor:"0,keyasint"`
+	Component string          `cbor:"1,keyasint"`
+	Image     manifest.Digest `cbor:"2,keyasint"` // the robot may have some of it
+	Bytes     uint64          `cbor:"3,keyasint"` // its length
+}
+
+type roomAnswer struct {
+	Format  uint   `cbor:"0,keyasint"`
+	Lack    uint64 `cbor:"1,keyasint"` // bytes that must be freed first; 0 is room enough
+	Reserve uint64 `cbor:"2,keyasint"` // bytes that the robot keeps free of images
+}
+
+// Room is which robots have room for a release, as they say themselves.
+type Room struct {
+	Schema    string      `json:"schema"`
+	Component string      `json:"component"`
+	Version   string      `json:"version"`
+	Robots    []RobotRoom `json:"robots"` // that have answered, in the roster's order
+}
+
+// RobotRoom is what one robot says.
+type RobotRoom struct {
+	ID member.ID `json:"id"`
+	// LackBytes must be freed before the robot can fetch the release; 0 is room enough.
+	// ReserveBytes is what it keeps free of images.
+	LackBytes    int64 `json:"lack_bytes"`
+	ReserveBytes int64 `json:"reserve_bytes"`
+}
+
+// Room asks all robots that are there, and for which a release has a variant, whether they have room
+// for it. It need not be signed yet. Who does not answer within a few seconds, or runs a build
+// that does not know the question, is left out.
+func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
+	if !ip.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	out := &Room{Schema: model.RoomSchema, Component: rel.Component, Version: rel.Version, Robots: []RobotRoom{}}
+	v := ip.Cluster.View()
+	if v.Roster == nil {
+		return out, nil
+	}
+	robots := slices.DeleteFunc(v.Roster.Robots(), func(m member.Member) bool { return rel.For(m.Labels) == nil })
+	answers := make([]*roomAnswer, len(v.Roster.Members)) // by index; nil is none
+	err := ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
+		w := rel.For(m.Labels)
+		a, err := ip.askRoom(ctx, m.Key, roomRequest{roomFormat, rel.Component, w.Manifest, w.Bytes})
+		if err != nil {
+			ip.Log.Debug("room not known", "member", m.ID, "err", err)
+		}
+		answers[m.Index] = a
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range robots {
+		if a := answers[m.Index]; a != nil {
+			out.Robots = append(out.Robots, RobotRoom{ID: m.ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
+		}
+	}
+	return out, nil
+}
+
+func (ip *Inspector) askRoom(ctx context.Context, to envelope.Key, q roomRequest) (*roomAnswer, error) {
+	data, err := ip.RPC.CallAny(ctx, to, roomProtocol, canonical.Encode(q), maxRoomBytes)
+	if err != nil {
+		return nil, err
+	}
+	var a roomAnswer
+	if err := canonical.DecodeFormat(data, maxRoomBytes, "room", roomFormat, &a); err != nil {
+		return nil, err
+	}
+	if a.Lack > mostBytes || a.Reserve > mostBytes {
+		return nil, errors.New("node: more bytes than any disk has")
+	}
+	return &a, nil
+}
+
+// mostBytes is more than any disk has, and little enough to count with.
+const mostBytes = 1 << 61
+
+// answerRoom answers a member as this robot would judge if it fetched the image now. It looks through
+// the files that would give way, for each member once at a time.
+func (ip *Inspector) answerRoom(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var q roomRequest
+	if err := canonical.DecodeFormat(request, maxRoomBytes, "room", roomFormat, &q); err != nil {
+		return nil, err
+	}
+	r, err := ip.Programs.Find(q.Component)
+	if err != nil {
+		return nil, err
+	}
+	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	a := roomAnswer{Format: roomFormat, Reserve: uint64(ip.ReserveBytes)}
+	err = r.Admit(q.Image, int64(min(q.Bytes, mostBytes)))
+	var full *store.SpaceError
+	switch {
+	case errors.As(err, &full):
+		a.Lack = uint64(full.Lack())
+	case err != nil:
+		return nil, err
+	default:
+		ip.Documents.ExpectImage(peer, q.Image)
+	}
+	return canonical.Encode(a), nil
+}

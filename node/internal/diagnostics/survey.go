@@ -1,0 +1,104 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+const (
+	// surveyTime is how long a person waits for all responses together.
+	surveyTime = 4 * time.Second
+	// minSurveyGrace is the least time that the slower half of the robots gets to show that it is
+	// reachable. It covers one lost packet, also on a new connection.
+	minSurveyGrace = time.Second
+)
+
+// A survey sends one request to many robots, as a plan does before a rollout starts.
+//
+// Gossip holds a robot alive for seconds after its link has gone, and such a robot must not delay
+// the start for all of surveyTime. But a reachable robot may be slow too, for example because its
+// disk is full, and its response matters most. A probe tells the two apart.
+type survey struct {
+	// probe reports whether a robot responds at all. Nil waits for every robot.
+	probe func(context.Context, envelope.Key) bool
+	// ask sends the request to a robot and keeps the response.
+	ask func(context.Context, *member.Member)
+}
+
+// surveyRobots runs ask for those of the robots that gossip holds alive. Its error is ctx's.
+func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, ask func(context.Context, *member.Member)) error {
+	var online []*member.Member
+	for i, m := range robots {
+		if g, known := ip.Cluster.Gossip.Lookup(m.Index); m.Index == v.Self || known && g.State == gossip.Alive {
+			online = append(online, &robots[i])
+		}
+	}
+	s := survey{ask: ask}
+	if ip.Cluster.IsEager(v) {
+		s.probe = func(ctx context.Context, k envelope.Key) bool {
+			_, err := ip.Probe(ctx, k)
+			return err == nil || errors.Is(err, rpc.ErrRateLimited) // a rate limit says nothing about the robot
+		}
+	}
+	return s.run(ctx, online)
+}
+
+// run returns when every robot has responded or has been given up. Its error is ctx's.
+func (s survey) run(ctx context.Context, robots []*member.Member) error {
+	within, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	began, half := time.Now(), make(chan struct{})
+	var grace time.Duration // written before half is closed
+	var finished atomic.Int32
+	var g errgroup.Group
+	g.SetLimit(rpc.MaxPushes)
+	for _, m := range robots {
+		g.Go(func() error {
+			ctx, giveUp := context.WithCancel(within)
+			var watch sync.WaitGroup
+			if s.probe != nil {
+				watch.Go(func() {
+					select {
+					case <-half:
+						s.giveUpIfUnreachable(ctx, m.Key, grace, giveUp)
+					case <-ctx.Done():
+					}
+				})
+			}
+			s.ask(ctx, m)
+			giveUp()
+			watch.Wait()
+			if int(finished.Add(1)) == (len(robots)+1)/2 {
+				grace = max(minSurveyGrace, 2*time.Since(began))
+				close(half)
+			}
+			return nil
+		})
+	}
+	return errors.Join(g.Wait(), ctx.Err())
+}
+
+// giveUpIfUnreachable calls giveUp after grace, unless the robot has responded to a probe by then.
+func (s survey) giveUpIfUnreachable(ctx context.Context, k envelope.Key, grace time.Duration, giveUp func()) {
+	deadline := time.AfterFunc(grace, giveUp)
+	defer deadline.Stop()
+	select {
+	case <-time.After(grace / 4): // most responses arrive meanwhile and need no probe
+	case <-ctx.Done():
+		return
+	}
+	if !s.probe(ctx, k) {
+		<-ctx.Done()
+	}
+}

@@ -1,0 +1,62 @@
+package diagnostics
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
+	const ms, never = time.Millisecond, time.Hour
+	type robot struct{ responds, probed time.Duration } // after how long
+	fast := robot{10 * ms, 10 * ms}
+	for name, c := range map[string]struct {
+		robots    []robot
+		takes     time.Duration
+		responses int32
+	}{
+		"all respond":     {[]robot{fast, fast, fast, fast}, 10 * ms, 4},
+		"two unreachable": {[]robot{fast, {never, never}, {never, never}, fast}, 10*ms + minSurveyGrace, 2},
+		"a slow disk":     {[]robot{fast, fast, fast, {3000 * ms, 10 * ms}}, 3000 * ms, 4},
+		"a stuck disk":    {[]robot{fast, fast, fast, {never, 10 * ms}}, surveyTime, 3},
+		"slow links":      {[]robot{{900 * ms, 900 * ms}, {2500 * ms, 2500 * ms}}, 2500 * ms, 2},
+		"own link fades":  {[]robot{{3000 * ms, 3000 * ms}, {3100 * ms, 3100 * ms}}, 3100 * ms, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				after := func(ctx context.Context, d time.Duration) bool {
+					select {
+					case <-time.After(d):
+						return true
+					case <-ctx.Done():
+						return false
+					}
+				}
+				var members []*member.Member
+				for i := range c.robots {
+					members = append(members, &member.Member{Index: member.Index(i), Key: envelope.Key{byte(i)}})
+				}
+				var responses atomic.Int32
+				s := survey{
+					probe: func(ctx context.Context, k envelope.Key) bool { return after(ctx, c.robots[k[0]].probed) },
+					ask: func(ctx context.Context, m *member.Member) {
+						if after(ctx, c.robots[m.Index].responds) {
+							responses.Add(1)
+						}
+					},
+				}
+				began := time.Now()
+				require.NoError(t, s.run(t.Context(), members))
+				require.Equal(t, c.takes, time.Since(began))
+				require.Equal(t, c.responses, responses.Load())
+			})
+		})
+	}
+}

@@ -1,0 +1,177 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sort"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// AddressBook remembers where members were last heard. It is a hint: a peer that answers
+// at an address must still prove its key.
+type AddressBook struct {
+	path string
+
+	mu    sync.Mutex     // guards what is below; never held across I/O
+	addrs []join.Address // ordered by member
+	dirty bool
+}
+
+// OpenAddressBook returns a book also with an error: then it is empty.
+func OpenAddressBook(path string) (*AddressBook, error) {
+	list, _, err := statedir.Load[[]join.Address](path)
+	b := &AddressBook{path: path}
+	for _, a := range list {
+		b.put(a)
+	}
+	return b, err
+}
+
+// Learn records an address. first keeps one that is known already.
+func (b *AddressBook) Learn(a join.Address, first bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	at, known := b.find(a.Member)
+	if known && !first && b.addrs[at] == a {
+		b.addrs[at] = a // now the very string that gossip has, which compares without being read
+		return
+	}
+	if known && first || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
+		return
+	}
+	b.put(a)
+	b.dirty = true
+}
+
+// find returns where a member's address is, or belongs. It needs mu, and so does put.
+func (b *AddressBook) find(i member.Index) (at int, known bool) {
+	return sort.Find(len(b.addrs), func(k int) int { return int(i) - int(b.addrs[k].Member) })
+}
+
+func (b *AddressBook) put(a join.Address) {
+	at, known := b.find(a.Member)
+	if !known {
+		b.addrs = append(b.addrs, a)
+		copy(b.addrs[at+1:], b.addrs[at:])
+	}
+	b.addrs[at] = a
+}
+
+func (b *AddressBook) Lookup(i member.Index) (join.Address, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if at, known := b.find(i); known {
+		return b.addrs[at], true
+	}
+	return join.Address{}, false
+}
+
+// All lists the addresses by member.
+func (b *AddressBook) All() []join.Address { return b.upTo(member.MaxMembers) }
+
+// upTo lists the first n of all.
+func (b *AddressBook) upTo(n int) []join.Address {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return append([]join.Address{}, b.addrs[:min(n, len(b.addrs))]...)
+}
+
+// Save writes the book down if it changed.
+func (b *AddressBook) Save() error {
+	b.mu.Lock()
+	dirty := b.dirty
+	b.dirty = false
+	b.mu.Unlock()
+	if !dirty {
+		return nil
+	}
+	return statedir.Save(b.path, b.All())
+}
+
+// largeSwarmScanInterval is the least time between two looks at who is there, in a large swarm.
+const largeSwarmScanInterval = time.Second
+
+// TrackMembers is the goroutine that fills the book from gossip and writes it down, and who is away.
+func (ds *Service) TrackMembers(ctx context.Context) error {
+	tick := time.NewTicker(ds.Cluster.Timing.SaveAddresses)
+	defer tick.Stop()
+	var seen []gossip.Member // most are as they were: a swarm changes one by one
+	for {
+		select {
+		case <-ctx.Done():
+			return errors.Join(ds.Book.Save(), ds.Absences.Save())
+		case <-ds.Cluster.Gossip.Changes():
+			members := ds.Cluster.Gossip.Members()
+			for i, m := range members {
+				if i < len(seen) && seen[i] == m {
+					continue
+				}
+				if m.Index != ds.Cluster.View().Self && m.Meta.Bulk != 0 {
+					ds.Book.Learn(join.Address{Member: m.Index, Host: m.Host, Gossip: m.Port, Bulk: m.Meta.Bulk, Control: m.Meta.Control}, false)
+				}
+			}
+			seen = members
+			ds.History.NotifyChange()
+			if len(members) > cluster.LargeSwarm { // they come by the dozen, and each look is at all
+				select {
+				case <-time.After(largeSwarmScanInterval):
+				case <-ctx.Done():
+				}
+			}
+		case <-tick.C:
+			if err := ds.Book.Save(); err != nil {
+				ds.Log.Warn("addresses not written down", "err", err)
+			}
+			v := ds.Cluster.View()
+			ds.Absences.Observe(v.Now(), ds.Cluster.Started, v, ds.Cluster.Members())
+			if err := ds.Absences.Save(); err != nil {
+				ds.Log.Warn("absences not written down", "err", err)
+			}
+		}
+	}
+}
+
+// Resolve finds the bulk or control addresses of a member by key: the one that it tells, and
+// those from which it is connected. A member with two cards tells one, and the way there may
+// be cut while the other serves.
+func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
+	k := ds.Cluster.Keeper
+	if k == nil {
+		return nil
+	}
+	v := k.View()
+	m := v.Member(key)
+	if m == nil {
+		return nil
+	}
+	a, ok := ds.Book.Lookup(m.Index)
+	port := a.Control
+	if class == pace.Bulk {
+		port = a.Bulk
+	}
+	if !ok || port == 0 {
+		return nil
+	}
+	hosts := []string{a.Host}
+	for _, from := range append(ds.RPC.Control.From(key), ds.RPC.Bulk.From(key)...) {
+		if !slices.Contains(hosts, from.String()) {
+			hosts = append(hosts, from.String())
+		}
+	}
+	for i, host := range hosts {
+		hosts[i] = net.JoinHostPort(host, strconv.Itoa(int(port)))
+	}
+	return hosts
+}

@@ -1,0 +1,89 @@
+// Package discovery finds the other members and keeps this node findable. It selects the node's own
+// address, remembers the addresses of members, searches the local network, and starts gossip.
+package discovery
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/network"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// Config holds the dependencies of a Service.
+type Config struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	History *history.Log
+	Network network.Network
+	// Advertise is the IP address at which others reach this machine. Empty detects it.
+	Advertise string
+	Log       *slog.Logger
+}
+
+// A Service tracks the addresses of this node and of the other members.
+type Service struct {
+	Config
+	Ports    *network.Ports // set before gossip starts
+	Book     *AddressBook   // set by Open
+	Absences Absences
+	Clones   Clones
+
+	host    atomic.Pointer[string] // the address at which others reach this node
+	recheck chan struct{}          // wakes AnnounceAddress; capacity 1
+	round   int                    // counts the calls of gossipSeeds
+}
+
+// New returns a service that has read nothing yet.
+func New(cfg Config) *Service { return &Service{Config: cfg, recheck: make(chan struct{}, 1)} }
+
+// Open reads the addresses and absences that an earlier run has stored. The node works without them.
+func (ds *Service) Open() {
+	var err error
+	if ds.Book, err = OpenAddressBook(ds.Cluster.Dir.Path("peers")); err != nil {
+		ds.Log.Warn("addresses of the last run unreadable, starting without", "err", err)
+	}
+	if err := ds.Absences.Open(ds.Cluster.Dir.Path("absences")); err != nil {
+		ds.Log.Warn("absences of the last run unreadable, starting without", "err", err)
+	}
+}
+
+// StartGossip creates the gossip membership, which needs the gossip key. meta returns this node's
+// gossip metadata, and admit decides which members gossip accepts.
+func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) gossip.Meta, admit func(member.Index, string) bool) (err error) {
+	ds.locate()
+	v := ds.Cluster.View()
+	self, _ := ds.Self(v)
+	ds.Cluster.Gossip, err = gossip.New(gossip.Config{
+		Self: v.Self, Swarm: v.Swarm, Keys: v.KeysInUse, Packets: ds.Ports.Packets, Streams: ds.Ports.Streams, Dial: network.Dialer(ds.Network, pace.Control),
+		Advertise: net.JoinHostPort(self.Host, strconv.Itoa(int(self.Gossip))), Profile: ds.Cluster.Timing.Gossip,
+		Admit: admit, Seeds: func() []string { return ds.gossipSeeds(ctx) }, Meta: meta(v), Log: ds.Log,
+	})
+	return err
+}
+
+// HasNoNetwork reports whether no interface of this machine has a link and an address.
+func (ds *Service) HasNoNetwork() bool {
+	_, mobile := ds.Network.(network.MobileNetwork)
+	return mobile && ds.fixedHost() == "" && len(ds.ownAddresses()) == 0
+}
+
+// Close closes gossip, or its sockets if it has not started.
+func (ds *Service) Close() error {
+	switch {
+	case ds.Cluster.Gossip != nil:
+		return ds.Cluster.Gossip.Close()
+	case ds.Ports != nil:
+		return ds.Ports.CloseGossip()
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package documents
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/onlooker"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Want asks members for a document in the background, so that a check that lacks it
+// passes the next time. Several wants for one document are one. It is false if too many
+// are on the list.
+func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
+	if onlooker.Looks() {
+		return false
+	}
+	select {
+	case df.wants <- wantedDocument{k, d}:
+		return true
+	default: // asked again at the next check
+		return false
+	}
+}
+
+type wantedDocument struct {
+	kind   join.DocumentKind
+	digest manifest.Digest
+}
+
+// FetchWanted fetches wanted documents, one after the other.
+func (df *Fetcher) FetchWanted(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case w := <-df.wants:
+			data, err := df.Get(ctx, w.kind, w.digest)
+			switch {
+			case err == nil && w.kind == join.TrustDocument:
+				err = df.Cluster.Keeper.Offer(ctx, &join.MetaReply{Trust: data})
+			case err == nil && w.kind == join.RosterDocument:
+				err = df.Cluster.Keeper.Offer(ctx, &join.MetaReply{Roster: data})
+			}
+			if err != nil && ctx.Err() == nil {
+				df.Log.Debug("document not found", "kind", w.kind, "err", err)
+			}
+			df.OnWanted(w.kind, err)
+		}
+	}
+}
+
+// A manifestHint names an image that an operator's node is about to roll out.
+type manifestHint struct {
+	from  envelope.Key
+	image manifest.Digest
+}
+
+// ExpectImage has an eager node fetch an image's manifest while the rollout is being decided. That
+// also opens the bulk connection to the operator's node. The hint is dropped if another one waits.
+func (df *Fetcher) ExpectImage(from envelope.Key, image manifest.Digest) {
+	v := df.Cluster.View()
+	if m := v.Member(from); m == nil || m.Role != member.Operator || from == df.Cluster.Key() || !df.Cluster.IsEager(v) {
+		return
+	}
+	select {
+	case df.hints <- manifestHint{from, image}:
+	default:
+	}
+}
+
+// PrefetchManifests follows the hints of expectImage. It asks only the sender of a hint, because
+// the release may not have been imported anywhere yet. A manifest is stored under its digest and
+// has no effect until a signed release names it.
+func (df *Fetcher) PrefetchManifests(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case h := <-df.hints:
+			if _, err := df.Cluster.Docs.Get(join.ManifestDocument, h.image); err == nil {
+				continue
+			}
+			end := df.pending.begin(h.image)
+			request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: join.ManifestDocument, Digest: h.image})
+			if _, err := df.Request(ctx, h.from, join.ManifestDocument, h.image, request); err != nil && ctx.Err() == nil {
+				df.Log.Debug("manifest not prefetched", "image", h.image.Short(), "err", err)
+			}
+			end()
+		}
+	}
+}

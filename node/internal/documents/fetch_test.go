@@ -1,0 +1,93 @@
+package documents
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+func TestDocumentThatIsComingIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c pendingDocuments
+		waited := func(d manifest.Digest) time.Duration {
+			began := time.Now()
+			c.await(t.Context(), d, 3*time.Second)
+			return time.Since(began)
+		}
+		end := c.begin(manifest.Digest{1})
+		require.Zero(t, waited(manifest.Digest{2}))
+		c.begin(manifest.Digest{1})() // somebody else here has given up
+		require.Equal(t, 3*time.Second, waited(manifest.Digest{1}))
+		time.AfterFunc(time.Second, end)
+		require.Equal(t, time.Second, waited(manifest.Digest{1}))
+		require.Zero(t, waited(manifest.Digest{1}))
+	})
+}
+
+// A member that answers with another document than was asked for, or with more than any
+// can have, is named, and the answer is not kept. This test uses a real socket.
+func TestAWrongDocumentIsBlamed(t *testing.T) {
+	most := join.ReleaseDocument.Limit()
+	for protocol, answers := range map[string][][]byte{
+		join.DocumentProtocol: { // of a member that cannot pack
+			[]byte("not what was asked for"), make([]byte, most+1),
+		},
+		join.PackedDocumentProtocol: {
+			[]byte("\x00not what was asked for"), make([]byte, join.MaxPackedBytes(most)+1), []byte("\x01not a frame"),
+		},
+	} {
+		t.Run(protocol, func(t *testing.T) { blamed(t, protocol, answers) })
+	}
+}
+
+// blamed has a member answer with nothing and then with these, over a protocol.
+func blamed(t *testing.T, protocol string, wrong [][]byte) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	answers := make(chan []byte, 2)
+	liar, err := p2p.New(p2p.Config{Key: clustertest.NewKey(t), Listener: l})
+	require.NoError(t, err)
+	liar.Handle(protocol, p2p.Answer(1<<10, time.Minute, func(context.Context, envelope.Key, []byte) ([]byte, error) {
+		return <-answers, nil
+	}))
+	c, events := clustertest.State(t, &verified.View{}), clustertest.History(t)
+	n := New(Config{Cluster: c, RPC: &rpc.Client{Cluster: c}, Faults: &rpc.Faults{Cluster: c, History: events}, Log: clustertest.Log})
+	n.RPC.Bulk, err = p2p.New(p2p.Config{Key: clustertest.NewKey(t), Resolve: func(envelope.Key) []string { return []string{l.Addr().String()} }})
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	for _, h := range []*p2p.Host{liar, n.RPC.Bulk} {
+		wg.Go(func() { _ = h.Run(ctx) }) // ends with ctx
+	}
+	defer func() { stop(); wg.Wait() }()
+	want := []string{"", "sent something else than the release", "answered with more than a release may have", "sent a release that does not unpack"}
+	for i, answer := range slices.Insert(wrong, 0, nil) { // at first it has none
+		answers <- answer
+		_, err := n.Request(ctx, liar.Key(), join.ReleaseDocument, manifest.Sum([]byte("1.0")), []byte("q"))
+		require.Error(t, err)
+		all := n.Faults.List()
+		if want[i] == "" {
+			require.Empty(t, all)
+			continue
+		}
+		require.Len(t, all, 1)
+		require.Contains(t, all[0].Text, want[i])
+		require.Equal(t, "wrong-bytes", all[0].Kind)
+	}
+	require.EqualValues(t, len(wrong), n.Faults.List()[0].Count)
+	require.Len(t, events.Since(0), 1, "told once a minute")
+}

@@ -1,0 +1,156 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const haltProtocol = "/starling/halt/1"
+
+// Freezes spreads freeze tokens. They need no quorum, and no rate limit delays them.
+type Freezes struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Syncer  *Syncer
+	Log     *slog.Logger
+}
+
+// Protocols lists the protocols that Freezes serves.
+func (fz *Freezes) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{{Name: haltProtocol, Urgent: true, MaxRequest: envelope.MaxBytes(envelope.Halt), Handler: fz.handleToken}}
+}
+
+// haltFanOut is how many members each member passes a new halt token on to. With 8,
+// all but one of 3,000 have it after some rounds, and meta brings it to that one.
+const haltFanOut = 8
+
+// A Halting is what giving out a halt token did.
+type Halting struct {
+	Schema  string   `json:"schema"`
+	Halted  bool     `json:"halted"`
+	Counter uint64   `json:"counter"`
+	Told    []string `json:"told"`    // members that have it now
+	Unheard []string `json:"unheard"` // members that did not answer; others pass it on
+	// Apart are those of Told whose freeze service has answered; only daemon.Halt asks these.
+	Apart []string `json:"apart,omitempty"`
+}
+
+// Halt takes a sealed halt token, one that halts or one that ends a halt, keeps it
+// and tells every member within reach, and returns who has it. Errors are those of
+// halt.Open, and halt.ErrOld if this node or a member that was told knows a newer token:
+// then a higher counter is needed, which the text names.
+func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
+	if !fz.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	v := fz.Cluster.View()
+	if v.Trust == nil {
+		return nil, fmt.Errorf("%w: no trust metadata yet", model.ErrNotReady)
+	}
+	t, err := halt.Open(token, v.Swarm, v.Trust.Roles())
+	if err != nil {
+		return nil, err
+	}
+	if known := v.HaltCounter; t.Counter <= known && !bytes.Equal(token, v.SealedHalt) {
+		return nil, outdated(t, known)
+	}
+	if err := fz.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
+		return nil, err
+	}
+	out := &Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: []string{string(v.ID)}, Unheard: []string{}}
+	peers := fz.Cluster.Reachable(v)
+	var told []envelope.Key
+	for i, err := range fz.sendToken(ctx, peers, token) {
+		name := peers[i].Short()
+		if m := v.Member(peers[i]); m != nil {
+			name = string(m.ID)
+		}
+		if err == nil {
+			out.Told, told = append(out.Told, name), append(told, peers[i])
+		} else {
+			out.Unheard = append(out.Unheard, name)
+		}
+	}
+	if known := fz.newestHalt(ctx, told); known > t.Counter {
+		return nil, outdated(t, known)
+	}
+	return out, nil
+}
+
+func outdated(t *halt.Token, known uint64) error {
+	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
+}
+
+// newestHalt is the highest counter that this node knows after it has asked some of the
+// members that took a token. A member that knows a newer one takes the older without a word,
+// and this node may have come back to the others just now.
+func (fz *Freezes) newestHalt(ctx context.Context, told []envelope.Key) uint64 {
+	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
+	var g errgroup.Group
+	for _, k := range told[:min(len(told), async.HedgeWidth)] {
+		g.Go(func() error { return fz.Syncer.Pull(ctx, k, "") })
+	}
+	if err := g.Wait(); err != nil {
+		fz.Log.Debug("newer halt not asked for", "err", err)
+	}
+	return fz.Cluster.View().HaltCounter
+}
+
+// sendToken hands a token to peers and returns what came of each.
+func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []byte) []error {
+	results := make([]error, len(peers))
+	var g errgroup.Group
+	g.SetLimit(rpc.MaxPushes)
+	for i, to := range peers {
+		g.Go(func() error {
+			_, results[i] = fz.RPC.Call(ctx, to, haltProtocol, token, 16)
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		fz.Log.Debug("halt token", "err", err)
+	}
+	return results
+}
+
+// Forward passes a token on that this node has just accepted, however it came.
+func (fz *Freezes) Forward(ctx context.Context) error {
+	v := fz.Cluster.View()
+	known := v.HaltCounter
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		}
+		v = fz.Cluster.View()
+		if v.HaltCounter == known || len(v.SealedHalt) == 0 {
+			continue
+		}
+		known = v.HaltCounter
+		peers := fz.Cluster.Reachable(v)
+		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+		if err := errors.Join(fz.sendToken(ctx, peers[:min(len(peers), haltFanOut)], v.SealedHalt)...); err != nil && ctx.Err() == nil {
+			fz.Log.Debug("halt token not passed on everywhere", "err", err)
+		}
+	}
+}
+
+// handleToken takes a halt token.
+func (fz *Freezes) handleToken(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	return nil, fz.Cluster.Keeper.Offer(ctx, &join.MetaReply{Halt: request})
+}

@@ -1,0 +1,129 @@
+// Package plans tracks the open rollouts and their plans, and evaluates them for a robot. An order
+// names one rollout only, so concurrent rollouts are remembered from earlier orders.
+package plans
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Tracker remembers the open rollouts and caches their verified plans. It is safe for concurrent use.
+type Tracker struct {
+	Cluster *cluster.State
+	Cache   verified.Decoded[rollout.Plan]
+
+	mu   sync.Mutex                // guards open; not held across I/O
+	open map[string]*order.Rollout // by component
+}
+
+// OpenPlans returns the cached plans of all open rollouts, as of the newest order.
+func (pt *Tracker) OpenPlans() (out []*rollout.Plan) {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	pt.track(pt.Cluster.View().Order)
+	for _, r := range pt.open {
+		if p := pt.Cache.Get(r.Plan); p != nil {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// OpenRollout is the rollout whose plan narrows transfers now, nil if none does. One that
+// takes itself back is none: what a robot needs to go back is never held up.
+func OpenRollout(v *verified.View) *order.Rollout {
+	if v == nil || v.Order == nil || v.Order.Rollout == nil {
+		return nil
+	}
+	if r := v.Order.Rollout; r.Status == order.Running || r.Status == order.Held {
+		return r
+	}
+	return nil
+}
+
+// RolloutFor is the open rollout that brings a release, nil if none does.
+func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
+	if r := OpenRollout(pt.Cluster.View()); r != nil && r.Release.Digest == release {
+		return r // it may be newer than what is remembered
+	}
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	for _, r := range pt.open {
+		if r.Release.Digest == release {
+			return r
+		}
+	}
+	return nil
+}
+
+// track keeps the rollouts that may be open: the one that the order shows, and those that earlier
+// ones showed, unless their releases are active, blocked or replaced since.
+func (pt *Tracker) track(o *order.Order) {
+	if o == nil {
+		return
+	}
+	if r := o.Rollout; r != nil {
+		delete(pt.open, r.Component)
+		if r.Status == order.Running || r.Status == order.Held {
+			if pt.open == nil {
+				pt.open = map[string]*order.Rollout{}
+			}
+			pt.open[r.Component] = r
+		}
+	}
+	for component, r := range pt.open {
+		if r != o.Rollout && !rollout.GoesOn(o, component, r.Release) {
+			delete(pt.open, component)
+		}
+	}
+}
+
+// ConcurrentViews are v as it would be if the order showed each of these rollouts.
+func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
+	if v.Order == nil || v.Order.Rollout == nil {
+		return nil
+	}
+	pt.mu.Lock()
+	pt.track(v.Order)
+	var open []*order.Rollout
+	for _, r := range pt.open {
+		if r.Component != v.Order.Rollout.Component {
+			open = append(open, r)
+		}
+	}
+	pt.mu.Unlock()
+	slices.SortStableFunc(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
+	var out []*verified.View
+	for _, r := range open {
+		was, o, w := *r, *v.Order, *v
+		was.Open, o.Rollout, w.Order = nil, &was, &o // what it last was; nobody switches for it now
+		out = append(out, &w)
+	}
+	return out
+}
+
+// Plan is the plan of a rollout if it is here and signed as it should be, else nil:
+// explaining fetches nothing.
+func (pt *Tracker) Plan(v *verified.View, r *order.Rollout) *rollout.Plan {
+	if p := pt.Cache.Get(r.Plan); p != nil {
+		return p
+	}
+	doc, err := pt.Cluster.Docs.Get(join.PlanDocument, r.Plan)
+	if err != nil {
+		return nil
+	}
+	p, _, err := rollout.OpenPlan(doc, v.Swarm, v.Roles().Plan)
+	if err != nil {
+		return nil
+	}
+	pt.Cache.Keep(r.Plan, p)
+	return p
+}

@@ -1,0 +1,135 @@
+package programs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A ProgramRequest is a person's word on a component's program. A program that is a systemd
+// unit can be stopped and started with systemctl as well.
+type ProgramRequest struct {
+	Component string `json:"component"` // empty is the only one
+	Action    string `json:"action"`    // "stop" or "start"
+}
+
+// SetProgram stops a component's program, or starts it again. It returns when nothing of the
+// program runs, or when it is being started. A program that was stopped stays so, over
+// restarts of this process, until it is started or the machine is booted.
+func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
+	r, err := ps.Find(q.Component)
+	if err != nil {
+		return nil, err
+	}
+	if r.IsSelf() {
+		return nil, fmt.Errorf("%w: %s holds this node itself: %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
+	}
+	select {
+	case <-r.Taking():
+	default:
+		return nil, model.ErrNotReady
+	}
+	switch q.Action {
+	case "stop":
+		err = r.Stop(ctx, len(ps.Components) == 1)
+	case "start":
+		err = r.Start(ctx)
+	default:
+		err = fmt.Errorf(`%w: action %q: want "stop" or "start"`, model.ErrRequest, q.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ps.viewOf(r)
+}
+
+// Gate is how the interlock of a component stands; an empty name is the only one.
+func (ps *Set) Gate(component string) (*model.GateView, error) {
+	r, err := ps.Find(component)
+	if err != nil {
+		return nil, err
+	}
+	g := viewGate(r.Gate().State())
+	g.Schema, g.Component = model.GateSchema, r.Name()
+	return &g, nil
+}
+
+// A GateRequest is an application's word on its gate.
+type GateRequest struct {
+	Component string  `json:"component"`
+	Action    string  `json:"action"` // "permit", "hold" or "release"
+	Owner     string  `json:"owner"`
+	Seconds   float64 `json:"seconds"` // how long a permit or hold counts
+	Reason    string  `json:"reason"`
+}
+
+// SetGate carries it out and returns how the gate stands. Errors wrap
+// install.ErrGateMode, install.ErrLease or ErrRequest.
+func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
+	r, err := ps.Find(q.Component)
+	if err != nil {
+		return nil, err
+	}
+	ttl := time.Duration(q.Seconds * float64(time.Second))
+	switch q.Action {
+	case "permit":
+		err = r.Gate().Grant(q.Owner, ttl)
+	case "hold":
+		err = r.Gate().Hold(q.Owner, ttl, q.Reason)
+	case "release":
+		err = r.Gate().Release(q.Owner)
+	default:
+		err = fmt.Errorf(`%w: action %q: want "permit", "hold" or "release"`, model.ErrRequest, q.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ps.Gate(q.Component)
+}
+
+// Rollback sends this robot's component back one step, by hand: it needs no key, no swarm
+// and no network. It returns how the component stands when the machine has heard it, or
+// ErrNotReady while the robot belongs to no swarm: then nothing is installed.
+func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
+	r, err := ps.Find(component)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-r.Taking():
+	default:
+		return nil, model.ErrNotReady
+	}
+	if !slices.Contains(ps.Visible(), r) {
+		return nil, fmt.Errorf("%w: starlingd is the one that was installed, and has nothing to go back to", model.ErrRequest)
+	}
+	if reason == "" {
+		reason = "rolled back by hand"
+	}
+	s, v := r.Status(), ps.Cluster.ReadyView()
+	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
+		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, model.ErrBlocked)
+	}
+	if err := r.Act(ctx, update.Back{Reason: text.Clip(reason, member.MaxReason), ByHand: true}); err != nil {
+		return nil, err
+	}
+	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})
+	return ps.viewOf(r)
+}
+
+// viewOf returns the status of a visible component.
+func (ps *Set) viewOf(r *component.Runner) (*model.ComponentView, error) {
+	for _, c := range ps.Views() {
+		if c.Name == r.Name() {
+			return &c, nil
+		}
+	}
+	return nil, model.ErrNotReady
+}

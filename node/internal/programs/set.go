@@ -1,0 +1,145 @@
+// Package programs runs the components of one robot, and offers the local operations on them: status,
+// update lock, stop, start and manual rollback. It works without a swarm.
+package programs
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A Set is the components of a robot. Add all of them before Start.
+type Set struct {
+	Cluster *cluster.State
+	History *history.Log
+	Log     *slog.Logger
+
+	Components []*component.Runner
+	// Agent is the component that updates starlingd itself, or nil. It is hidden until the swarm has a
+	// release for it, and never counts as "the only component".
+	Agent *component.Runner
+
+	group *errgroup.Group // nil before Start
+	stop  context.CancelFunc
+}
+
+// Find finds one by name; empty is the only one.
+func (ps *Set) Find(name string) (*component.Runner, error) {
+	if name == "" && len(ps.Components) == 1 {
+		return ps.Components[0], nil
+	}
+	if name == manifest.AgentComponent && ps.Agent != nil {
+		return ps.Agent, nil
+	}
+	var names []string
+	for _, r := range ps.Components {
+		if r.Name() == name {
+			return r, nil
+		}
+		names = append(names, r.Name())
+	}
+	if name == "" && len(names) > 0 {
+		return nil, fmt.Errorf("%w: say which component: %s", model.ErrRequest, strings.Join(names, " or "))
+	}
+	return nil, fmt.Errorf("%w: component %q: this node has %v", model.ErrRequest, name, names)
+}
+
+// All are the components, and the agent.
+func (ps *Set) All() []*component.Runner {
+	if ps.Agent == nil {
+		return ps.Components
+	}
+	return append(slices.Clip(ps.Components), ps.Agent)
+}
+
+// Visible are those of them that people and the swarm hear of.
+func (ps *Set) Visible() []*component.Runner {
+	if ps.Agent == nil || ps.Agent.Status().Committed != update.Packaged {
+		return ps.All()
+	}
+	if v := ps.Cluster.LoadedView(); v != nil && v.Order != nil {
+		if r := v.Order.Rollout; v.Order.Component(manifest.AgentComponent) != nil || r != nil && r.Component == manifest.AgentComponent {
+			return ps.All()
+		}
+	}
+	return ps.Components
+}
+
+func (ps *Set) Ping(ctx context.Context) error {
+	for _, r := range ps.All() {
+		if err := r.Ping(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	// startTimeout is how long New waits at most until the components' programs are being started.
+	startTimeout = 10 * time.Second
+	// StatusInterval is how often KeepPrograms says how the components stand.
+	StatusInterval = time.Second
+)
+
+// Start has each component run what it has committed; it does nothing the second time.
+func (ps *Set) Start() {
+	if ps.group != nil {
+		return
+	}
+	ctx, stop := context.WithCancel(context.Background()) // they may begin before Run, and end when that is told to
+	g, ctx := errgroup.WithContext(ctx)
+	ps.group, ps.stop = g, stop
+	for _, r := range ps.All() {
+		g.Go(func() error { return r.Run(ctx) })
+	}
+}
+
+// WaitStarted returns when each component's program runs or cannot be started now, or has none.
+func (ps *Set) WaitStarted() {
+	limit := time.NewTimer(startTimeout)
+	defer limit.Stop()
+	for _, r := range ps.Components {
+		select {
+		case <-r.Began():
+		case <-limit.C:
+			ps.Log.Warn("the program takes long to start; the node goes on without waiting for it", "component", r.Name())
+			return
+		}
+	}
+}
+
+// Run waits for them, until ctx ends them. What runs goes on.
+func (ps *Set) Run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, ps.stop)()
+	return ps.group.Wait()
+}
+
+// Stop ends them if Run has not. Whoever called that knows of errors.
+func (ps *Set) Stop() {
+	if ps.group != nil {
+		ps.stop()
+		_ = ps.group.Wait()
+	}
+}
+
+// Named is a component of this machine, nil if it has none of that name.
+func (ps *Set) Named(name string) *component.Runner {
+	for _, r := range ps.All() {
+		if r.Name() == name {
+			return r
+		}
+	}
+	return nil
+}

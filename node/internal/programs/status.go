@@ -1,0 +1,100 @@
+package programs
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// ClosedGate is why a component's gate is closed, empty if all are open.
+func (ps *Set) ClosedGate() string {
+	for _, r := range ps.Components {
+		if g := r.Gate().State(); !g.Open {
+			return r.Name() + ": " + g.Reason
+		}
+	}
+	return ""
+}
+
+// MaySwitchWhileFrozen reports whether a component of this robot may switch though a halt lies over it.
+func (ps *Set) MaySwitchWhileFrozen(v *verified.View, component string) bool {
+	r, err := ps.Find(component)
+	return err == nil && r.Leaves(v)
+}
+
+// FailedWith reports whether a component came back from a release on this robot, and tries nothing since.
+func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
+	for _, r := range ps.All() {
+		if s := r.Status(); r.Name() == component {
+			return s.Phase == member.Reverted && s.Result == member.Failed && s.Release.Digest == release
+		}
+	}
+	return false
+}
+
+// Views is how this robot's components stand.
+func (ps *Set) Views() []model.ComponentView {
+	out := []model.ComponentView{}
+	for _, r := range ps.Visible() {
+		s := r.Status()
+		exit := r.LastExit()
+		if w := r.Waiting(); w != "" {
+			s.Reason = w
+		} else if m := r.Marred(); s.Reason == "" {
+			s.Reason = m
+		}
+		out = append(out, model.ComponentView{
+			Name: r.Name(), Phase: s.Phase.String(), Release: model.ReleaseByRef(r.Name(), s.Release), Running: model.ReleaseByRef(r.Name(), s.Running),
+			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(), Reason: s.Reason,
+			Stopped: s.Stopped, HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
+			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Gate().State()),
+		})
+	}
+	return out
+}
+
+func viewGate(g install.GateState) model.GateView {
+	out := model.GateView{Mode: string(g.Mode), Open: g.Open, Reason: g.Reason, Leases: []model.LeaseView{}}
+	for _, l := range g.Leases {
+		out.Leases = append(out.Leases, model.LeaseView{l.Owner, l.Reason, l.Left.Seconds()})
+	}
+	return out
+}
+
+// UnmetNeed says which other components keep this robot from switching to a release, as they
+// have been committed here; empty if none does. never says that it has no such component.
+func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, never bool) {
+	var waits []string
+	for _, need := range rel.Needs {
+		r := ps.Named(need.Component)
+		if r == nil {
+			return text.Clip(fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), member.MaxReason), true
+		}
+		if has := r.Status().Committed; has.Counter < need.Counter {
+			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
+		}
+	}
+	if len(waits) == 0 {
+		return "", false
+	}
+	return text.Clip(model.NeedWaits+strings.Join(waits, "; "), member.MaxReason), false
+}
+
+// describeNeed names what a release needs: "models 2.1", by the owner's list.
+func describeNeed(v *verified.View, need manifest.Need) string {
+	if v.Trust != nil {
+		for _, l := range v.Trust.Releases() {
+			if l.Component == need.Component && l.Ref.Counter == need.Counter {
+				return need.Component + " " + l.Ref.Version
+			}
+		}
+	}
+	return fmt.Sprintf("%s with counter %d", need.Component, need.Counter)
+}

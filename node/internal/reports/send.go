@@ -1,0 +1,268 @@
+package reports
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+const (
+	reportProtocol = "/starling/report/1"
+	// BatchProtocol carries a Message.
+	BatchProtocol = "/starling/reports/1"
+)
+
+// Voter is this node's voter role, whether or not it has a seat.
+type Voter interface {
+	// Observe receives each new report.
+	Observe(h *member.Health, sealed []byte)
+	// Replica returns nil if this node runs no Raft replica.
+	Replica() *consensus.Replica
+	// PushAccusations resends the proofs against voters that signed twice.
+	PushAccusations(context.Context, *errgroup.Group)
+}
+
+// Config holds the dependencies of a Service.
+type Config struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Discovery *discovery.Service
+	Plans     *plans.Tracker
+	Programs  *programs.Set
+	Health    *Table
+	History   *history.Log
+	Voter     Voter
+	// IsCharging reports whether the robot is charging.
+	IsCharging func(now time.Time) bool
+	Log        *slog.Logger
+}
+
+// A Service sends, receives and forwards health reports.
+type Service struct {
+	Config
+	Audit     *recorder.Recorder // set before the node is ready
+	Relay     *Relay
+	Sequence  atomic.Uint64 // of this robot's last report
+	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
+
+	newerReport atomic.Uint64 // the next sequence must be higher; see handleNewerReport
+	inUse       hoursInUse    // used by Send only
+	failures    chan []byte   // reports of failures to forward; dropped when it is full
+	sendNow     chan struct{} // capacity 1
+	done        chan struct{}
+}
+
+// New returns a Service. The node runs its loops when it is ready.
+func New(cfg Config) *Service {
+	return &Service{Config: cfg, Relay: NewRelay(), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// Protocols lists the protocols that the Service serves.
+func (rs *Service) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: reportProtocol, Idempotent: true, MaxRequest: MaxBytes, Handler: rs.handleReport},
+		{Name: BatchProtocol, MaxRequest: MaxMessageBytes, Handler: rs.handleReports},
+		{Name: saidProtocol, MaxRequest: MaxBytes, Handler: rs.handleNewerReport},
+	}
+}
+
+// Done is closed when Send has returned, which it does after the last report of a node that leaves.
+func (rs *Service) Done() <-chan struct{} { return rs.done }
+
+// Send says how this robot is: at each change, and now and then.
+func (rs *Service) Send(ctx context.Context) error {
+	defer close(rs.done)
+	rs.inUse = hoursInUse{}
+	boots, err := rs.Cluster.Dir.NextBoot(time.Now())
+	if err != nil {
+		rs.Log.Error("start not counted; the clock must do", "err", err)
+	}
+	boot := randomUint64()
+	sequence, round := boots<<32, 0
+	said, again := time.Time{}, 0
+	tick := time.NewTimer(0)
+	defer tick.Stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(rpc.MaxPushes)
+	say := func(health func() *member.Health) {
+		sequence = max(sequence, rs.newerReport.Load()) + 1
+		rs.Sequence.Store(sequence) // before the report is made: see order.Armed.Sequence
+		h := health()
+		v := rs.Cluster.View()
+		h.Robot, h.Boot, h.Sequence, h.Level = v.Self, boot, sequence, rs.Cluster.Level()
+		h.Generation, h.Order = v.Pointer().Generation, v.Pointer().Index
+		h.Leaving = rs.Cluster.Leaving.Load()
+		rs.countInUse(v, h)
+		deferPinned(v, h)
+		rs.deferUnable(v, h)
+		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
+		routine := v.Votes() && rs.Cluster.IsLarge(v) && rs.routine(v, h)
+		rs.accept(h, sealed, false)
+		rs.deliver(ctx, g, h, sealed, routine)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return errors.Join(g.Wait())
+		case <-rs.sendNow:
+			again = reportRepeats
+		case <-tick.C:
+			tick.Reset(async.Jitter(rs.Cluster.Timing.Report))
+			rs.Voter.PushAccusations(ctx, g)
+			if again--; again < 0 && time.Since(said) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.idle(rs.Cluster.View()) {
+				continue
+			}
+		case sealed := <-rs.failures:
+			rs.RPC.Push(ctx, g, reportProtocol, sealed)
+			continue
+		}
+		round, said = round+1, time.Now()
+		rs.rotateRecipient(round)
+		for _, r := range rs.Programs.Visible() {
+			say(r.Health)
+		}
+		if rs.reportsLevel(rs.Cluster.View()) {
+			say(levelReport)
+		}
+		if rs.Cluster.Leaving.Load() { // the last word: it is worth waiting for
+			return g.Wait()
+		}
+	}
+}
+
+func randomUint64() uint64 {
+	var b [8]byte
+	if _, err := rand.Read(b[:]); err != nil {
+		panic(fmt.Sprintf("node: the system has no randomness: %v", err)) // crypto/rand never fails on Linux
+	}
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// deliver sends a report of this robot's to those who are to hear it.
+func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte, routine bool) {
+	v := rs.Cluster.View()
+	switch {
+	case !rs.Cluster.IsLarge(v) || h.Result == member.Failed || h.Leaving:
+		rs.RPC.PushWhile(ctx, g, reportProtocol, sealed, func() bool {
+			newest, _, _ := rs.Health.Newest(h.Robot, h.Component)
+			return newest.Sequence == h.Sequence
+		})
+	case v.Votes():
+		rs.Relay.Add(h, sealed, routine)
+	case v.Electorate != nil: // before that nobody decides
+		g.TryGo(func() error {
+			rs.deliverToOne(ctx, g, v, sealed)
+			return nil
+		})
+	}
+}
+
+// rotateRecipient makes this robot tell another voter in some rounds. It goes by rounds, for
+// all its components turn together: else each could come upon the same voters always.
+func (rs *Service) rotateRecipient(round int) {
+	if round%roundsPerRecipient(rs.Cluster.View().Order) == 0 {
+		rs.Recipient.Add(1)
+	}
+}
+
+// roundsPerRecipient is after how many rounds of reports a robot tells another voter.
+func roundsPerRecipient(o *order.Order) int {
+	if o != nil && o.Rollout != nil && !o.Rollout.Status.Final() {
+		return cluster.RolloutRecipientRounds
+	}
+	return cluster.RecipientRounds
+}
+
+// deliverToOne gives a report to one voter that answers. Robots begin at different ones.
+func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verified.View, sealed []byte) {
+	voters := v.Electorate.Voters
+	request := (&Message{Format: Format, Sealed: [][]byte{sealed}}).Encode()
+	for range voters {
+		turn := rs.Recipient.Load()
+		to := voters[(uint32(v.Self)+turn)%uint32(len(voters))]
+		_, err := rs.RPC.Call(ctx, to.Key, BatchProtocol, request, 16)
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return
+		case errors.Is(err, p2p.ErrRefused): // an older build
+			rs.RPC.Push(ctx, g, reportProtocol, sealed)
+			return
+		}
+		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
+		rs.Recipient.CompareAndSwap(turn, turn+1) // once, though several reports are on their way
+	}
+}
+
+// SendNow wakes report: something changed that the swarm should hear.
+func (rs *Service) SendNow() {
+	async.Signal(rs.sendNow)
+	rs.History.NotifyChange()
+}
+
+// deferPinned has a report say that its robot does not take the release whose batch is open: else
+// the batch would wait for it.
+func deferPinned(v *verified.View, h *member.Health) {
+	if v.Order == nil || v.Order.Rollout == nil {
+		return
+	}
+	r := v.Order.Rollout
+	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed {
+		return
+	}
+	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
+		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, text.Clip(p.String(), member.MaxReason)
+	}
+}
+
+// reportsLevel reports whether this machine must say by a report of its own which level it
+// reads: it runs no payload, and the swarm is below. Robots say it with all else.
+func (rs *Service) reportsLevel(v *verified.View) bool {
+	return len(rs.Programs.Components) == 0 && v.Order != nil && v.Order.Level < rs.Cluster.Level()
+}
+
+func levelReport() *member.Health {
+	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}
+}
+
+// deferUnable has a report say that its robot can never take the release that it should, for it
+// lacks a component: else the batch would wait for it, and nobody would know afterwards.
+func (rs *Service) deferUnable(v *verified.View, h *member.Health) {
+	if v.Order == nil || h.Result == member.Failed {
+		return
+	}
+	t := rollout.TargetOf(v.Order, v.Self, h.Component, h.Running)
+	if t.May != rollout.MayArm || t.Cause == rollout.GoingBack || h.Release == t.Release.Digest {
+		return
+	}
+	rel := rs.Cluster.Releases.Get(t.Release.Digest)
+	if rel == nil {
+		return
+	}
+	if why, never := rs.Programs.UnmetNeed(v, rel); never {
+		h.Release, h.Phase, h.Result, h.Reason = t.Release.Digest, member.Idle, member.Deferred, why
+	}
+}

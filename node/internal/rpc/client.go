@@ -1,0 +1,121 @@
+// Package rpc sends requests to other members and dispatches their requests to handlers. It owns the
+// two libp2p hosts of a node, decides which peer may use which protocol, and applies the rate limit
+// for control traffic.
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"syscall"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Client is a node's endpoint for requests. Register all protocols, then call Open.
+type Client struct {
+	Cluster *cluster.State
+	Log     *slog.Logger
+	// HasSeat reports whether a member may use the protocols that are for voters only.
+	HasSeat func(*verified.View, *member.Member) bool
+	// Limiter applies the rate limits. It must be set before the hosts run.
+	Limiter interface {
+		Wait(ctx context.Context, c pace.Class, bytes int) error
+	}
+
+	// Bulk carries images and documents, and Control all other requests. Open sets them.
+	Bulk, Control *p2p.Host
+	// Packer compresses documents.
+	Packer join.Packer
+	// Inspections limits each member to one expensive query at a time.
+	Inspections Slots
+
+	protocols     []Protocol
+	documentSlots Slots
+}
+
+// WhyUnreachable says in a few words why an address did not answer.
+func WhyUnreachable(err error) string {
+	switch {
+	case errors.Is(err, p2p.ErrBusy):
+		return "lets many others in just now"
+	case errors.Is(err, p2p.ErrWrongKey):
+		return "is another machine now"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "is on, and no starling listens there"
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return "cannot be reached from this network"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "does not answer: it is off, or a firewall is between"
+	}
+	return "does not answer as a member of this swarm"
+}
+
+func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {
+	if addr != "" {
+		return rc.Bulk.QueryAt(ctx, addr, to, protocol, request, limit)
+	}
+	return rc.Bulk.Query(ctx, to, protocol, request, limit)
+}
+
+// DescribeFailure says in a person's words why a question has had no answer.
+func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, p2p.ErrRefused):
+		return fmt.Errorf("%s %w", who, model.ErrNotSpoken)
+	case errors.Is(err, ErrRateLimited):
+		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
+	}
+	rc.Log.Debug("member not asked", "member", who, "err", err)
+	return fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", who, model.ErrNoAnswer)
+}
+
+// CallBulk asks a confidant, and says in a person's words why it has not answered.
+func (rc *Client) CallBulk(ctx context.Context, m *member.Member, protocol string, request []byte, limit int) ([]byte, error) {
+	within, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
+	defer cancel()
+	data, err := rc.Bulk.Call(within, m.Key, protocol, request, limit)
+	switch {
+	case err == nil:
+		return data, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case errors.Is(err, p2p.ErrRefused):
+		return nil, fmt.Errorf("%s %w", m.ID, model.ErrNotSpoken)
+	}
+	rc.Log.Debug("member not asked", "member", m.ID, "err", err)
+	return nil, fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", m.ID, model.ErrNoAnswer)
+}
+
+// Call sends a request to a member's control host.
+func (rc *Client) Call(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
+	defer cancel()
+	p := rc.protocol(protocol)
+	if !p.Urgent {
+		if err := rc.paceRequest(ctx, len(request)); err != nil {
+			return nil, err
+		}
+	}
+	if p.Idempotent {
+		return rc.Control.Query(ctx, to, protocol, request, limit)
+	}
+	return rc.Control.Call(ctx, to, protocol, request, limit)
+}
+
+func (rc *Client) Reset(c *p2p.Stream) {
+	if err := c.Reset(); err != nil {
+		rc.Log.Debug("stream not reset", "peer", c.Peer().Short(), "err", err)
+	}
+}

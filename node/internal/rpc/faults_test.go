@@ -1,0 +1,32 @@
+package rpc
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// The same fault of the same peer is told once a minute, and counted each time; what is
+// kept is bounded.
+func TestFaultsAreCounted(t *testing.T) {
+	var f Faults
+	at := time.Unix(1000, 0)
+	add := func(who, kind string, after time.Duration, out bool) bool {
+		return f.Add(model.PeerFaults{Member: who, Kind: kind, Last: at.Add(after), Out: out})
+	}
+	require.True(t, add("r01", "protocol", 0, false))
+	require.False(t, add("r01", "protocol", time.Second, false))
+	require.True(t, add("r01", "protocol", 2*time.Second, true), "that it is left out is news")
+	require.True(t, add("r01", "stalled", 2*time.Second, false))
+	require.True(t, add("r02", "protocol", 2*time.Second, false))
+	require.True(t, add("r01", "protocol", 70*time.Second, true))
+	require.EqualValues(t, 4, f.List()[0].Count)
+	for i := range 2 * maxFaults {
+		add(strconv.Itoa(i), "flood", 0, false)
+	}
+	require.Len(t, f.List(), maxFaults)
+}

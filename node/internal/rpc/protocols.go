@@ -1,0 +1,79 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Handler responds to one request.
+type Handler = func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error)
+
+// A Protocol describes one stream protocol. Each service lists its protocols in a method Protocols.
+type Protocol struct {
+	Name string
+	// Either Handler responds to requests of at most MaxRequest bytes, or Stream takes the stream.
+	Handler    Handler
+	MaxRequest int
+	Stream     func(context.Context, *p2p.Stream)
+	// Bulk selects the bulk host instead of the control host.
+	Bulk bool
+	// Idempotent allows a request to be delivered twice, which saves a round trip.
+	Idempotent bool
+	// Urgent exempts the protocol from rate limits.
+	Urgent bool
+	// VotersOnly refuses peers without a seat.
+	VotersOnly bool
+}
+
+// Register adds protocols. It must not be called after Open.
+func (rc *Client) Register(p ...Protocol) { rc.protocols = append(rc.protocols, p...) }
+
+// protocol returns a registered protocol, or the zero value.
+func (rc *Client) protocol(name string) Protocol {
+	if i := slices.IndexFunc(rc.protocols, func(p Protocol) bool { return p.Name == name }); i >= 0 {
+		return rc.protocols[i]
+	}
+	return Protocol{}
+}
+
+// Dispatch calls this node's own handler for a registered protocol, without the network.
+func (rc *Client) Dispatch(ctx context.Context, peer envelope.Key, protocol string, request []byte) ([]byte, error) {
+	return rc.protocol(protocol).Handler(ctx, peer, request)
+}
+
+// CallAny is Call, but to may also be this node.
+func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	if to == rc.Cluster.Key() {
+		return rc.Dispatch(ctx, to, protocol, request)
+	}
+	return rc.Call(ctx, to, protocol, request, limit)
+}
+
+// Admit decides whether a peer may open a protocol. A stranger may only request to join, and only on
+// an operator's node. Handlers of protocols for voters check the seat again.
+func (rc *Client) Admit(peer envelope.Key, protocol string) error {
+	if !rc.Cluster.IsReady() {
+		return model.ErrStarting
+	}
+	if protocol == join.Protocol {
+		if !rc.Cluster.OperatorNode {
+			return fmt.Errorf("%w: not an operator's node", model.ErrStranger)
+		}
+		return nil
+	}
+	v := rc.Cluster.View()
+	m := v.Member(peer)
+	if m == nil {
+		return model.ErrStranger
+	}
+	if rc.protocol(protocol).VotersOnly && !rc.HasSeat(v, m) {
+		return fmt.Errorf("%w: %s has no seat", model.ErrStranger, m.ID)
+	}
+	return nil
+}

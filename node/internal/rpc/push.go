@@ -1,0 +1,66 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+)
+
+// MaxPushes bounds the reports on their way at one time.
+const MaxPushes = 32
+
+// Push sends a report or a proof to the voters and to operators that are there. What does not
+// arrive is sent again at the next tick.
+func (rc *Client) Push(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte) {
+	rc.PushWhile(ctx, g, protocol, sealed, func() bool { return false })
+}
+
+// PushWhile is push, but redials an unreachable listener while current reports true.
+func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte, current func() bool) {
+	for _, to := range rc.Cluster.ReportRecipients() {
+		g.TryGo(func() error {
+			err := rc.Redial(ctx, to, current, func() error {
+				_, err := rc.Call(ctx, to, protocol, sealed, 16)
+				return err
+			})
+			if err != nil && ctx.Err() == nil {
+				rc.Log.Debug("not delivered", "protocol", protocol, "peer", to.Short(), "err", err)
+			}
+			return nil
+		})
+	}
+}
+
+// RedialShare sets the least time between the starts of two attempts: timing.retry divided by this.
+const RedialShare = 4
+
+// Redial calls request, and calls it again while peer is unreachable, so that a request that meets
+// a fade goes out as soon as the link returns. It gives up after timing.call, when gossip declares
+// the peer dead, or when wanted reports false. A node that is not eager makes one attempt.
+func (rc *Client) Redial(ctx context.Context, peer envelope.Key, wanted func() bool, request func() error) error {
+	for end := time.Now().Add(rc.Cluster.Timing.Call); ; {
+		pause := time.After(rc.Cluster.Timing.Retry / RedialShare)
+		err := request()
+		if !linkDown(err) || !rc.Cluster.IsEager(rc.Cluster.View()) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-pause:
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil || rc.Cluster.Leaving.Load() || !rc.Cluster.MayBeOnline(peer) || !wanted() {
+			return err
+		}
+	}
+}
+
+// linkDown reports whether a request failed without any response from the peer's address.
+func linkDown(err error) bool {
+	return errors.Is(err, p2p.ErrUnreachable) && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, p2p.ErrWrongKey)
+}

@@ -1,0 +1,359 @@
+package status
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// Explain says why the last rollout stands as it does, or why one node does or does
+// not move. It returns ErrNoMember for an unknown name, and errNotReady before the
+// node has joined.
+func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
+	v := sn.View
+	x := &model.Explanation{Schema: model.ExplainSchema, Time: sn.Now.UTC(), SeenBy: v.ID, Details: []string{}}
+	if v.Order != nil && v.Order.Rollout != nil {
+		x.Rollout = v.Order.Rollout.ID
+	}
+	if node == "" {
+		sn.explainRollout(v, x)
+		return x, nil
+	}
+	w, err := sn.NodeByID(member.ID(node))
+	if err != nil {
+		return nil, err
+	}
+	x.Node = w.ID
+	sn.explainNode(v, w, x)
+	return x, nil
+}
+
+// explainAs fills in what is to be said.
+func explainAs(x *model.Explanation, code, next, format string, args ...any) {
+	x.Code, x.Next, x.Text = code, next, fmt.Sprintf(format, args...)
+}
+
+func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
+	if v.Order == nil {
+		text := sn.Quorum().Text
+		explainAs(x, "no_voters", noVotersNext(text), "%s", text)
+		return
+	}
+	text := sn.rolloutText(v)
+	x.Details = sn.rolloutDetails(v)
+	for _, e := range sn.equivocations(v) {
+		x.Details = append(x.Details, e.Text)
+	}
+	q := sn.Quorum()
+	r := v.Order.Rollout
+	switch {
+	case v.Alarm != "":
+		explainAs(x, "alarm", startAnew, "updates are suspended here: %s", v.Alarm)
+	case v.Halted:
+		explainAs(x, "halted", thaw, "updates are frozen (%s); %s", v.HaltReason, text)
+	case r == nil:
+		explainAs(x, "none", "starling ship PATH --version V", "%s", text)
+	case !r.Status.Final() && !q.OK:
+		explainAs(x, "no_quorum", switchOn, "%s; but nothing new can start: %s", text, q.Text)
+	default:
+		next := nextOf(r) + further(v.Order)
+		if missing, _ := sn.missing(v, r); missing.Count() > 0 && r.Status == order.Finished {
+			only, _ := sn.onlyOf(v, r)
+			next = fmt.Sprintf("%s; to take it back: starling rollout rollback %d", followWords(v, r, missing, only), r.ID)
+		}
+		explainAs(x, r.Status.String(), next, "%s", text)
+	}
+}
+
+// followWords say how robots get a release that their rollout has not brought them: they follow what is
+// active, and one that was for some robots only has not changed that.
+func followWords(v *verified.View, r *order.Rollout, missing, only member.Set) string {
+	if len(only) == 0 {
+		return "they follow by themselves when they can"
+	}
+	return fmt.Sprintf("they keep what they run, for it was for some robots only; to bring it to them: starling rollout start %s/%s --only %s",
+		r.Component, r.Release.Version, strings.Join(model.MemberNames(v, missing), ","))
+}
+
+// nextOf is what a person does about a rollout.
+func nextOf(r *order.Rollout) string {
+	id := strconv.FormatUint(r.ID, 10)
+	switch r.Status {
+	case order.Running:
+		switch r.Stage {
+		case order.Sim:
+			return "netsim rehearse -o sim.report, and starling report submit sim.report; or with another simulator: starling report sign --stage sim --by TOOL " + r.Release.Version
+		case order.HIL:
+			return "starling bench run " + r.Component + "/" + r.Release.Version + "; or with another bench: starling report sign --stage bench --by BENCH " + r.Release.Version
+		}
+		return "starling watch"
+	case order.Held:
+		return "to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id
+	case order.RollingOff:
+		return "wait: robots go back one after the other; starling watch"
+	case order.Finished:
+		return "nothing; to take it back: starling rollout rollback " + id
+	}
+	return "build a better one under a new version: starling ship PATH --version V"
+}
+
+// further is what else a person may do after a rollout was taken back: the release
+// before it may be no better.
+func further(o *order.Order) string {
+	c := o.Component(o.Rollout.Component)
+	if o.Rollout.Status != order.Reverted || c == nil || c.Previous.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("; to take back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
+}
+
+// explainNode goes through the reasons, the strongest first.
+func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Explanation) {
+	reach := w.State == "alive" || w.State == "suspect"
+	switch {
+	case w.Revoked:
+		explainAs(x, "revoked", "nothing", "%s is revoked: nobody talks to it", w.ID)
+	case w.Role != member.Robot.String():
+		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, article(w.Role))
+	case w.State == "left":
+		explainAs(x, "off", "switch it on; it catches up by itself", "%s was switched off %s ago", w.ID, seconds(w.SinceSeconds))
+	case w.Leaving:
+		explainAs(x, "off", "switch it on again; it catches up by itself", "%s is being switched off", w.ID)
+	case !reach:
+		sn.explainAway(w, x)
+	case v.Alarm != "":
+		explainAs(x, "alarm", startAnew, "updates are suspended on %s: %s", w.ID, v.Alarm)
+	case v.Halted || w.Halted:
+		explainAs(x, "halted", thaw, "updates are frozen on %s: %s", w.ID, v.HaltReason)
+	case v.Order == nil:
+		text := sn.Quorum().Text
+		explainAs(x, "no_voters", noVotersNext(text), "%s", text)
+	case w.TooOld:
+		explainAs(x, "too_old", "update starling on "+string(w.ID), "%s cannot read feature level %d and keeps what it runs", w.ID, v.Order.Level)
+	default:
+		name := sn.componentOf(v, w)
+		sn.explainUpdate(v, w, name, x)
+		if x.Node != "" { // somebody asks about this robot
+			sn.explainOthers(v, w, name, x)
+		}
+	}
+}
+
+// explainOthers says how the other components of a robot stand. What to do is about the first that moves,
+// or should.
+func (sn *Snapshot) explainOthers(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
+	beside := sn.Concurrent
+	for i := range w.Reports {
+		name, of := w.Reports[i].Component, v
+		if name == main {
+			continue
+		}
+		for _, b := range beside {
+			if b.Order.Rollout.Component == name {
+				of = b
+			}
+		}
+		other := model.Explanation{SeenBy: x.SeenBy}
+		sn.explainUpdate(of, w, name, &other)
+		if x.Details = append(x.Details, name+": "+other.Text); x.Code == "stays" && other.Code != "stays" {
+			x.Code, x.Next = other.Code, other.Next
+		}
+	}
+}
+
+func article(role string) string {
+	if role == member.Operator.String() {
+		return "an operator's node"
+	}
+	return "a base node"
+}
+
+func (sn *Snapshot) explainAway(w *model.NodeView, x *model.Explanation) {
+	since := ""
+	if w.State != "unheard" {
+		since = " since " + seconds(w.SinceSeconds)
+	}
+	explainAs(x, "out_of_reach", "switch it on, or bring it within reach; it catches up by itself", "%s is out of reach from %s%s", w.ID, x.SeenBy, since)
+}
+
+// explainUpdate says how far a robot within reach has got with a component.
+func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
+	rep := model.ReportOf(w, name)
+	t := rollout.TargetFor(v.Order, w.Index, name, sn.refOf(running(rep)))
+	if rep == nil && w.Self && !sn.HasComponents {
+		explainAs(x, "no_payload", "name its components in the configuration", "%s runs no program", w.ID)
+		return
+	}
+	if rep == nil && len(w.Reports) > 0 {
+		next := unableNext
+		if r := v.Order.Rollout; r != nil && r.Component == name && !r.Status.Final() {
+			next = fmt.Sprintf("to go on without it: starling rollout skip %s; else %s", w.ID, unableNext)
+		}
+		explainAs(x, "no_component", next, "%s has no component %s", w.ID, name)
+		return
+	}
+	if rep == nil {
+		explainAs(x, "unknown", "ask a deciding robot or the operator's node: starling rollout explain "+string(w.ID), "%s hears no reports of %s; by the order it should: %s", x.SeenBy, w.ID, t.Reason)
+		return
+	}
+	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {
+		explainAs(x, "pinned", fmt.Sprintf("to let it go on: starling pin %s --clear", w.ID), "%s keeps %s: it is %s", w.ID, rep.Running, p)
+		return
+	}
+	if why := sn.noVariant(w, name, t); why != "" {
+		explainAs(x, "no_variant", "build the release with a variant for it", "%s", why)
+		return
+	}
+	to := model.ReleaseByRef(name, t.Release).String()
+	gate := sn.gateWords(w, name)
+	wait := "starling watch"
+	because := ""
+	if rep.Reason != "" {
+		because = ": " + rep.Reason
+	}
+	switch phase := rep.Phase; {
+	case unhealthy(rep):
+		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
+	case strings.HasPrefix(rep.Reason, component.KeepsEnding):
+		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s, and %s", w.ID, rep.Running, rep.Reason)
+	case phase == member.Reverting.String() && gate != "":
+		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s runs %s and is to go back: %s", w.ID, rep.Running, gate+because)
+	case rep.Result == member.Failed.String():
+		explainAs(x, "failed", printed(name), "%s failed with %s and runs %s%s", w.ID, rep.Release, rep.Running, because)
+	case strings.HasPrefix(rep.Reason, install.ByHand):
+		explainAs(x, "stopped", "whoever stopped it starts it when that is safe; until then the robot keeps its release, and a trial waits", "%s runs nothing: %s is %s", w.ID, name, rep.Reason)
+	case phase == member.Reverting.String():
+		explainAs(x, "reverting", wait, "%s goes back from %s%s", w.ID, rep.Release, because)
+	case rep.TrialWaits():
+		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again, and its trial waits; to take the release back: starling rollback",
+			"%s cannot start %s%s", w.ID, rep.Release, because)
+	case phase == member.Trial.String():
+		explainAs(x, "trial", wait, "%s runs %s on trial", w.ID, rep.Release)
+	case gate != "" && t.Cause != rollout.Stay:
+		explainAs(x, "gate_closed", "it counts as busy, not as failed; its application opens the lock: starling lock show", "%s does not switch to %s: %s", w.ID, to, gate)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, noRoom):
+		explainAs(x, "deferred", makeRoom, "%s is deferred%s", w.ID, because)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedWaits):
+		explainAs(x, "deferred", needNext, "%s %s", w.ID, rep.Reason)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
+		explainAs(x, "deferred", unableNext, "%s can never run %s: it %s", w.ID, to, rep.Reason)
+	case rep.Result == member.Deferred.String():
+		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
+	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.Waits+component.NobodyHas):
+		explainAs(x, "fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
+			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
+	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.Waits):
+		explainAs(x, "fetch_waits", "nothing: it goes on when that has changed (transfer in its configuration, or what the plan asks for; starling condition show on it), or bring it: starling release import FILE.star on it",
+			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
+	case phase == member.Fetching.String():
+		explainAs(x, "fetching", wait, "%s fetches %s: %d.%d %%", w.ID, rep.Release, rep.Progress/10, rep.Progress%10)
+	case phase == member.Armed.String() && len(sn.unready(v, w)) > 0:
+		others := sn.unready(v, w)
+		explainAs(x, "gathering", fmt.Sprintf("nothing: they switch when it is ready, or its time is over; to go on without: starling rollout skip %s", others[0]),
+			"%s is ready for %s, and switches together with others: %s not ready yet", w.ID, rep.Release, strings.Join(others, ", "))
+	case phase == member.Armed.String():
+		explainAs(x, "armed", wait, "%s is waiting for permission to switch to %s%s", w.ID, rep.Release, because)
+	case t.Cause == rollout.Stay:
+		explainAs(x, "stays", "nothing", "%s runs %s%s%s", w.ID, rep.Running, stays(v.Order, name, running(rep), t.Reason), because)
+	case t.May == rollout.MayFetch:
+		explainAs(x, "batch_not_open", wait, "%s has %s at phase %s: %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
+	default:
+		explainAs(x, "moving", wait, "%s is to run %s (%s), and is at phase %s%s", w.ID, to, model.WithMemberNames(v, t.Reason), phase, because)
+	}
+}
+
+// stays says why a robot keeps what it runs, without saying again that it runs it.
+func stays(o *order.Order, component string, runs manifest.Digest, reason string) string {
+	c, r := o.Component(component), o.Rollout
+	switch {
+	case o.Quarantined(runs):
+	case c != nil && !runs.IsZero() && c.Active.Digest == runs:
+		return ", which is active"
+	case r != nil && r.Component == component && !r.Status.Final() && r.Release.Digest == runs:
+		return ", which is rolling out"
+	}
+	return ": " + reason
+}
+
+// componentOf is the component worth explaining: that of the rollout, else the
+// first that the robot reports.
+func (sn *Snapshot) componentOf(v *verified.View, w *model.NodeView) string {
+	switch {
+	case v.Order.Rollout != nil:
+		return v.Order.Rollout.Component
+	case len(w.Reports) > 0:
+		return w.Reports[0].Component
+	}
+	return manifest.DefaultComponent
+}
+
+// noVariant says that the release a robot should run is not made for it, as far as
+// the release is here.
+func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Target) string {
+	rel := sn.Release(t.Release.Digest)
+	if t.Cause == rollout.Stay || rel == nil || rel.For(w.Labels) != nil {
+		return ""
+	}
+	var has []string
+	for _, variant := range rel.Variants {
+		has = append(has, variant.Name)
+	}
+	return fmt.Sprintf("no variant of %s %s (%s) matches %s, labelled %v: it keeps what it runs", component, rel.Version, strings.Join(has, ", "), w.ID, w.Labels)
+}
+
+// gateWords says who holds a robot, if its gate is closed; in full only here.
+func (sn *Snapshot) gateWords(w *model.NodeView, component string) string {
+	if !w.Self {
+		if w.Held {
+			return "its application holds the update lock closed"
+		}
+		return ""
+	}
+	if g, ok := sn.Gates[component]; ok && !g.Open {
+		text := "its update lock is closed: " + g.Reason
+		if !g.Next.IsZero() {
+			text += fmt.Sprintf(" (for %s more at most)", g.Next.Sub(sn.Now).Round(time.Second))
+		}
+		return text
+	}
+	return ""
+}
+
+// unready are the robots that w waits for to switch together with them, as far as this node has heard.
+func (sn *Snapshot) unready(v *verified.View, w *model.NodeView) []string {
+	r := plans.OpenRollout(v)
+	if r == nil || !r.Open.Has(int(w.Index)) {
+		return nil
+	}
+	p := sn.Plans[r.Plan]
+	if p == nil || !p.Choice.Together.Has(int(w.Index)) {
+		return nil
+	}
+	var out member.Set
+	for _, i := range r.Open.All() {
+		h, _, heard := sn.Health.Newest(member.Index(i), r.Component)
+		if !heard || h.Phase != member.Armed && h.Running != r.Release.Digest && h.Phase != member.Trial && h.Result != member.Failed {
+			out = out.With(i)
+		}
+	}
+	return model.MemberNames(v, out)
+}
+
+// refOf is all that is known here of a release.
+func (sn *Snapshot) refOf(d manifest.Digest) manifest.Ref {
+	if rel := sn.Release(d); rel != nil {
+		return rel.Ref()
+	}
+	return manifest.Ref{Digest: d}
+}

@@ -1,0 +1,109 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// Nodes is every member of the roster as seen from here; empty before joining.
+func (sn *Snapshot) Nodes() *model.Nodes {
+	out := &model.Nodes{Schema: model.NodesSchema, Time: sn.Now.UTC(), Nodes: []model.NodeView{}}
+	v := sn.View
+	if v == nil || v.Roster == nil {
+		return out
+	}
+	out.SeenBy = v.ID
+	there := sn.Members
+	var leader member.Index
+	known := false
+	if v.Electorate != nil {
+		leader, known = sn.Leader, sn.LeaderKnown
+	}
+	var agents []member.Report
+	reports := map[member.Index][]member.Report{}
+	for _, r := range sn.Health.All() {
+		if r.Component == model.LevelComponent {
+			continue // of no component
+		}
+		if r.Component == manifest.AgentComponent {
+			agents = append(agents, r)
+		} else {
+			reports[r.Robot] = append(reports[r.Robot], r)
+		}
+	}
+	for _, r := range agents { // last: who looks at a robot's first report means its own software
+		reports[r.Robot] = append(reports[r.Robot], r)
+	}
+	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
+	for i := range v.Roster.Members {
+		m := &v.Roster.Members[i]
+		w := sn.viewNode(v, m, there)
+		w.Leader = w.Voter && known && leader == m.Index
+		for _, r := range reports[m.Index] {
+			addReport(&w, sn.viewReport(v, r))
+		}
+		w.Goodbye = w.State == gossip.Left.String() || w.State == gossip.Dead.String() && w.Leaving || sn.LeftUnheard(m.Index)
+		out.Nodes = append(out.Nodes, w)
+	}
+	return out
+}
+
+// NodeByID is one member of Nodes, or ErrNoMember.
+func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
+	for _, w := range sn.Nodes().Nodes {
+		if w.ID == id {
+			return &w, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+}
+
+func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
+	w := model.NodeView{
+		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: m.Labels, Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
+		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: "unheard", Reports: []model.ReportView{},
+	}
+	if w.Labels == nil {
+		w.Labels = map[string]string{}
+	}
+	if g, ok := there[m.Index]; ok {
+		has := func(f uint8) bool { return g.Meta.Flags&f != 0 }
+		w.State, w.Host, w.Level = g.State.String(), g.Host, uint(g.Meta.Level)
+		w.SinceSeconds = int64(sn.Now.Sub(g.Since) / time.Second)
+		w.TooOld, w.Held, w.Halted, w.Leaving = has(gossip.FlagTooOld), has(gossip.FlagHeld), has(gossip.FlagHalted), has(gossip.FlagLeaving)
+	}
+	if w.Self {
+		w.State, w.Halted, w.Level = gossip.Alive.String(), v.Halted, sn.Level
+	}
+	return w
+}
+
+func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
+	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
+	return model.ReportView{
+		Component: r.Component, AgeSeconds: int64(sn.Now.Sub(at) / time.Second), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
+		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
+		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
+		Held: r.Held, Leaving: r.Leaving,
+	}
+}
+
+func addReport(w *model.NodeView, r model.ReportView) {
+	w.Reports = append(w.Reports, r)
+	w.Held, w.Leaving = w.Held || r.Held, w.Leaving || r.Leaving
+}
+
+// running is the digest of what the member said it runs, zero if nothing.
+func running(r *model.ReportView) manifest.Digest {
+	if r == nil || r.Running == nil {
+		return manifest.Digest{}
+	}
+	return r.Running.Digest
+}

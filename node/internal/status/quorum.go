@@ -1,0 +1,69 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// Quorum is who votes, and who of them is there.
+func (sn *Snapshot) Quorum() model.Quorum {
+	v, there := sn.View, sn.Members
+	q := model.Quorum{Voters: []model.Voter{}}
+	if v.Electorate == nil {
+		q.Text = sn.Bootstrap
+		return q
+	}
+	leader, known := sn.Leader, sn.LeaderKnown
+	var off []string
+	for _, seat := range v.Electorate.Voters {
+		g, heard := there[seat.Member]
+		w := model.Voter{ID: member.ID(v.NameOf(seat.Member)), Index: seat.Member, Self: seat.Member == v.Self, Leader: known && seat.Member == leader, State: "unheard"}
+		if heard {
+			w.State = g.State.String()
+		}
+		if w.Self {
+			w.State = gossip.Alive.String()
+		}
+		w.Alive = w.Self || (heard && g.State <= gossip.Suspect)
+		if w.Alive {
+			q.Alive++
+		} else {
+			off = append(off, string(w.ID))
+		}
+		if w.Leader {
+			q.Leader = w.ID
+		}
+		q.Voters = append(q.Voters, w)
+	}
+	q.Need = order.Quorum(len(q.Voters))
+	q.OK = q.Alive >= q.Need
+	q.Term = sn.Term
+	switch {
+	case sn.finds(&q):
+		q.Text = fmt.Sprintf("%d of %d deciding robots are heard so far, for this node has just started", q.Alive, len(q.Voters))
+	case !q.OK:
+		q.Text = fmt.Sprintf("%d of %d deciding robots must be on, and %d are within reach of here: switch on %d of %s", q.Need, len(q.Voters), q.Alive, q.Need-q.Alive, strings.Join(off, ", "))
+	case q.Leader == "":
+		q.Text = fmt.Sprintf("%d of %d deciding robots are on, and none of them leads yet, as far as is known here", q.Alive, len(q.Voters))
+	default:
+		q.Text = fmt.Sprintf("%d of %d voters are there, %s leads", q.Alive, len(q.Voters), q.Leader)
+	}
+	return q
+}
+
+// finds reports whether this node has just started and may still hear enough voters: that it
+// has not yet says nothing of them.
+func (sn *Snapshot) finds(q *model.Quorum) bool {
+	may := q.Alive
+	for _, w := range q.Voters {
+		if !w.Alive && w.State == "unheard" {
+			may++
+		}
+	}
+	return !q.OK && may >= q.Need && sn.Now.Sub(sn.Started) < findingTime
+}

@@ -1,0 +1,89 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Who asks a robot in its first seconds must not read that the others are off, or that it was
+// revoked: it has only not heard them yet.
+func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
+	voters := []order.Voter{{Member: 1}, {Member: 2}, {Member: 3}, {Member: 4}}
+	v := &verified.View{Self: 5, Electorate: &order.Electorate{Version: 1, Voters: voters}}
+	heard := func(states ...gossip.State) map[member.Index]gossip.Member {
+		there := map[member.Index]gossip.Member{}
+		for i, s := range states {
+			there[member.Index(i+1)] = gossip.Member{State: s}
+		}
+		return there
+	}
+	for name, c := range map[string]struct {
+		on    time.Duration
+		there map[member.Index]gossip.Member
+		finds bool
+		text  string
+	}{
+		"nobody yet":   {time.Second, nil, true, "0 of 4 deciding robots are heard so far, for this node has just started"},
+		"one so far":   {time.Second, heard(gossip.Alive), true, "1 of 4 deciding robots are heard so far"},
+		"two are dead": {time.Second, heard(gossip.Dead, gossip.Dead), false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
+		"long enough":  {findingTime, nil, false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
+		"all there":    {time.Second, heard(gossip.Alive, gossip.Alive, gossip.Alive), false, "3 of 4 deciding robots are on"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := snapshotOf(v)
+			n.Started, n.Members = n.Now.Add(-c.on), c.there
+			q := n.Quorum()
+			require.Equal(t, c.finds, n.finds(&q))
+			require.Contains(t, q.Text, c.text)
+		})
+	}
+	require.Contains(t, noVotersNext(model.EnoughRobots), "keep the robots switched on")
+	require.Contains(t, noVotersNext("2 have joined"), "starling invite")
+}
+
+// A robot whose cable is out is not told that it may have been revoked.
+func TestACutCableComesBeforeAQuorum(t *testing.T) {
+	alone := &model.Status{Members: model.MemberCounts{Alive: 1}}
+	require.Contains(t, noQuorumNext(alone, []model.Warning{{Code: "no_network"}}), "connect this machine first")
+	require.Contains(t, noQuorumNext(alone, nil), "--anew")
+	alone.Self.Operator = true
+	require.Contains(t, noQuorumNext(alone, nil), "this one was revoked", "a laptop that is found again after starling restore")
+}
+
+func TestADroughtBeginsWithEachLossOfTheLead(t *testing.T) {
+	var d LeaderlessTimer
+	led, leaderless, few := &model.Quorum{OK: true, Leader: "r01"}, &model.Quorum{OK: true}, &model.Quorum{}
+	at := time.Unix(1_800_000_000, 0)
+	for _, c := range []struct {
+		after time.Duration
+		q     *model.Quorum
+		want  time.Duration
+	}{
+		{0, led, 0}, {time.Hour, leaderless, 0}, {time.Minute, leaderless, time.Minute}, {time.Second, leaderless, time.Minute + time.Second},
+		{time.Second, led, 0}, {time.Hour, leaderless, 0}, {time.Minute, few, 0}, {time.Minute, leaderless, 0},
+	} {
+		at = at.Add(c.after)
+		require.Equal(t, c.want, d.Observe(c.q, at))
+	}
+}
+
+// Voters that are online and cannot reach each other, as behind an access point that isolates its
+// clients, are named with the remedy.
+func TestVotersWithoutALeaderAreAWarning(t *testing.T) {
+	s := &model.Status{Quorum: model.Quorum{OK: true, Voters: []model.Voter{{ID: "r01", Alive: true}, {ID: "r02"}, {ID: "r03", Alive: true}}}}
+	var got warned
+	warnLeaderless(&Machine{Leaderless: leaderlessFor - time.Second}, s, got.warn)
+	require.Empty(t, got, "an election takes a moment")
+	warnLeaderless(&Machine{Leaderless: leaderlessFor, Address: join.Address{Control: 7948}}, s, got.warn)
+	require.Len(t, got, 1)
+	require.Regexp(t, `^no_leader: .*r01, r03 are on.*client isolation off.*port 7948`, got[0])
+}

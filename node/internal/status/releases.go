@@ -1,0 +1,171 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// Releases lists the releases that the trust metadata names.
+func (sn *Snapshot) Releases() *model.Releases {
+	out := &model.Releases{Schema: model.ReleasesSchema, Time: sn.Now.UTC(), Releases: []model.ReleaseView{}}
+	v := sn.View
+	if v == nil || v.Trust == nil {
+		return out
+	}
+	ref := v.Trust.Ref()
+	out.Trust = model.TrustView{
+		Root: ref.Root, Targets: ref.Targets, Digest: ref.Digest.String(), Expires: v.Trust.Expires(),
+		Expired: v.Trust.Expired(v.Now()), Published: v.Order != nil && v.Order.Trust == ref,
+	}
+	for _, l := range v.Trust.Releases() {
+		w := model.ReleaseView{ReleaseName: *model.ReleaseByRef(l.Component, l.Ref), Variants: []string{}, Held: []string{}}
+		if o := v.Order; o != nil {
+			w.Quarantined = o.Quarantined(l.Ref.Digest)
+			if c := o.Component(l.Component); c != nil {
+				w.Active, w.Previous = c.Active.Digest == l.Ref.Digest, c.Previous.Digest == l.Ref.Digest
+			}
+			w.Rolling = o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Release.Digest == l.Ref.Digest
+		}
+		if rel := sn.Release(l.Ref.Digest); rel != nil {
+			w.Notes = rel.Notes
+			for _, variant := range rel.Variants {
+				w.Variants = append(w.Variants, variant.Name)
+				if _, held := sn.Served(variant.Manifest); held {
+					w.Held = append(w.Held, variant.Name)
+				}
+			}
+		}
+		out.Releases = append(out.Releases, w)
+	}
+	return out
+}
+
+// Rollouts lists the rollout of the order and those that the history of this node
+// has: the older ones as they were last seen from here.
+func (sn *Snapshot) Rollouts() *model.Rollouts {
+	out := &model.Rollouts{Schema: model.RolloutsSchema, Time: sn.Now.UTC(), Rollouts: []model.RolloutView{}}
+	v := sn.View
+	if v == nil {
+		return out
+	}
+	out.SeenBy = v.ID
+	if v.Order != nil {
+		out.Started = v.Order.Rollouts
+		if r := sn.rolloutOf(v); r != nil {
+			out.Rollouts = append(append(out.Rollouts, *r), sn.concurrent(v)...)
+		}
+	}
+	seen := func(id uint64) bool {
+		return slices.ContainsFunc(out.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
+	}
+	events := sn.Events
+	for i := len(events) - 1; i >= 0; i-- {
+		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
+			r := pastRollout(e)
+			ended(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
+			out.Rollouts = append(out.Rollouts, r)
+		}
+	}
+	slices.SortStableFunc(out.Rollouts, func(a, b model.RolloutView) int { return int(b.ID) - int(a.ID) })
+	return out
+}
+
+// Rollout is one of Rollouts with its history, or ErrNoRollout.
+func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
+	all := sn.Rollouts()
+	i := slices.IndexFunc(all.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
+	if i < 0 {
+		return nil, fmt.Errorf("%w: %d; this node knows of %d", model.ErrNoRollout, id, len(all.Rollouts))
+	}
+	out := &model.RolloutDetail{Schema: model.RolloutDetailSchema, RolloutView: all.Rollouts[i], Details: []string{}, Events: []model.Event{}}
+	for _, e := range sn.Events {
+		if e.Rollout == id {
+			out.Events = append(out.Events, e)
+		}
+	}
+	if v := sn.View; v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.ID == id {
+		out.Details = sn.rolloutDetails(v)
+	}
+	return out, nil
+}
+
+// Components roll out beside each other, and an order shows one rollout. What a node remembers of the
+// others it has from earlier orders.
+
+// concurrent are the rollouts that go on while the order shows another, as far as this node has heard of
+// them, by ID.
+func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
+	out := []model.RolloutView{}
+	for _, w := range sn.Concurrent {
+		out = append(out, *sn.rolloutOf(w))
+	}
+	return out
+}
+
+// ended fills in what became of a rollout that orders show no more, as far as the newest tells: its
+// release is active, or blocked, or a later one of its component took its place, or it goes on beside
+// the one that is shown.
+func ended(e *model.RolloutView, v *verified.View, later bool) {
+	if e.Final || v == nil || v.Order == nil {
+		return
+	}
+	if v.Order.Level < rollout.ChoiceLevel {
+		e.Final = true // another one was started since
+		return
+	}
+	o, d := v.Order, e.Release.Digest
+	is := func(s order.Status, format string, args ...any) {
+		e.Status, e.Final = s.String(), s.Final()
+		e.Text = fmt.Sprintf("rollout %d of %s %s ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
+	}
+	switch c := o.Component(e.Component); {
+	case cutShort(e, v.Genesis):
+		is(order.Superseded, "ended when the swarm started anew")
+	case c != nil && c.Active.Digest == d:
+		is(order.Finished, rollout.FinishedWords)
+	case o.Quarantined(d):
+		is(order.Reverted, "was taken back")
+	case later:
+		is(order.Superseded, "was replaced")
+		e.Reason = "a later one took its place"
+	case o.Rollout != nil:
+		e.Text += fmt.Sprintf("; it goes on beside rollout %d", o.Rollout.ID)
+	}
+}
+
+// cutShort reports whether a rollout is of a generation before g, and had come to no end in it.
+func cutShort(e *model.RolloutView, g *order.Genesis) bool {
+	if g == nil || e.ID >= g.Order.Rollouts || g.Order.Quarantined(e.Release.Digest) {
+		return false
+	}
+	c := g.Order.Component(e.Component)
+	return c == nil || c.Active.Digest != e.Release.Digest
+}
+
+// pastRollout is what an event of the history tells of a rollout that is past.
+func pastRollout(e model.Event) model.RolloutView {
+	d, err := manifest.ParseDigest(e.Digest)
+	if err != nil {
+		d = manifest.Digest{} // the history was written by hand
+	}
+	return model.RolloutView{
+		ID: e.Rollout, Component: e.Component, Release: model.ReleaseName{Component: e.Component, Version: e.Release, Digest: d},
+		Status: e.Status, Final: finalWords[e.Status], Stage: e.Stage, Reason: e.Reason, Text: e.Text,
+		Open: []string{}, Opened: []string{},
+	}
+}
+
+// finalWords are the statuses of rollouts that are over.
+var finalWords = func() map[string]bool {
+	out := map[string]bool{}
+	for s := order.Running; s <= order.Superseded; s++ {
+		out[s.String()] = s.Final()
+	}
+	return out
+}()

@@ -1,0 +1,102 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A rollout is done when every robot runs the release that has a variant for it; those that do not
+// are named, and so are those that still run what was taken back.
+func TestDoneMeansOnAllRobots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		docs := verified.DocumentsIn(t.TempDir())
+		rel := &manifest.Release{
+			Format: manifest.ReleaseFormat, Component: "app", Version: "1.1.0", Counter: 2, Provenance: manifest.Sum(nil),
+			Variants: []manifest.Variant{{Name: "all", Driver: "dirslot", Manifest: manifest.Sum(nil), ManifestBytes: 1, Bytes: 1}},
+		}
+		_, err := docs.Put(join.ReleaseDocument, rel.Encode())
+		require.NoError(t, err)
+		n := snapshotOf(nil)
+		n.Started, n.OperatorNode, n.Release = n.Now, true, verified.ReleasesIn(docs).Get
+		v := clustertest.View(7, clustertest.InStage(order.Finished, order.Done, ""))
+		v.Order.Rollout.Release, v.Order.Components[0].Active = rel.Ref(), rel.Ref()
+		sequence := uint64(0)
+		says := func(robot member.Index, runs manifest.Digest, p member.Phase) {
+			sequence++
+			n.Health.Merge(&member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: "app", Running: runs, Release: rel.Digest(), Phase: p}, nil)
+		}
+		stands := func(text string, missing ...string) {
+			t.Helper()
+			r := n.rolloutOf(v)
+			require.Equal(t, text, r.Text)
+			require.Equal(t, missing, r.Missing)
+		}
+		warns := func(r02 model.NodeView) (got warned) {
+			r02.ID, r02.Index, r02.Role = "r02", 2, "robot"
+			n.warnRollout(v, func() *model.Nodes { return &model.Nodes{Nodes: []model.NodeView{r02}} }, got.warn)
+			return got
+		}
+		const head = "rollout 4 of app 1.1.0 "
+		says(1, rel.Digest(), member.Committed)
+		stands(head + "is finished") // r02 may say so in a moment
+		time.Sleep(idleAfter)
+		n.Now = time.Now()
+		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
+		staged := saysOf("1.0.0", "1.1.0", "staged", "unknown", "")
+		v.Order.Time, v.Learnt = time.Now().Unix(), time.Now()
+		require.Empty(t, warns(model.NodeView{State: "alive", Held: true, Reports: staged}), "it may have its reasons for a while")
+		time.Sleep(standsAfter)
+		n.Now = time.Now()
+		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: staged})), "r02 does not switch to 1.1.0: its application holds the update lock closed")
+		require.Empty(t, warns(model.NodeView{State: "left", Reports: staged}), "it comes by itself")
+		says(2, rel.Digest(), member.Trial)
+		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
+		says(2, rel.Digest(), member.Committed)
+		stands(head+"is done", []string{}...)
+
+		other := *rel // it has nothing for r02
+		other.Version, other.Counter, other.Variants = "1.2.0", 3, []manifest.Variant{rel.Variants[0]}
+		other.Variants[0].Match = map[string]string{"model": "mk1"}
+		_, err = docs.Put(join.ReleaseDocument, other.Encode())
+		require.NoError(t, err)
+		v.Order.Rollout.Release = other.Ref()
+		says(1, other.Digest(), member.Committed)
+		stands("rollout 4 of app 1.2.0 is done", []string{}...)
+
+		v.Order.Rollout.Release = rel.Ref()
+		v.Order.Rollout.Status, v.Order.Components[0].Active = order.Reverted, clustertest.Ref("1.0.0", 1)
+		says(1, manifest.Sum([]byte("1.0.0")), member.Reverted)
+		stands(head+"was taken back; 1.0.0 is active; 1 still run 1.1.0: r02", "r02")
+		v.Order.Quarantine = []manifest.Digest{clustertest.Ref("1.1.0", 1).Digest}
+		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")})),
+			"1 still run 1.1.0: r02: r02 does not switch to 1.0.0: its application holds the update lock closed")
+		n.OperatorNode = false // a robot that does not vote hears only itself
+		v.Electorate = nil
+		stands(head + "was taken back; 1.0.0 is active")
+	})
+}
+
+func TestAPastRolloutIsWhatItsLastEventSays(t *testing.T) {
+	all := history.Changes(clustertest.View(1, nil), clustertest.View(2, clustertest.InStage(order.Reverted, order.Canary, "")))
+	r := pastRollout(all[len(all)-1])
+	require.Equal(t, uint64(4), r.ID)
+	require.Equal(t, "reverted", r.Status)
+	require.True(t, r.Final)
+	require.Equal(t, clustertest.Ref("1.1.0", 2).Digest, r.Release.Digest)
+	require.False(t, pastRollout(model.Event{Status: "held"}).Final)
+	require.True(t, strings.HasPrefix(r.Text, "rollout 4"))
+}

@@ -1,0 +1,181 @@
+package status
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Status is how the swarm looks from here, now. It may be called at any time.
+func (sn *Snapshot) Status(m *Machine) *model.Status {
+	s := &model.Status{
+		Schema: model.StatusSchema, Time: sn.Now.UTC(), Warnings: []model.Warning{},
+		Quorum: model.Quorum{Voters: []model.Voter{}}, Components: []model.SwarmComponent{}, Quarantine: []model.ReleaseName{}, Here: m.Components, Seeds: []model.Seed{},
+	}
+	s.LastEvent, s.Transfer = m.LastEvent, m.Transfer
+	s.Self.Key, s.Self.Platform, s.Self.Operator = m.Key, model.Platform(), sn.OperatorNode
+	v := sn.View
+	if v == nil {
+		m.Joining.describe(s)
+		return s
+	}
+	s.Joined, s.Swarm, s.TrustRoot = true, v.Swarm, v.Root
+	s.Halted, s.Halt, s.Alarm = v.Halted, v.HaltReason, v.Alarm
+	s.Self.ID, s.Self.Index, s.Self.Address = v.ID, v.Self, m.Host
+	if me := v.Me(); me != nil {
+		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
+	}
+	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
+	s.Self.Voter = v.Votes()
+	s.Self.Leader = s.Self.Voter && s.Quorum.Leader == v.ID
+	if o := v.Order; o != nil {
+		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel
+		for _, c := range o.Components {
+			s.Components = append(s.Components, model.SwarmComponent{c.Name, model.ReleaseByRef(c.Name, c.Active), model.ReleaseByRef(c.Name, c.Previous), c.Floor})
+			s.Others = append(s.Others, sn.runOthers(v, &c)...)
+		}
+		for _, d := range o.Quarantine {
+			if d.IsZero() { // there are more
+				continue
+			}
+			s.Quarantine = append(s.Quarantine, *model.ReleaseByDigest(v, d))
+		}
+		if s.Rollout = sn.rolloutOf(v); s.Rollout != nil {
+			s.Beside = sn.concurrent(v)
+		}
+	}
+	s.Seeds, s.Adopted = sn.Seeds(v), adopted(sn.Health.All())
+	s.Warnings, s.Summary = sn.warnings(v, m, s), summary(v, s)
+	return s
+}
+
+func (sn *Snapshot) viewOrder(v *verified.View, rosterPending bool) *model.OrderView {
+	o := v.Order
+	at := time.Unix(o.Time, 0).UTC()
+	view := &model.OrderView{
+		Generation: o.Generation, Index: o.Index, Digest: o.Digest(), Level: o.Level, BuildLevel: sn.Level,
+		Time: at, AgeSeconds: max(int64(v.Now().Sub(at)/time.Second), 0),
+	}
+	if before := o.Roster; rosterPending {
+		view.RosterBefore = &before.Digest
+	}
+	return view
+}
+
+// adopted counts the programs that no release has replaced yet.
+func adopted(all []member.Report) (n int) {
+	for _, r := range all {
+		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent {
+			n++
+		}
+	}
+	return n
+}
+
+func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.MemberCounts {
+	var c model.MemberCounts
+	if v.Roster == nil {
+		return c
+	}
+	for _, m := range v.Roster.Members {
+		if m.Revoked {
+			continue
+		}
+		c.Total++
+		if m.Role == member.Robot {
+			c.Robots++
+		}
+		g, heard := there[m.Index]
+		switch {
+		case m.Index == v.Self || (heard && g.State == gossip.Alive):
+			c.Alive++
+		case !heard:
+			c.Unheard++
+		case g.State == gossip.Suspect:
+			c.Suspect++
+		case g.State == gossip.Left:
+			c.Left++
+		default:
+			c.Dead++
+		}
+	}
+	return c
+}
+
+// summary is one line: "orchard-3: 12 members, 11 alive; 5 of 5 voters …".
+func summary(v *verified.View, s *model.Status) string {
+	line := fmt.Sprintf("%s: %d members, %d alive; %s", v.Swarm, s.Members.Total, s.Members.Alive, s.Quorum.Text)
+	if s.Rollout != nil {
+		line += "; " + s.Rollout.Text
+	}
+	if s.Halted {
+		line = "UPDATES FROZEN: " + s.Halt + "; " + line
+	}
+	return line
+}
+
+// runOthers are the releases of a component that robots run and that are not active, the most frequent
+// first: those of rollouts that only some robots took part in, of pins, and of robots that are behind.
+func (sn *Snapshot) runOthers(v *verified.View, c *order.Component) []model.RunsOn {
+	if v.Roster == nil {
+		return nil
+	}
+	count := map[manifest.Digest]int{}
+	for _, h := range sn.Health.All() {
+		if m := v.Roster.At(h.Robot); h.Component == c.Name && m != nil && !m.Revoked && !h.Running.IsZero() && h.Running != c.Active.Digest {
+			count[h.Running]++
+		}
+	}
+	var out []model.RunsOn
+	for d, robots := range count {
+		out = append(out, model.RunsOn{c.Name, *model.ReleaseByDigest(v, d), robots})
+	}
+	slices.SortStableFunc(out, func(a, b model.RunsOn) int {
+		return cmp.Or(cmp.Compare(b.Robots, a.Robots), cmp.Compare(b.Release.Counter, a.Release.Counter), bytes.Compare(a.Release.Digest[:], b.Release.Digest[:]))
+	})
+	return out[:min(len(out), model.MaxNamed)]
+}
+
+// describe fills in why the node has no status of the swarm yet.
+func (j *Joining) describe(s *model.Status) {
+	warn := func(code, text, next string) {
+		s.Warnings = append(s.Warnings, model.Warning{Code: code, Text: text, Next: next})
+	}
+	switch m := j.Membership; {
+	case j.Err == nil:
+		s.Swarm, s.TrustRoot, s.Self.ID, s.Self.Index = m.Swarm, m.Root, m.ID, m.Index
+		s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + ", and is starting"
+		if j.WaitReason != "" {
+			s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + ", and waits: " + j.WaitReason
+			warn("not_ready", s.Text, "switch on another member, the operator's node at best, and bring it within reach; what is installed here runs meanwhile")
+		}
+	case errors.Is(j.Err, statedir.ErrNotJoined) && j.Invite != nil:
+		s.Swarm, s.TrustRoot = j.Invite.Swarm, j.Invite.Root
+		s.Text = "asks to join swarm " + j.Invite.Swarm
+		if j.Queued {
+			s.Text += ": " + join.Wait.Text()
+			warn("not_joined", s.Text, "switch on a deciding robot that is off, or bring it within reach of the operator's node")
+			break
+		}
+		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "),
+			"on the operator's laptop: starling agent; see that this machine is in the same network; if that has another address since, ask for a new invite: starling invite")
+	default:
+		s.Text = j.Err.Error()
+		warn("not_joined", s.Text, "starling join FILE")
+	}
+	s.Summary = s.Text
+}

@@ -1,0 +1,210 @@
+package status
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// warned collects warnings as a person reads them.
+type warned []string
+
+func (w *warned) warn(on bool, code, next, format string, args ...any) {
+	if on {
+		*w = append(*w, code+": "+fmt.Sprintf(format, args...)+" → "+next)
+	}
+}
+
+// saysOf is what a robot says of a release.
+func saysOf(runs, about string, phase, result, reason string) []model.ReportView {
+	return []model.ReportView{{Component: "app", Running: model.ReleaseByRef("app", clustertest.Ref(runs, 1)), Release: model.ReleaseByRef("app", clustertest.Ref(about, 1)), Phase: phase, Result: result, Reason: reason}}
+}
+
+func TestWhoIsNotWellIsAWarning(t *testing.T) {
+	ill := saysOf("1.1.0", "1.1.0", "committed", "failed", "probe nav: no fix, since Jan 1 00:02 UTC")
+	all := []model.NodeView{
+		{ID: "r00", State: "dead", Reports: ill},
+		{ID: "r01", State: "alive", Reports: ill},
+		{ID: "r02", State: "alive", Reports: saysOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")},
+		{ID: "r03", State: "suspect", Reports: ill},
+		{ID: "r04", State: "alive", Reports: ill},
+		{ID: "r05", State: "alive", Revoked: true, Reports: ill},
+		{ID: "r06", State: "alive", Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")},
+	}
+	const text = "ill: r01 runs app 1.1.0 and is not well: probe nav: no fix, since Jan 1 00:02 UTC"
+	for name, tt := range map[string]struct {
+		change func(*order.Order)
+		next   string
+	}{
+		"on its way":         {clustertest.InStage(order.Running, order.Wave, "", 1), "to take it back: starling rollout rollback 4"},
+		"held":               {clustertest.InStage(order.Held, order.Wave, "", 1), "to go on: starling rollout resume 4; to take it back: starling rollout rollback 4"},
+		"going back already": {clustertest.InStage(order.RollingOff, order.Wave, "", 1), "wait: robots go back one after the other; starling watch"},
+		"active": {func(o *order.Order) {
+			o.Components[0].Active, o.Components[0].Previous = clustertest.Ref("1.1.0", 1), clustertest.Ref("1.0.0", 1)
+		}, "to take it back: starling rollback --to 1.0.0"},
+		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, printed("app")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got warned
+			warnIll(clustertest.View(1, tt.change).Order, all, got.warn)
+			require.Equal(t, warned{text + "; nor are r03 r04 → " + tt.next}, got)
+			got = nil
+			warnIll(clustertest.View(1, tt.change).Order, all[:3], got.warn)
+			require.Equal(t, warned{text + " → " + tt.next}, got)
+			got = nil
+			warnIll(clustertest.View(1, tt.change).Order, all[5:], got.warn)
+			require.Empty(t, got)
+		})
+	}
+}
+
+// A robot that went back from the active release, be it to one that is blocked, is a warning though no
+// rollout is on its way.
+func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
+	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.0.0", 1) }).Order
+	back := saysOf("1.1.0", "1.0.0", "reverted", "failed", "probe nav: no fix")
+	all := []model.NodeView{
+		{ID: "r01", State: "dead", Reports: back},
+		{ID: "r02", State: "alive", Reports: saysOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")}, // as it should be
+		{ID: "r03", State: "alive", Reports: back},
+		{ID: "r04", State: "alive", Reports: back},
+	}
+	var got warned
+	warnBehind(o, all[:2], got.warn)
+	require.Empty(t, got)
+	warnBehind(o, all, got.warn)
+	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + printed("app")}, got)
+}
+
+// Each component that fails has a warning of its own: what is wrong with one says nothing of another.
+func TestEachComponentIsWarnedOf(t *testing.T) {
+	both := func(reason string) []model.ReportView {
+		app := saysOf("1.1.0", "1.1.0", "committed", "failed", reason)
+		maps := saysOf("1.1.0", "1.1.0", "committed", "failed", "no map")
+		maps[0].Component = "maps"
+		return append(app, maps...)
+	}
+	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }).Order
+	var got warned
+	warnIll(o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}}, got.warn)
+	require.Equal(t, warned{
+		"ill: r01 runs app 1.1.0 and is not well: no fix; nor are r02 → " + printed("app"),
+		"ill: r01 runs maps 1.1.0 and is not well: no map; nor are r02 → " + printed("maps"),
+	}, got)
+}
+
+// A rollout in which nothing moves names what it waits for, since when, and what helps.
+func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
+	const (
+		stands = "rollout_stands: rollout 4 of app 1.1.0 is in wave 0"
+		batch  = stands + ": batch 1, 2 robots, may switch; nothing has moved for "
+		soaks  = stands + " and watches the robots that switched; nothing has moved for "
+		back   = "; to take it back: starling rollout rollback 4"
+		verbs  = "; to go on without: starling rollout resume 4" + back
+	)
+	r02 := model.NodeView{ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")}
+	fetching := saysOf("1.0.0", "1.1.0", "fetching", "unknown", "")
+	for _, tt := range []struct {
+		name   string
+		status order.Status
+		stage  order.Stage
+		closed bool // the batch is
+		still  time.Duration
+		r01    model.NodeView
+		want   string
+	}{
+		{"a batch has its time", order.Running, order.Wave, false, 9 * time.Minute, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "staged", "unknown", "")}, ""},
+		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 is out of reach from op since 40s; its batch waits up to 2h0m0s for it, and then goes on without → switch it on, or bring it within reach; it catches up by itself"},
+		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + unableNext},
+		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m0s; r01 was switched off 15m0s ago; its batch waits up to 2h0m0s for it, and then goes on without → switch it on; it catches up by itself" + back},
+		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: saysOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h0m0s; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
+		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h0m0s; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
+		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "fetching", "deferred", noRoom+": free 9 MiB more")}, batch + "1h0m0s; r01 is deferred: store: no space: free 9 MiB more → " + makeRoom + back},
+		{"it fetches", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: fetching}, ""},
+		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, model.NodeView{State: "dead"}, ""},
+		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the watch time stands still for r01: out of reach, without a goodbye → switch it on, or bring it within reach; to take the release back: starling rollout rollback 4"},
+		{"switched off while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "left", Reports: r02.Reports}, ""},
+		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m0s; r01 is out of reach from op since 1m0s → switch it on, or bring it within reach; it catches up by itself" + verbs},
+		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: rollout 4 of app 1.1.0 waits for the signed result of a bench test; nothing has moved for 1h0m0s → starling bench run app/1.1.0; or with another bench: starling report sign --stage bench --by BENCH 1.1.0"},
+		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: rollout 4 of app 1.1.0 is held in wave 0: r02 failed → to go on: starling rollout resume 4; to take it back: starling rollout rollback 4"},
+		{"over", order.Finished, order.Done, true, time.Hour, model.NodeView{State: "dead"}, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			reason := ""
+			if tt.status == order.Held {
+				reason = "robot 2 failed"
+			}
+			v := clustertest.View(2, clustertest.InStage(tt.status, tt.stage, reason, 1, 2))
+			if tt.closed {
+				v.Order.Rollout.Open = nil
+			}
+			now := time.Now()
+			v.Order.Time, v.Learnt = now.Add(-tt.still).Unix(), now.Add(-tt.still)
+			n := snapshotOf(v)
+			n.OperatorNode = true
+			n.Plans[v.Order.Rollout.Plan] = &rollout.Plan{WaveGate: rollout.Gate{SoakSeconds: 1800}, InstallDeadlineSeconds: 7200}
+			tt.r01.ID, tt.r01.Index, tt.r01.Role = "r01", 1, "robot"
+			var got warned
+			n.warnRollout(v, func() *model.Nodes { return &model.Nodes{Nodes: []model.NodeView{tt.r01, r02}} }, got.warn)
+			if tt.want == "" {
+				require.Empty(t, got)
+				return
+			}
+			require.Equal(t, warned{tt.want}, got)
+		})
+	}
+}
+
+// After a power cut nothing has moved for as long as it took, and the robots are watched anew.
+func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
+	v := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1, 2))
+	v.Order.Rollout.Open = nil
+	v.Learnt = time.Now().Add(-5 * time.Hour)
+	v.Order.Time = v.Learnt.Unix()
+	n := snapshotOf(v)
+	n.OperatorNode = true
+	n.Plans[v.Order.Rollout.Plan] = &rollout.Plan{WaveGate: rollout.Gate{SoakSeconds: 1800}}
+	runs := saysOf("1.1.0", "1.1.0", "committed", "good", "")
+	all := &model.Nodes{Nodes: []model.NodeView{{ID: "r01", Index: 1, Role: "robot", State: "alive", Reports: runs}, {ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: runs}}}
+	for i := range member.Index(2) {
+		n.Health.Merge(&member.Health{Robot: i + 1, Component: "app", Sequence: 1, Running: v.Order.Rollout.Release.Digest, Phase: member.Committed, Healthy: 16}, nil)
+	}
+	warns := func(on time.Duration) (got warned) {
+		n.Started = time.Now().Add(-on)
+		n.warnRollout(v, func() *model.Nodes { return all }, got.warn)
+		return got
+	}
+	require.Empty(t, warns(39*time.Minute))
+	require.Contains(t, fmt.Sprint(warns(41*time.Minute)), "nothing has moved for 5h0m0s; watched in wave: 0 of 2 robots that run it are well for 30m0s (r01 for 16s, r02 for 16s)")
+	all.Nodes[0].State = "dead"
+	require.Contains(t, fmt.Sprint(warns(time.Minute)), "r01 is out of reach")
+}
+
+// An order that is signed again is no move, nor is hearing of one late.
+func TestWhenARolloutLastMoved(t *testing.T) {
+	n := snapshotOf(nil)
+	o := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1)).Order
+	signed := time.Now().Add(time.Hour).Truncate(time.Second)
+	o.Time = signed.Unix()
+	p := &rollout.Plan{Created: time.Now().Add(-time.Hour).Unix()}
+	require.Equal(t, signed, n.moved(o, p), "nothing was heard of it")
+	moved := time.Now()
+	n.Events = []model.Event{
+		{Time: moved, Kind: model.OrderEvent, Rollout: 4},
+		{Time: moved.Add(time.Second), Kind: model.OrderEvent, Rollout: 3},
+		{Time: moved.Add(time.Second), Kind: "phase", Rollout: 4},
+	}
+	require.Equal(t, moved, n.moved(o, p))
+	o.Time = moved.Add(-time.Minute).Unix()
+	require.Equal(t, o.Time, n.moved(o, p).Unix(), "this node was off")
+	o.Time, p.Created = signed.Unix(), signed.Unix()
+	require.Equal(t, signed, n.moved(o, p), "the clock was wrong")
+}

@@ -1,0 +1,83 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/text"
+)
+
+// A disk that was read-only for a moment is no warning for an hour.
+func TestAVoterThatVotesAgainIsNoWarning(t *testing.T) {
+	n := snapshotOf(nil)
+	warns := func() (got warned) {
+		n.warnEvents(got.warn)
+		return got
+	}
+	n.Events = []model.Event{{Time: n.Now.Add(-2 * time.Minute), Kind: "voting-ended", Text: "read-only file system"}}
+	require.Len(t, warns(), 1, "it does not vote")
+	n.State = &rollout.State{}
+	require.Empty(t, warns())
+	n.Events = append(n.Events, model.Event{Time: n.Now, Kind: "voting-ended", Text: "again"})
+	require.Len(t, warns(), 1, "it may end again")
+}
+
+func TestAVoterThatSignedTwiceIsAWarningUntilItIsRevoked(t *testing.T) {
+	v := clustertest.View(1, nil)
+	n := snapshotOf(v)
+	proof := model.Event{Kind: model.SignedTwiceEvent, Member: "r01", Text: "its key (" + v.Roster.Members[1].Key.Short() + ")"}
+	require.Empty(t, n.equivocations(v))
+	n.Events = []model.Event{proof, {Kind: "joined", Member: "r02"}, proof}
+	require.Equal(t, []model.Event{proof}, n.equivocations(v))
+	v.Roster.Members[1].Revoked = true
+	require.Empty(t, n.equivocations(v))
+}
+
+func TestAUsedReserveIsAWarning(t *testing.T) {
+	var got warned
+	snapshotOf(nil).warnDisk(&Machine{}, got.warn)
+	require.Empty(t, got)
+	snapshotOf(nil).warnDisk(&Machine{Dir: "/data", ReserveUsed: true, ReserveLeft: 5 << 10}, got.warn)
+	require.Equal(t, warned{"disk_full: the disk was full: 5 KiB are left for the node's own records → make room on the disk of /data"}, got)
+}
+
+// A robot whose disk has no room for a release is named at the operator's, with what to do.
+func TestARobotWithoutRoomIsAWarning(t *testing.T) {
+	full := text.Clip((&store.SpaceError{Need: 300 << 20, Free: 24 << 20, Reserve: 64 << 20}).Error(), member.MaxReason)
+	n := snapshotOf(nil)
+	n.OperatorNode = true
+	says := func(i member.Index, sequence uint64, result member.Result, reason string) {
+		n.Health.Merge(&member.Health{Robot: i, Component: "app", Sequence: sequence, Result: result, Reason: reason}, nil)
+	}
+	warns := func() (got warned) {
+		n.warnRoom(clustertest.View(2, nil), got.warn)
+		return got
+	}
+	says(1, 1, member.Deferred, "its gate is closed")
+	require.Empty(t, warns())
+	says(1, 2, member.Deferred, full)
+	says(2, 1, member.Deferred, full)
+	require.Equal(t, warned{"robot_full: no room for a release on r01 r02: free 340 MiB more; 64 MiB stay in reserve → " + makeRoom}, warns())
+	says(1, 3, member.Good, "")
+	says(2, 2, member.Good, "")
+	require.Empty(t, warns())
+}
+
+func TestANewComputerIsNotAccusedForTheOld(t *testing.T) {
+	old, fresh := member.Member{ID: "r07", Key: envelope.Key{1}}, member.Member{Index: 1, ID: "r07", Key: envelope.Key{2}}
+	before := &member.Roster{Members: []member.Member{old}}
+	after := &member.Roster{Members: []member.Member{{ID: "r07.old", Key: old.Key, Revoked: true}, fresh}}
+	for _, text := range []string{"its key", "its key (" + old.Key.Short() + ")"} {
+		require.True(t, stillAccused(before, model.Event{Member: "r07", Text: text}), text)
+		require.False(t, stillAccused(after, model.Event{Member: "r07", Text: text}), text)
+	}
+	require.True(t, stillAccused(after, model.Event{Member: "r07", Text: "its key (" + fresh.Key.Short() + ")"}))
+}

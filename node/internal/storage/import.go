@@ -1,0 +1,134 @@
+// Package storage manages a node's disk. It imports, exports, verifies and collects images, builds
+// delta packs, and keeps a reserve of space for the node's own records.
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Images offers the operations on the images that a node stores. node.Config describes the settings.
+type Images struct {
+	Cluster   *cluster.State
+	Cache     *images.Cache
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	History   *history.Log
+	Log       *slog.Logger
+
+	ReserveBytes        int64
+	StoreHigh, StoreLow Watermark
+
+	works works
+}
+
+// Import takes the images of a .star file and serves them to other members. If the
+// file carries trust metadata that is newer than what this node knows, it takes
+// that too. What it holds already is not read again. It works on every node: robots
+// near one that was given a file take the release from it.
+//
+// Packs in the file are taken before the images, so that robots find them as soon as
+// they can fetch, unless an image might want for their room: then after them. Those that
+// nobody has signed whom this node knows get another chance once the file's metadata is in
+// force.
+func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
+	if !im.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	done, err := im.Cache.Lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	b, err := bundle.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	rel := b.Release()
+	tell, end := im.works.begin("import", path)
+	defer end()
+	var before, total int64 // bytes of variants that are here, and of all
+	for _, v := range rel.Variants {
+		total += int64(v.Bytes)
+	}
+	if room, err := im.Cache.RoomFor(b); err != nil {
+		return nil, errors.Join(err, b.Close())
+	} else if store.Admit(im.Cluster.Dir.Path("images"), room, im.ReserveBytes) == nil {
+		im.Cache.TakePacks(ctx, im.Cluster.View(), b)
+	}
+	for _, v := range rel.Variants {
+		img, err := b.Image(v.Manifest)
+		if err == nil {
+			err = im.Cache.Import(ctx, img, func(done int64) { tell(before+done, total) })
+			before += int64(v.Bytes)
+		}
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("import %s, variant %s: %w", rel.Describe(), v.Name, err), b.Close())
+		}
+	}
+	if _, err := im.Cluster.Docs.Put(join.ReleaseDocument, b.ReleaseBytes()); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	if _, err := im.Cluster.Docs.Put(join.ProvenanceDocument, b.ProvenanceBytes()); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	if md := b.Metadata(); len(md) > 0 {
+		offer := im.Cluster.Keeper.Offer
+		if im.Cluster.OperatorNode {
+			offer = im.Cluster.Keeper.OfferOwn
+		}
+		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.outgrown(err, b.ReleaseBytes()) {
+			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
+		}
+	}
+	out := &Import{Release: rel, Text: rel.Describe() + " is here and served"}
+	out.Packs, out.Refused = im.Cache.TakePacks(ctx, im.Cluster.View(), b)
+	out.addPacks()
+	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)
+	if len(out.Refused) > 0 {
+		im.Log.Warn("packs not used", "release", rel.Describe(), "err", errors.Join(out.Refused...))
+	}
+	im.History.Record(model.Event{Kind: "imported", Release: rel.Version, Text: out.Text})
+	return out, b.Close()
+}
+
+// outgrown reports whether err only says that more was signed after a release, or beside it, which is listed still.
+func (im *Images) outgrown(err error, release []byte) bool {
+	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
+		return false
+	}
+	_, err = im.Cluster.View().Trust.VerifyRelease(release)
+	return err == nil
+}
+
+// An Import is what a .star file brought.
+type Import struct {
+	Release *manifest.Release
+	Packs   int     // of the file's, that are here and served
+	Refused []error // why the others are not: chunks are fetched instead
+	Text    string
+}
+
+// addPacks says of the packs what there is to say.
+func (i *Import) addPacks() {
+	if i.Packs > 0 {
+		i.Text += fmt.Sprintf(", and packs that lead to it: %d", i.Packs)
+	}
+	if len(i.Refused) > 0 {
+		i.Text += fmt.Sprintf("; packs not used, so that chunks are fetched instead: %d (%v)", len(i.Refused), i.Refused[0])
+	}
+}

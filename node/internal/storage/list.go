@@ -1,0 +1,85 @@
+package storage
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// A StoreView is what images this node keeps beside its slots, oldest first.
+type StoreView struct {
+	Schema string        `json:"schema"`
+	Free   int64         `json:"free_bytes"` // on the disk of the node's directory
+	Disk   int64         `json:"disk_bytes"`
+	Images []StoredImage `json:"images"`
+}
+
+// A StoredImage is one of them.
+type StoredImage struct {
+	Image    manifest.Digest `json:"image"`
+	Releases []string        `json:"releases"` // "app 1.2 mk1" for each variant that it is, or the two of a pack
+	Pack     bool            `json:"pack"`
+	Bytes    int64           `json:"bytes"` // on the disk
+	Since    time.Time       `json:"since"`
+	Served   bool            `json:"served"`
+	// Needed says who needs it; empty is nobody: then it may be collected.
+	Needed string `json:"needed,omitempty"`
+	must   bool   // it may not be removed by hand either
+}
+
+// Stored lists the images beside the slots.
+func (im *Images) Stored() (*StoreView, error) {
+	v := im.Cluster.ReadyView()
+	if v == nil {
+		return nil, model.ErrNotReady
+	}
+	out := &StoreView{Schema: model.StoreSchema, Images: []StoredImage{}}
+	var err error
+	if out.Free, out.Disk, err = store.Disk(string(im.Cluster.Dir)); err != nil {
+		return nil, err
+	}
+	all, _, err := im.Cache.List()
+	if err != nil {
+		return nil, err
+	}
+	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases), im.Cache.Unknown(v.Order)
+	for _, d := range all {
+		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
+		if u := uses[d]; u != nil {
+			s.Releases, s.Pack, s.Needed, s.must = u.Names, u.Pack, u.Why, u.Must
+		}
+		if im.Cache.Refs.InUse(d) && !s.must {
+			s.Needed, s.must = "being read, for an export or a pack", true
+		}
+		dir, _ := im.Cache.Paths(d)
+		info, err := os.Stat(dir)
+		if err == nil {
+			s.Since = info.ModTime().UTC()
+			s.Bytes, err = store.Size(dir)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("look at image %s: %w", d.Short(), err)
+		}
+		out.Images = append(out.Images, s)
+	}
+	slices.SortStableFunc(out.Images, func(a, b StoredImage) int { return a.Since.Compare(b.Since) })
+	return out, nil
+}
+
+// releaseNamed finds a release whose document is here; of two that were never signed
+// and go by one name, the one with the higher counter.
+func (im *Images) releaseNamed(component, version string) (*manifest.Release, error) {
+	found := im.Cluster.Releases.Named(im.Cluster.ReadyView(), component, version)
+	if found == nil {
+		return nil, fmt.Errorf("%w: %s %s is not here", model.ErrNoRelease, component, version)
+	}
+	return found, nil
+}
+
+// called is what people call a release: "app 1.2".
+func called(r *manifest.Release) string { return r.Component + " " + r.Version }

@@ -1,0 +1,100 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/history"
+)
+
+// A Reserve is a file that holds disk space for the records that a node must write on a full disk.
+type Reserve struct {
+	Cluster *cluster.State
+	History *history.Log
+	// OnWritable is called when a disk that refused writes accepts them again.
+	OnWritable func()
+	Log        *slog.Logger
+
+	file *durable.Reserve // nil unless Open has succeeded
+}
+
+// Used reports whether part of the reserve has been used, and how many bytes are left.
+func (rv *Reserve) Used() (left int64, used bool) {
+	if rv.file == nil {
+		return 0, false
+	}
+	left = rv.file.Left()
+	return left, left < reserveBytes
+}
+
+// Close releases the reserve.
+func (rv *Reserve) Close() {
+	if rv.file != nil {
+		rv.file.Close()
+	}
+}
+
+const (
+	// reserveBytes is what is held for the records of updates, the voter's log and
+	// promises, the newest order and the halt file: some hundred writes of them.
+	reserveBytes = 1 << 20
+	// reserveRoom is how much must be free before the reserve is filled: it must not
+	// be what fills the disk.
+	reserveRoom = 4 * reserveBytes
+)
+
+// Open takes up the reserve, and fills it if there is room. Without one the
+// node goes on: a full disk is when it is needed, and when it cannot be made.
+func (rv *Reserve) Open() {
+	r, err := durable.Keep(string(rv.Cluster.Dir), reserveBytes)
+	if err != nil {
+		rv.Log.Warn("no reserve for a full disk", "err", err)
+		return
+	}
+	rv.file = r
+	rv.fill()
+}
+
+// fill makes the reserve whole again after it was used.
+func (rv *Reserve) fill() {
+	if rv.file.Left() == reserveBytes {
+		return
+	}
+	err := store.Admit(string(rv.Cluster.Dir), reserveRoom, 0)
+	var full *store.SpaceError
+	if errors.As(err, &full) {
+		return
+	}
+	if err == nil {
+		err = rv.file.Refill()
+	}
+	if err != nil {
+		rv.Log.Warn("reserve for a full disk not filled", "err", err)
+	}
+}
+
+// Run fills the reserve once there is room again, and finds out whether a disk that took
+// nothing does.
+func (rv *Reserve) Run(ctx context.Context) error {
+	tick := time.NewTicker(rv.Cluster.Timing.Pull)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			if rv.file != nil {
+				rv.fill()
+			}
+			if refused := rv.History.WriteError(); refused != nil && rv.History.RetryWrite() == nil {
+				rv.Log.Info("the disk takes files again")
+				rv.OnWritable()
+			}
+		}
+	}
+}

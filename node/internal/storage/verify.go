@@ -1,0 +1,185 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A StoreCheck is what reading all images of this node has found.
+type StoreCheck struct {
+	Schema string         `json:"schema"`
+	OK     bool           `json:"ok"`
+	Bytes  int64          `json:"bytes"` // read
+	Images []CheckedImage `json:"images"`
+	Text   string         `json:"text"`
+}
+
+// A storeReader reads images for a StoreCheck.
+type storeReader struct {
+	*StoreCheck
+	uses images.Uses
+	tell func(read int64)
+}
+
+// A CheckedImage is one image that was read.
+type CheckedImage struct {
+	Image    manifest.Digest `json:"image"`
+	Place    string          `json:"place"` // "images", or a slot: "app/a"
+	Releases []string        `json:"releases"`
+	Chunks   int             `json:"chunks"`
+	Damaged  int             `json:"damaged"` // chunks that are not what the manifest says
+	Missing  int             `json:"missing"` // chunks that were known not to be here
+	Text     string          `json:"text"`
+}
+
+// VerifyStore reads every byte of every image here, in the slots and beside them. What
+// is damaged is not served any more, and an import of its .star file mends it; in a
+// slot, the next release does.
+func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
+	v := im.Cluster.ReadyView()
+	if v == nil {
+		return nil, model.ErrNotReady
+	}
+	done, err := im.Cache.Lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	out := &StoreCheck{Schema: model.StoreCheckSchema, OK: true, Images: []CheckedImage{}}
+	all, _, err := im.Cache.List()
+	if err != nil {
+		return nil, err
+	}
+	tell, end := im.works.begin("verify", "")
+	defer end()
+	r := storeReader{out, im.Cache.Uses(v, im.Cluster.Releases), im.toRead(all, tell)}
+	for _, d := range all {
+		if err := im.checkSeed(ctx, d, r); err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range im.Programs.Visible() {
+		for _, slot := range []update.Slot{update.A, update.B} {
+			img := c.Images().At(slot)
+			if img == nil || !img.Sealed() {
+				continue // empty, or on its way: the robot reads it back itself
+			}
+			if _, err := r.read(ctx, img, c.Name()+"/"+slot.String(), "; the robot gets it anew with its next release, or after starling rollback --local"); err != nil {
+				return nil, err
+			}
+		}
+	}
+	out.Text = fmt.Sprintf("%d images, %d bytes: all is what the manifests say", len(out.Images), out.Bytes)
+	if !out.OK {
+		out.Text = fmt.Sprintf("%d images, %d bytes: some are damaged", len(out.Images), out.Bytes)
+		im.History.Record(model.Event{Kind: "store", Text: "the images here were read: " + out.Text})
+	}
+	return out, nil
+}
+
+// toRead is tell with how much there is to read: all these images, and whole ones in slots.
+func (im *Images) toRead(images []manifest.Digest, tell func(done, total int64)) func(read int64) {
+	var all []*store.Image
+	for _, d := range images {
+		all = append(all, im.Cache.At(d))
+	}
+	for _, c := range im.Programs.Visible() {
+		all = append(all, c.Images().At(update.A), c.Images().At(update.B))
+	}
+	var total int64
+	for _, img := range all {
+		if img != nil && img.Sealed() {
+			total += img.Manifest().Bytes()
+		}
+	}
+	return func(read int64) { tell(min(read, total), total) }
+}
+
+// checkSeed reads an image beside the slots. What is damaged is taken out of its
+// journal, so that an import writes it again.
+func (im *Images) checkSeed(ctx context.Context, d manifest.Digest, r storeReader) error {
+	img := im.Cache.At(d)
+	if img == nil {
+		r.OK = false
+		r.Images = append(r.Images, CheckedImage{
+			Image: d, Place: "images", Releases: r.uses.Names(d),
+			Text: "not served, its manifest is not here or its import was cut off; import its .star file again, or starling store gc",
+		})
+		return nil
+	}
+	bad, err := r.read(ctx, img, "images", "; import its .star file again")
+	if err != nil || len(bad) == 0 {
+		return err
+	}
+	dir, journal := im.Cache.Paths(d)
+	w, err := store.Open(store.Config{Dir: dir, Journal: journal, Manifest: img.Manifest(), Log: im.Log})
+	if err != nil {
+		return fmt.Errorf("note the damage of image %s: %w", d.Short(), err)
+	}
+	for _, c := range bad {
+		if _, err := w.ReadChunk(c, nil); err != nil && !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrNotHeld) {
+			return errors.Join(fmt.Errorf("note the damage of image %s: %w", d.Short(), err), w.Close())
+		}
+	}
+	return w.Close()
+}
+
+// read reads all chunks of an image and adds what it found; mend says what helps
+// against damage. It returns the chunks that are damaged.
+func (c storeReader) read(ctx context.Context, img *store.Image, place, mend string) (bad []int, err error) {
+	m := img.Manifest()
+	out := CheckedImage{Image: img.Digest(), Place: place, Releases: c.uses.Names(img.Digest()), Chunks: len(m.Chunks)}
+	buf := make([]byte, manifest.MaxChunkBytes)
+	for i := range m.Chunks {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		data, err := img.ReadChunk(i, buf)
+		switch {
+		case err == nil:
+			c.Bytes += int64(len(data))
+			c.tell(c.Bytes)
+		case errors.Is(err, store.ErrDamaged):
+			out.Damaged++
+			bad = append(bad, i)
+		case errors.Is(err, store.ErrNotHeld):
+			out.Missing++
+		default:
+			return nil, fmt.Errorf("read image %s: %w", img.Digest().Short(), err)
+		}
+	}
+	out.Text = "every byte is what its manifest says"
+	if out.Damaged+out.Missing > 0 {
+		c.OK = false
+		out.Text = fmt.Sprintf("%d of %d chunks are damaged or missing%s", out.Damaged+out.Missing, out.Chunks, mend)
+	}
+	c.Images = append(c.Images, out)
+	return bad, nil
+}
+
+// Ping reads the folder of images. What the disk answers is not asked here: a node
+// that is started again does not mend it.
+func (im *Images) Ping(ctx context.Context) error {
+	answered := make(chan struct{})
+	go func() { // ends when the disk answers
+		defer close(answered)
+		im.Cache.At(manifest.Digest{})
+		im.Cache.Refs.InUse(manifest.Digest{})
+		if _, _, err := im.Cache.List(); err != nil {
+			im.Log.Warn("the folder of images cannot be read", "err", err)
+		}
+	}()
+	select {
+	case <-answered:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,181 @@
+package transfer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// conditions are what must hold, and what the application last said. It is safe for
+// concurrent use.
+type conditions struct {
+	need []model.Condition
+
+	mu   sync.Mutex // guards said
+	said map[model.Condition]word
+}
+
+// A word counts until it expires: an application that has died says nothing.
+type word struct {
+	holds bool
+	until time.Time
+}
+
+// CheckConditions returns an error that wraps ErrConfig if a condition is unknown.
+func CheckConditions(need []model.Condition) error {
+	for _, c := range need {
+		if !slices.Contains(model.AllConditions, c) {
+			return fmt.Errorf("%w: condition %q: want charging, still or idle", model.ErrConfig, c)
+		}
+	}
+	return nil
+}
+
+func newConditions(need []model.Condition) *conditions {
+	return &conditions{need: need, said: map[model.Condition]word{}}
+}
+
+// say takes the application's word.
+func (c *conditions) say(words map[model.Condition]bool, until time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, holds := range words {
+		c.said[name] = word{holds, until}
+	}
+}
+
+// heard is the word that counts now, if there is one.
+func (c *conditions) heard(name model.Condition, now time.Time) (w word, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w, ok = c.said[name]
+	return w, ok && now.Before(w.until)
+}
+
+// lacks says which of the conditions in need do not hold; empty is none. closed is why a
+// gate is closed, empty if all are open.
+func (c *conditions) lacks(need []model.Condition, now time.Time, closed string) string {
+	var out, unsaid []string
+	for _, name := range need {
+		w, known := c.heard(name, now)
+		switch {
+		case name == model.Idle && closed != "":
+			out = append(out, "not idle ("+closed+")")
+		case name == model.Idle || w.holds && known:
+		case known:
+			out = append(out, "not "+string(name))
+		case !slices.Contains(unsaid, string(name)):
+			unsaid = append(unsaid, string(name))
+		}
+	}
+	if len(unsaid) > 0 { // short, for a report has room for member.MaxReason bytes
+		out = append(out, "nobody says that it is "+strings.Join(unsaid, " or "))
+	}
+	return strings.Join(out, ", ")
+}
+
+// blockedByConfig says why by the configuration no image may be fetched now; empty if one may.
+// Beside it the plan of a rollout counts: see lacksFor.
+func (ts *Service) blockedByConfig() string {
+	var out []string
+	if why := ts.interfaces.lacks(); why != "" {
+		out = append(out, why)
+	}
+	if why := ts.unmet(); why != "" {
+		out = append(out, why)
+	}
+	return strings.Join(out, ", ")
+}
+
+// unmet says which of the configuration's conditions do not hold, so that the robot
+// spares itself.
+func (ts *Service) unmet() string { return ts.unmetOf(ts.conditions.need) }
+
+// unmetOf says which of the conditions do not hold.
+func (ts *Service) unmetOf(need []model.Condition) string {
+	if len(need) == 0 {
+		return ""
+	}
+	return ts.conditions.lacks(need, time.Now(), ts.Programs.ClosedGate())
+}
+
+// Conditions is what this robot's fetching depends on.
+type Conditions struct {
+	Schema string `json:"schema"`
+	// Hold says that images may be fetched now; else Text says what is missing.
+	Hold bool            `json:"hold"`
+	Text string          `json:"text"`
+	All  []ConditionView `json:"conditions"`
+}
+
+// A ConditionView is how one condition stands. LeftSeconds is how long the
+// application's word counts, 0 if there is none.
+type ConditionView struct {
+	Name        model.Condition `json:"name"`
+	Needed      bool            `json:"needed"`
+	Holds       bool            `json:"holds"`
+	Said        bool            `json:"said"`
+	LeftSeconds float64         `json:"left_seconds"`
+}
+
+// Conditions is how they stand now.
+func (ts *Service) Conditions() *Conditions {
+	now, closed, lacks := time.Now(), ts.Programs.ClosedGate(), ts.blocked()
+	need := slices.Clone(ts.conditions.need)
+	if p := ts.PlanLimits(); p != nil && len(ts.Programs.Components) > 0 {
+		need = append(need, p.OnlyWhen...)
+	}
+	out := &Conditions{Schema: model.ConditionsSchema, Hold: lacks == "", Text: lacks}
+	switch {
+	case lacks == "" && len(need) == 0:
+		out.Text = "transfer.only_when is empty: images are fetched at any time"
+	case lacks == "":
+		out.Text = "images are fetched when there are any"
+	}
+	for _, name := range model.AllConditions {
+		w, said := ts.conditions.heard(name, now)
+		v := ConditionView{Name: name, Needed: slices.Contains(need, name), Holds: said && w.holds, Said: said}
+		if said {
+			v.LeftSeconds = w.until.Sub(now).Seconds()
+		}
+		if name == model.Idle {
+			v.Holds = closed == ""
+		}
+		out.All = append(out.All, v)
+	}
+	return out
+}
+
+// A ConditionsRequest is the application's word on this robot's state.
+type ConditionsRequest struct {
+	Words   map[model.Condition]bool `json:"words"`
+	Seconds float64                  `json:"seconds"` // how long it counts, at most a day
+}
+
+// SetConditions takes the application's word. Errors wrap ErrRequest.
+func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
+	ttl := time.Duration(q.Seconds * float64(time.Second))
+	if ttl <= 0 || ttl > install.MaxLease || len(q.Words) == 0 {
+		return nil, fmt.Errorf("%w: want words, and a time of more than nothing and at most %s", model.ErrRequest, install.MaxLease)
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Words)) {
+		if name != model.Charging && name != model.Still {
+			return nil, fmt.Errorf("%w: condition %q: want charging or still; idle is said by the update lock: starling lock", model.ErrRequest, name)
+		}
+	}
+	ts.conditions.say(q.Words, time.Now().Add(ttl))
+	ts.History.NotifyChange()
+	return ts.Conditions(), nil
+}
+
+// IsCharging reports whether the application has reported that the robot is charging.
+func (ts *Service) IsCharging(now time.Time) bool {
+	w, reported := ts.conditions.heard(model.Charging, now)
+	return reported && w.holds
+}

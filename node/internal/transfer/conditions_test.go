@@ -1,0 +1,40 @@
+package transfer
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+func TestWhatConditionsLack(t *testing.T) {
+	now := time.Unix(1000, 0)
+	later := now.Add(time.Minute)
+	for name, tt := range map[string]struct {
+		need   []model.Condition
+		said   map[model.Condition]bool
+		closed string
+		at     time.Time
+		want   string
+	}{
+		"nothing is needed":     {nil, nil, "app: in the air", now, ""},
+		"nobody says":           {[]model.Condition{model.Charging}, nil, "", now, "nobody says that it is charging"},
+		"said yes":              {[]model.Condition{model.Charging}, map[model.Condition]bool{model.Charging: true}, "", now, ""},
+		"said no":               {[]model.Condition{model.Charging, model.Still}, map[model.Condition]bool{model.Charging: true, model.Still: false}, "", now, "not still"},
+		"the word has expired":  {[]model.Condition{model.Still}, map[model.Condition]bool{model.Still: true}, "", later, "nobody says that it is still"},
+		"a gate is closed":      {[]model.Condition{model.Idle}, nil, "app: in the air", now, "not idle (app: in the air)"},
+		"all gates are open":    {[]model.Condition{model.Idle}, nil, "", now, ""},
+		"several are not there": {[]model.Condition{model.Charging, model.Still, model.Idle}, nil, "app: x", now, "not idle (app: x), nobody says that it is charging or still"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.NoError(t, CheckConditions(tt.need))
+			c := newConditions(tt.need)
+			c.say(tt.said, later)
+			require.Equal(t, tt.want, c.lacks(tt.need, tt.at, tt.closed))
+		})
+	}
+	err := CheckConditions([]model.Condition{"flying"})
+	require.ErrorIs(t, err, model.ErrConfig)
+}

@@ -1,0 +1,30 @@
+package transfer
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// viewCongestionControl prefers the bulk host, whose connections carry the images.
+func viewCongestionControl(configured, goos string, bulk, control p2p.CongestionControl) model.CongestionControl {
+	c := bulk
+	if c.Name == "" {
+		c = control
+	}
+	out := model.CongestionControl{Configured: cmp.Or(configured, "auto"), InUse: c.Name}
+	switch {
+	case c.Err == nil:
+	case goos != "linux":
+		out.Reason = model.CongestionUnsupported
+	case errors.Is(c.Err, p2p.ErrCongestionDenied):
+		out.Reason = model.CongestionDenied
+	case errors.Is(c.Err, p2p.ErrCongestionMissing):
+		out.Reason = model.CongestionMissing
+	default:
+		out.Reason = model.CongestionFailed
+	}
+	return out
+}

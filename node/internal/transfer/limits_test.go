@@ -1,0 +1,39 @@
+package transfer
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+func TestAPlanOnlyNarrows(t *testing.T) {
+	own := artifacts.Limits{Up: 100, Down: 200}
+	require.Equal(t, own, narrower(own, rollout.Transfer{}))
+	require.Equal(t, artifacts.Limits{Up: 50, Down: 200, Peer: 7}, narrower(own, rollout.Transfer{UpBytesPerSec: 50, DownBytesPerSec: 300, PeerBytesPerSec: 7}))
+}
+
+// A robot waits for the plan of what it is to fetch, and then for its conditions beside
+// its own; another release needs only its own.
+func TestWhatAPlanLacks(t *testing.T) {
+	c := clustertest.State(t, &verified.View{})
+	n := New(Config{Cluster: c, Plans: &plans.Tracker{Cluster: c}, Programs: &programs.Set{}, OnlyWhen: []model.Condition{model.Still}})
+	planned, other, plan := manifest.Sum([]byte("1.1.0")), manifest.Sum([]byte("1.0.0")), manifest.Sum([]byte("plan"))
+	n.Cluster.Keeper.Show(verified.View{Order: &order.Order{Rollout: &order.Rollout{Release: manifest.Ref{Digest: planned}, Plan: plan}}})
+	require.Equal(t, "nobody says that it is still, the plan of the rollout is not here yet", n.BlockedFor(planned))
+	require.Equal(t, "nobody says that it is still", n.BlockedFor(other))
+	p := &rollout.Plan{Transfer: rollout.Transfer{OnlyWhen: rollout.WhenCharging | rollout.WhenStill | rollout.WhenIdle}}
+	n.Plans.Cache.Keep(plan, p)
+	require.Equal(t, "nobody says that it is still, nobody says that it is charging (by the plan)", n.BlockedFor(planned))
+	require.Equal(t, "nobody says that it is still", n.BlockedFor(other))
+	require.Equal(t, "nobody says that it is still", n.unmet(), "by its plan no robot spares itself")
+}

@@ -1,0 +1,163 @@
+// Package updates connects a robot's components to the swarm. Host derives each component's target
+// release from the newest order, and Permits obtains the voters' permission before a switch.
+package updates
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/transfer"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Metrics receives the events of components that affect their metrics.
+type Metrics interface {
+	Runs(component string, release manifest.Digest)
+	Exited(component string)
+}
+
+// A Host is the node as its components see it. It implements component.Node.
+type Host struct {
+	Cluster   *cluster.State
+	Documents *documents.Fetcher
+	Syncer    *metadata.Syncer
+	Plans     *plans.Tracker
+	Programs  *programs.Set
+	Transfer  *transfer.Service
+	Reports   *reports.Service
+	Permits   *Permits
+	History   *history.Log
+	Metrics   Metrics
+	// OnStep is node.Config.FailPoint. It may be nil.
+	OnStep func(step string)
+}
+
+func (ho *Host) View() *verified.View { return ho.Cluster.LoadedView() }
+
+func (ho *Host) Joined() <-chan struct{} { return ho.Cluster.Loaded() }
+
+func (ho *Host) Leaving() bool { return ho.Cluster.Leaving.Load() }
+
+func (ho *Host) Moved(component string) {
+	for _, r := range ho.Programs.All() {
+		if r.Name() != component {
+			r.Rejudge()
+		}
+	}
+}
+
+func (ho *Host) Gather(ctx context.Context, component string, to manifest.Ref) error {
+	return ho.Permits.AwaitGroup(ctx, component, to)
+}
+
+func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty bool) error {
+	err := ho.Permits.Request(ctx, name, to, empty)
+	if err == nil {
+		return nil
+	}
+	text := err.Error() // a report has little room
+	if i := strings.LastIndex(text, voter.LockedBy); i >= 0 {
+		turn, _, _ := strings.Cut(text[i:], "\n")
+		return component.Turn(turn)
+	}
+	return errors.New(strings.TrimPrefix(text, model.ErrNoAck.Error()+": "))
+}
+
+func (ho *Host) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
+	return ho.Documents.Manifest(ctx, d)
+}
+
+func (ho *Host) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
+	return ho.Transfer.Notice(ctx, from, to)
+}
+
+func (ho *Host) NewNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
+	return ho.Transfer.AwaitNotice(ctx, from, to)
+}
+
+func (ho *Host) Want(k join.DocumentKind, d manifest.Digest) bool { return ho.Documents.Want(k, d) }
+
+func (ho *Host) Lacks(release manifest.Digest) string { return ho.Transfer.BlockedFor(release) }
+
+func (ho *Host) Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error {
+	return ho.Transfer.Exchange.Fetch(ctx, img, progress)
+}
+
+func (ho *Host) Nowhere(image manifest.Digest) (missing, pieces int) {
+	s, _ := ho.Transfer.Exchange.Stats(image)
+	return s.Nowhere, s.Pieces
+}
+
+func (ho *Host) Announce(ctx context.Context, img *store.Image, members int) {
+	ho.Transfer.Exchange.Tell(ctx, img, members)
+}
+
+func (ho *Host) Note(component, kind, text string) {
+	ho.History.Record(model.Event{Kind: kind, Member: string(ho.Cluster.ID()), Component: component, Text: text})
+}
+
+func (ho *Host) NoteExit(component string, x install.Exit) {
+	ho.Metrics.Exited(component)
+	text := component + " ended: " + x.Words()
+	if x.Log != "" {
+		text += "; its log is " + x.Log
+	}
+	if x.Left != "" {
+		text += "; what it had started was ended with it: " + x.Left
+	}
+	ho.Note(component, "payload-ended", text)
+}
+
+func (ho *Host) NoteStatus(component string, s update.Status) {
+	ho.Metrics.Runs(component, s.Running.Digest)
+	ho.History.RecordPhase(ho.Cluster.ID(), component, s)
+}
+
+func (ho *Host) Tell() { ho.Reports.SendNow() }
+
+func (ho *Host) Trouble() string {
+	if why := ho.History.WriteErrorText(); why != "" {
+		return reports.DiskRefuses + why
+	}
+	return ""
+}
+
+func (ho *Host) FailPoint(step string) {
+	if ho.OnStep != nil {
+		ho.OnStep(step)
+	}
+}
+
+// Healthy has this robot report as soon as it has been healthy for as long as the open stage asks. The
+// stage would else wait for its next report: up to 7 s on a lan, a minute and a half on a narrow radio.
+func (ho *Host) Healthy(release manifest.Ref, from, to uint32) {
+	v := ho.Cluster.LoadedView()
+	if v == nil || v.Order == nil || v.Order.Rollout == nil {
+		return
+	}
+	r := v.Order.Rollout
+	if r.Status != order.Running || r.Release != release || !r.Opened.Has(int(v.Self)) {
+		return
+	}
+	if p := ho.Plans.Plan(v, r); p != nil && !p.Choice.InUse && plans.CompletesSoak(plans.GateOf(p, r.Stage), r.Opened.Count(), from, to) {
+		ho.Reports.SendNow()
+	}
+}

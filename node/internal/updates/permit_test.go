@@ -1,0 +1,114 @@
+package updates
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+func TestWhoIsAskedFirst(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(5)
+	require.Equal(t, []int{0, 1, 2, 3}, n.voterOrder(4, true))
+	n.refusals.Add(1)
+	require.Equal(t, []int{1, 2, 3, 0}, n.voterOrder(4, true), "a voter that refuses may lie")
+	require.ElementsMatch(t, []int{0, 1, 2, 3}, n.voterOrder(4, false))
+
+	fresh := manifest.Ref{Digest: manifest.Sum([]byte("1.1"))}
+	require.False(t, plans.InOpenBatch(v, fresh))
+	v.Order.Rollout = &order.Rollout{Release: fresh, Open: member.Set{}.With(5)}
+	require.True(t, plans.InOpenBatch(v, fresh))
+	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
+}
+
+// A voter needs a quorum, whoever of the voters lies or is away.
+func TestATurnNeedsAQuorum(t *testing.T) {
+	away, no := errors.New("out of reach"), fmt.Errorf("%w: another is first", errNotNow)
+	for _, c := range []struct {
+		name    string
+		answers [4]error
+		asked   int
+		ok      bool
+	}{
+		{"all say yes: three are enough", [4]error{}, 3, true},
+		{"one is away", [4]error{away}, 4, true},
+		{"one lies", [4]error{no}, 4, true},
+		{"two refuse", [4]error{nil, no, no}, 3, false},
+		{"two are away", [4]error{away, nil, away}, 3, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, v := newPermits(t), clustertest.FourVoters(2)
+				n.Cluster.Keeper.Show(*v)
+				asked := 0
+				err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
+					require.Equal(t, member.Index(1+asked), to.Member)
+					asked++
+					return c.answers[to.Member-1]
+				})
+				require.Equal(t, c.asked, asked)
+				if c.ok {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, model.ErrNoAck)
+					require.NotErrorIs(t, err, errBehind)
+				}
+			})
+		})
+	}
+}
+
+// A voter that is out of reach takes its time: what the others said before that they say again.
+func TestATurnNeedsFreshWords(t *testing.T) {
+	for _, parted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n, v := newPermits(t), clustertest.FourVoters(2)
+			n.Cluster.Keeper.Show(*v)
+			var asked []member.Index
+			err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
+				asked = append(asked, to.Member)
+				switch {
+				case to.Member == 2:
+					time.Sleep(n.Cluster.Timing.Call)
+					return errors.New("out of reach")
+				case parted && len(asked) > 4:
+					return errors.New("out of reach by now")
+				}
+				return nil
+			})
+			require.Equal(t, []member.Index{1, 2, 3, 4, 1}, asked)
+			require.Equal(t, parted, errors.Is(err, model.ErrNoAck))
+		})
+	}
+}
+
+// Who finds its order outdated on the way must ask for the newer one.
+func TestATurnIsForOneOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newPermits(t), clustertest.FourVoters(2)
+		n.Cluster.Keeper.Show(*v)
+		err := n.acquireLock(context.Background(), v, func(order.Voter) error {
+			newer := *clustertest.FourVoters(2)
+			newer.Order.Index = 9
+			n.Cluster.Keeper.Show(newer)
+			return errors.New("knows a newer order")
+		})
+		require.ErrorIs(t, err, errBehind)
+	})
+}
+
+func newPermits(t *testing.T) *Permits {
+	return &Permits{Cluster: clustertest.State(t, &verified.View{})}
+}

@@ -1,0 +1,114 @@
+package updates
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Wanted is what the newest order wants of a component on this robot, as the
+// updater's event. It needs the release, and for a rollout the plan; it fetches
+// them if they are not here.
+func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error) {
+	if v.Order == nil {
+		return nil, nil
+	}
+	behind := v.Order.Level > ho.Cluster.Level()
+	if behind && component != manifest.AgentComponent { // else it would be left behind for good
+		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this build reads up to %d: update starling", v.Order.Level, ho.Cluster.Level())}, nil
+	}
+	t := rollout.TargetFor(v.Order, v.Self, component, running)
+	if t.Cause == rollout.Stay {
+		return update.Unwanted{Reason: t.Reason}, nil
+	}
+	if t.Cause == rollout.GoingBack && !v.Halted && ho.Programs.FailedWith(component, t.Release.Digest) { // only another release helps
+		if turn, ok := rollout.Turn(v.Order, v.Self, component); ok {
+			t = turn
+		}
+	}
+	if p, ok := plans.Pinned(v, v.Me(), component, running.Digest); ok && t.Cause != rollout.GoingBack {
+		return update.Unwanted{Reason: text.Clip(p.String(), member.MaxReason)}, nil
+	}
+	if t.Cause == rollout.GoingBack && t.Release.IsZero() {
+		return update.Back{Reason: t.Reason}, nil
+	}
+	if v.Trust == nil {
+		return nil, errors.New("no trust metadata yet")
+	}
+	rel, err := ho.Documents.Release(ctx, v, t.Release)
+	if err != nil {
+		return nil, err
+	}
+	if t.Cause == rollout.CatchingUp && !rel.MayReplace(running) {
+		if rel, err = ho.nextOnTheWay(ctx, v, rel, running, verified.MaxIntermediate); err != nil {
+			return nil, err
+		}
+		t.Release = rel.Ref()
+	}
+	w := update.Wanted{Release: t.Release, MayArm: t.May == rollout.MayArm && (!v.Halted || t.Cause == rollout.GoingBack || planted.Is("ignore-halt")) && v.Alarm == ""}
+	if me := v.Me(); me != nil {
+		w.Variant = rel.For(model.LabelsWithPlatform(me))
+	}
+	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // going back waits for nothing
+		never := false
+		if w.Waits, never = ho.Programs.UnmetNeed(v, rel); never {
+			w.Variant = nil
+		}
+	}
+	switch t.Cause {
+	case rollout.GoingBack:
+		w.Kind = update.Revert
+	case rollout.CatchingUp:
+		w.Kind = update.CatchUp
+	}
+	if r := v.Order.Rollout; r != nil {
+		w.Rollout = r.ID
+		if r.Release.Digest == t.Release.Digest {
+			switch p, err := ho.Documents.Plan(ctx, v, r.Plan); {
+			case err == nil:
+				w.MinHealthy = time.Duration(p.MinHealthySeconds) * time.Second
+				w.HealthyDeadline = time.Duration(p.HealthyDeadlineSeconds) * time.Second
+			case !behind: // else the plan may be of a format that this build cannot read: the usual bounds count
+				return nil, err
+			}
+		}
+	}
+	return w, nil
+}
+
+// nextOnTheWay is the release to take next on the way from running to rel, which cannot
+// replace it directly: the nearest of those that rel names in From, and so on.
+func (ho *Host) nextOnTheWay(ctx context.Context, v *verified.View, rel *manifest.Release, running manifest.Ref, steps int) (*manifest.Release, error) {
+	if rel.MayReplace(running) {
+		return rel, nil
+	}
+	if steps == 0 {
+		return nil, fmt.Errorf("%w: more than %d steps from %s", model.ErrNoWay, verified.MaxIntermediate, running.Version)
+	}
+	for _, version := range rel.From {
+		l, ok := v.Trust.Release(rel.Component, version)
+		if !ok || v.Order.Quarantined(l.Ref.Digest) || l.Ref.Counter <= running.Counter {
+			continue
+		}
+		from, err := ho.Documents.Release(ctx, v, l.Ref)
+		if err != nil {
+			return nil, err
+		}
+		next, err := ho.nextOnTheWay(ctx, v, from, running, steps-1)
+		if err == nil || !errors.Is(err, model.ErrNoWay) {
+			return next, err
+		}
+	}
+	return nil, fmt.Errorf("%w: %s %s can be reached from %v, this robot runs %s", model.ErrNoWay, rel.Component, rel.Version, rel.From, running.Version)
+}

@@ -1,0 +1,50 @@
+package updates
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// AwaitGroup returns when the swarm lets those robots go that switch together with this one, or when
+// there are none: then arm hears the same word again. Until then the robot is ready, as its report
+// says, and its program works on.
+func (pm *Permits) AwaitGroup(ctx context.Context, component string, release manifest.Ref) error {
+	for {
+		v := pm.Cluster.View()
+		if !pm.switchesTogether(v, release) {
+			return nil
+		}
+		voters := v.Electorate.Voters
+		to := voters[pm.voterOrder(len(voters), false)[0]]
+		sealed, err := pm.armRequest(v, component, release, false)
+		if err != nil {
+			return err
+		}
+		if err := pm.askVoter(ctx, v, to, sealed); err == nil {
+			return nil
+		} else if !errors.Is(err, errNotNow) {
+			pm.Log.Debug("asked whether all are ready to switch together", "voter", to.Member, "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(async.Jitter(pm.Cluster.Timing.Retry)):
+		}
+	}
+}
+
+// switchesTogether reports whether the open batch has robots that switch together, this one among them.
+func (pm *Permits) switchesTogether(v *verified.View, release manifest.Ref) bool {
+	if v.Order == nil || v.Halted || v.Alarm != "" || pm.Cluster.Leaving.Load() || planted.Is("out-of-step") || !plans.InOpenBatch(v, release) || v.Order.Rollout.Open.Count() < 2 {
+		return false
+	}
+	p := pm.Plans.Plan(v, v.Order.Rollout)
+	return p != nil && p.Choice.Together.Has(int(v.Self))
+}

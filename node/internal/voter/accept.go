@@ -1,0 +1,173 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// handleProposal takes a decision of another member to the log, if this node leads.
+// Only decisions that carry their own proof are taken, and an operator's word for the next
+// feature level; what the leader's machine proposes by itself is not taken from others.
+func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var p Proposal
+	if err := canonical.DecodeFormat(request, maxProposeBytes, "proposal", 1, &p); err != nil {
+		return nil, err
+	}
+	d, err := rollout.DecodeDecision(p.Decision)
+	if err != nil {
+		return nil, err
+	}
+	a := vt.proposeHere(ctx, peer, d)
+	vt.Log.Info("proposal", "kind", d.Kind, "peer", peer.Short(), "verdict", a.Code, "reason", a.Text)
+	return canonical.Encode(a), nil
+}
+
+func (vt *Voter) proposeHere(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
+	prove := proofOf(d.Kind)
+	if prove == nil && d.Kind != rollout.KindLevel {
+		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("a %s is not taken from others", d.Kind)}
+	}
+	a := Verdict{Format: 1, Code: NotLeader}
+	r := vt.Replica()
+	if r == nil {
+		a.Text = "not a voter"
+		return a
+	}
+	if !r.IsLeader() {
+		l, ok := r.Leader()
+		a.Leader, a.Known, a.Text = l.Member, ok, "not the leader"
+		return a
+	}
+	a.Leader, a.Known = vt.Cluster.View().Self, true
+	if lags(vt.Cluster.View(), r.State(), d.Kind) {
+		a.Text = "leads, but has not got the swarm's trust metadata yet"
+		return a
+	}
+	if d.Kind == rollout.KindLevel { // an operator's node asks, and the leader has what proves it
+		if d, a.Code, a.Text = vt.askedLevel(r.State(), peer, d.Level); d == nil {
+			return a
+		}
+	} else if err := prove(vt.Cluster.View(), d); err != nil { // before anything of it is kept
+		a.Code, a.Text = Refused, text.Clip(err.Error(), 1<<10)
+		return a
+	}
+	if d.Publish != nil {
+		if err := vt.fetchPublished(ctx, r.State(), peer, d.Publish); err != nil {
+			a.Text = text.Clip("leads, but has not got what is to be published: "+err.Error(), 1<<10)
+			return a
+		}
+	}
+	if d.Start != nil { // so that this voter can check what it is to sign
+		if _, err := vt.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err == nil {
+			_, err = vt.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan)
+			if err != nil {
+				vt.Log.Warn("plan not kept", "err", err)
+			}
+		}
+	}
+	d.Time = vt.Cluster.View().Now().Unix()
+	err := r.Propose(ctx, d)
+	var elsewhere consensus.ErrNotLeader
+	switch {
+	case err == nil:
+		a.Code = Applied
+	case errors.As(err, &elsewhere):
+		a.Leader, a.Known, a.Text = elsewhere.Leader.Member, elsewhere.Leader.Server != "", err.Error()
+	case errors.Is(err, rollout.ErrSeen):
+		a.Code, a.Text = Repeated, text.Clip(err.Error(), 1<<10)
+	case errors.Is(err, consensus.ErrRefused):
+		a.Code, a.Text = Refused, text.Clip(err.Error(), 1<<10)
+	default:
+		a.Text = text.Clip(err.Error(), 1<<10)
+	}
+	return a
+}
+
+// fetchPublished brings the documents that a publish names here, from the member that proposes it.
+// Were they with that one alone when the swarm has decided, and it went, nobody could sign the order,
+// and nothing could be decided after it. For what is made against an earlier state nobody is asked:
+// it is refused, however often a member says it again.
+func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from envelope.Key, sealed []byte) error {
+	e, err := envelope.Decode(sealed, envelope.Publish)
+	if err != nil {
+		return err
+	}
+	var w rollout.Publish
+	if err := e.Open(rollout.PublishFormat, &w); err != nil {
+		return err
+	}
+	if w.ExpectTrust != s.Trust.Digest || w.ExpectRoster != s.Roster.Digest {
+		return nil
+	}
+	v := vt.Cluster.View()
+	for _, x := range []struct {
+		kind   join.DocumentKind
+		digest manifest.Digest
+	}{{join.TrustDocument, w.Trust.Digest}, {join.RosterDocument, w.Roster.Digest}} {
+		if x.digest == v.RosterRef.Digest || v.Trust != nil && x.digest == v.Trust.Ref().Digest {
+			continue
+		}
+		if _, err := vt.Cluster.Docs.Get(x.kind, x.digest); err == nil {
+			continue
+		}
+		request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: x.kind, Digest: x.digest})
+		if _, err := vt.Documents.Request(ctx, from, x.kind, x.digest, request); err == nil {
+			continue
+		}
+		if _, err := vt.Documents.Get(ctx, x.kind, x.digest); err != nil { // another one may have it
+			return err
+		}
+	}
+	return nil
+}
+
+// lags reports whether this node cannot judge a start yet: the trust metadata that the
+// swarm goes by is on its way here. The proposer asks again.
+func lags(v *verified.View, s *rollout.State, k rollout.Kind) bool {
+	return k == rollout.KindStart && (v.Trust == nil || v.Trust.Ref().Digest != s.Trust.Digest)
+}
+
+// proofOf checks the signatures that a decision of its kind must carry when it comes from
+// outside; Apply looks at them again. It is nil for what only the leader proposes.
+func proofOf(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
+	signed := func(v *verified.View, data []byte, as envelope.Kind) error {
+		e, err := envelope.Decode(data, as)
+		if err != nil {
+			return err
+		}
+		return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Plan)
+	}
+	switch k {
+	case rollout.KindStart:
+		return func(v *verified.View, d *rollout.Decision) error {
+			if d.Start == nil || v.Trust == nil {
+				return errors.New("a start with nothing in it")
+			}
+			_, err := v.Trust.VerifyRelease(d.Start.Release)
+			return errors.Join(err, signed(v, d.Start.Plan, envelope.Plan), signed(v, d.Start.Intent, envelope.Intent))
+		}
+	case rollout.KindIntent:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Intent, envelope.Intent) }
+	case rollout.KindPublish:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Publish, envelope.Publish) }
+	case rollout.KindReport:
+		return func(v *verified.View, d *rollout.Decision) error {
+			e, err := envelope.Decode(d.Report, envelope.Report)
+			if err != nil {
+				return err
+			}
+			return e.Verify(envelope.TrustScope(v.Root), v.Roles().Report)
+		}
+	}
+	return nil
+}

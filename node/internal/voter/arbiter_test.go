@@ -1,0 +1,135 @@
+package voter
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+)
+
+// A new robot gets no release that the others have thrown out; one that some run, or that few have
+// tried, it gets.
+func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
+	n, v, bad := newVoter(t).arbiter, clustertest.FourVoters(1), manifest.Sum([]byte("1.1")) // six robots
+	sequence := uint64(0)
+	says := func(robot member.Index, runs manifest.Digest, result member.Result) {
+		sequence++
+		n.Health.Merge(&member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: "app", Release: bad, Running: runs, Result: result}, nil)
+	}
+	ask := func() string {
+		return n.thrownOut(v, &order.Armed{Robot: 5, Component: "app", Release: bad, Empty: true})
+	}
+	require.Empty(t, ask())
+	for i := range member.Index(3) {
+		says(i, manifest.Digest{}, member.Failed)
+	}
+	require.Empty(t, ask(), "half of them may be unlike the others")
+	says(3, manifest.Digest{}, member.Failed)
+	require.Equal(t, "4 robots went back from this release, and none runs it: take it back, or ship a better one", ask())
+	says(4, bad, member.Good)
+	require.Empty(t, ask(), "it is good for somebody")
+}
+
+func TestAFewCatchUpAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
+		n.catchups.at = map[member.Index]time.Time{}
+		ask := func(i member.Index) string { return n.mayCatchUp(v, &order.Armed{Robot: i, Component: "app"}) }
+		const wait = "2 robots are between two releases already; wait"
+		require.Empty(t, ask(0))
+		require.Empty(t, ask(0), "it asks again")
+		n.say(4, 1, "maps", member.Trial)
+		require.Equal(t, wait, ask(5), "another voter has let one go")
+		n.say(4, 2, "maps", member.Committed)
+		require.Empty(t, ask(5))
+		require.Equal(t, wait, ask(2))
+		n.catchups.leave(5)
+		require.Empty(t, ask(2))
+		time.Sleep(catchUpFor + time.Second)
+		require.Empty(t, ask(5), "nobody waits for ever")
+	})
+}
+
+// say lets a node hear a report.
+func (n *arbiter) say(robot member.Index, sequence uint64, component string, p member.Phase) {
+	h := &member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: component, Phase: p}
+	n.Health.Merge(h, nil)
+	n.voterLock.heard(h)
+}
+
+func TestVotersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
+		ask := func(robot member.Index, component string, sequence uint64) string {
+			return n.grantLock(v, &order.Armed{Robot: robot, Component: component, Sequence: sequence})
+		}
+		const wait = "waiting: deciding robot r1 is updating"
+		require.Empty(t, ask(1, "app", 10))
+		require.Empty(t, ask(1, "app", 11), "it asks again")
+		require.Equal(t, wait, ask(2, "app", 20))
+		require.Equal(t, wait, ask(3, "app", 30), "this one too")
+		require.Empty(t, ask(5, "app", 50), "it does not vote")
+		require.Empty(t, n.grantLock(v, &order.Armed{Robot: 2, Component: "app", Empty: true}), "nothing of it would be missing")
+
+		n.say(1, 11, "app", member.Staged)
+		require.Equal(t, wait, ask(2, "app", 20), "a report from before it asked says nothing")
+		n.say(1, 12, "app", member.Armed)
+		n.say(1, 13, "maps", member.Committed)
+		require.Equal(t, wait, ask(2, "app", 20), "another component is at rest")
+		n.say(1, 14, "app", member.Trial)
+		n.voterLock.granted = map[lockHolder]lockGrant{} // as after a restart
+		require.Equal(t, wait, ask(2, "app", 20), "its report says that it is on trial")
+		n.say(1, 15, "app", member.Reverting)
+		require.Equal(t, wait, ask(2, "app", 20))
+		n.say(1, 16, "app", member.Reverted)
+		require.Empty(t, ask(2, "app", 20))
+		require.Contains(t, ask(1, "app", 16), "deciding robot r2 is updating")
+
+		time.Sleep(lockedFor + time.Second)
+		require.Empty(t, ask(1, "app", 16), "nobody waits for ever")
+		n.voterLock.heard(&member.Health{Robot: 1, Component: "app", Phase: member.Trial, Sequence: 17, Leaving: true})
+		require.Empty(t, ask(4, "app", 40), "one that is switched off is not waited for")
+	})
+}
+
+// A voter that was switched on a moment ago, and has heard no leader, lets no robot switch: its
+// log, or another's, may hold what changes the batch. It does not wait for a leader for ever.
+func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}
+		n, v, robot := newVoter(t).arbiter, clustertest.FourVoters(1), clustertest.NewKey(t)
+		v.Swarm, v.Key = "s", n.Cluster.Key()
+		v.Order.Electorate.Voters[0].Key = n.Cluster.Key()
+		v.Roster.Members[5].Key = envelope.KeyOf(robot)
+		v.Order.Index, v.Order.Rollout = 7, &order.Rollout{Component: "app", Status: order.Running, Open: []byte{1 << 5}, Release: release}
+		n.Cluster.Keeper.Show(*v)
+		ask := func(empty bool) *order.Ack {
+			a := &order.Armed{
+				Format: order.ArmFormat, Robot: 5, Index: 7, Order: v.Order.Digest(), Component: "app", Release: release.Digest, Empty: empty,
+			}
+			sealed := a.Seal("s").Sign(robot)
+			answer, err := n.handle(t.Context(), envelope.KeyOf(robot), sealed.Encode())
+			require.NoError(t, err)
+			ack, err := order.OpenAck(answer, "s", v.Electorate.Voters[0], sealed.Digest())
+			require.NoError(t, err)
+			return ack
+		}
+		require.True(t, ask(true).OK, "nothing runs yet that could be missing")
+		early := ask(false)
+		require.False(t, early.OK)
+		require.Zero(t, early.Index, "the robot takes it to be behind, and asks again")
+		require.Equal(t, n.Cluster.Timing.Call/2, time.Since(n.Cluster.Started))
+		for time.Since(n.Cluster.Started) < electionTime*n.Cluster.Timing.Heartbeat {
+			early = ask(false)
+		}
+		require.True(t, early.OK, early.Reason)
+		require.LessOrEqual(t, time.Since(n.Cluster.Started), electionTime*n.Cluster.Timing.Heartbeat+time.Second)
+	})
+}

@@ -1,0 +1,127 @@
+package voter
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// leaderLevels is what the leader judges the level by; nil while it has not got the swarm's roster.
+func (vt *Voter) leaderLevels(s *rollout.State) *levels {
+	v := vt.Cluster.View()
+	if v.Roster == nil || v.RosterRef != s.Roster {
+		return nil
+	}
+	l := vt.levelState(v, s.Level, &s.Electorate, true)
+	if s.Rollout != nil && !s.Rollout.Status.Final() {
+		l.rollout = s.Rollout.ID
+	}
+	return l
+}
+
+// raiseLevel proposes the next feature level if that may be without being asked, as the leader.
+// What Apply would refuse is not proposed.
+func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
+	s := r.State()
+	if s.Level >= vt.Cluster.Level() {
+		return
+	}
+	l := vt.leaderLevels(s)
+	if l == nil {
+		return
+	}
+	d, ok := l.decide(false)
+	if !ok {
+		return
+	}
+	d.Time = vt.Cluster.View().Now().Unix()
+	err := s.Clone().Apply(s.Index+1, d)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, reseatFor*vt.Cluster.Timing.Heartbeat)
+		defer cancel()
+		err = r.Propose(ctx, d)
+	}
+	if err != nil {
+		vt.Log.Warn("feature level not raised, trying again", "level", d.Level, "err", err)
+		return
+	}
+	vt.Log.Info("feature level raised", "level", d.Level)
+}
+
+// askedLevel is the decision for a level that peer asks for, or the answer if there is none. The
+// word counts as that of an operator's node: a captured one could do no worse than a captured
+// leader, which is delay.
+func (vt *Voter) askedLevel(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
+	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
+		return nil, Refused, "only an operator's node may ask for a feature level"
+	}
+	l := vt.leaderLevels(s)
+	if l == nil {
+		return nil, NotLeader, "leads, but has not got the newest list of members yet"
+	}
+	return l.ask(level)
+}
+
+// announcedLevels is what this node has heard of all members' levels.
+func (vt *Voter) announcedLevels(v *verified.View) map[member.Index]announcedLevel {
+	out := map[member.Index]announcedLevel{}
+	for _, r := range vt.Health.All() {
+		if a := out[r.Robot]; a.report == nil || a.report.Sequence < r.Sequence {
+			out[r.Robot] = announcedLevel{report: &r}
+		}
+	}
+	for i, m := range vt.Cluster.Members() {
+		if a := out[i]; m.State == gossip.Alive {
+			a.gossip = uint(m.Meta.Level)
+			out[i] = a
+		}
+	}
+	a := out[v.Self]
+	a.gossip = vt.Cluster.Level()
+	out[v.Self] = a
+	return out
+}
+
+// FeatureLevel is how the level of the newest order stands, seen from here.
+func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
+	if v.Order == nil || v.Roster == nil || v.Order.Level >= vt.Cluster.Level() {
+		return nil
+	}
+	l := vt.levelState(v, v.Order.Level, v.Electorate, v.Votes())
+	if r := v.Order.Rollout; r != nil && !r.Status.Final() {
+		l.rollout = r.ID
+	}
+	if v.Order.Component(manifest.AgentComponent) != nil {
+		l.early = agentProves(vt.History.Since(0), time.Now())
+	}
+	return l.view()
+}
+
+// agentProves is until when the last rollout of an agent counts as new; zero if none does.
+func agentProves(history []model.Event, now time.Time) time.Time {
+	for _, e := range slices.Backward(history) {
+		if until := e.Time.Add(offerAfter); e.Kind == model.OrderEvent && e.Component == manifest.AgentComponent && now.Before(until) {
+			return until
+		}
+	}
+	return time.Time{}
+}
+
+// levelState is what this node judges a swarm by that is at a level.
+func (vt *Voter) levelState(v *verified.View, swarm uint, voters *order.Electorate, signed bool) *levels {
+	return &levels{
+		swarm: swarm, build: vt.Cluster.Level(), roster: v.Roster, voters: voters, said: vt.announcedLevels(v), signed: signed,
+		unasked: cmp.Or(vt.Cluster.MaxAutoLevel, MaxAutoLevel), silent: vt.Absences.LongOffline(v.Now()),
+	}
+}

@@ -1,0 +1,99 @@
+package voter
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+)
+
+const (
+	// SampleProtocol brings a voter's rollout.Question to a robot, and its signed rollout.Sample back.
+	SampleProtocol   = "/starling/sample/1"
+	MaxQuestionBytes = 128
+	// pollWidth is how many robots are asked at a time: each may cost a handshake, on a shared radio.
+	pollWidth = 8
+)
+
+type SampleRequest struct {
+	Format   uint             `cbor:"0,keyasint"`
+	Question rollout.Question `cbor:"1,keyasint"`
+}
+
+// poll brings the samples that comparisons wait for into the log, while this voter leads.
+func (vt *Voter) poll(ctx context.Context, r *consensus.Replica, due <-chan struct{}) {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+			if again != nil { // who has just not answered is not asked at each decision
+				continue
+			}
+		case <-again:
+		}
+		again = nil
+		for _, p := range r.State().Polls() {
+			vt.pollOnce(ctx, r, p)
+		}
+		if len(r.State().Polls()) > 0 {
+			again = time.After(async.Jitter(2 * vt.Cluster.Timing.Retry))
+		}
+	}
+}
+
+// pollOnce asks each robot of a poll, and proposes the answers that hold.
+func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.Poll) {
+	robots := p.Robots.All()
+	answers := make([][]byte, len(robots))
+	var g errgroup.Group
+	g.SetLimit(pollWidth)
+	for i, robot := range robots {
+		g.Go(func() (err error) {
+			if answers[i], err = vt.askSample(ctx, member.Index(robot), p.Question); err != nil {
+				vt.Log.Debug("metrics not sent", "member", robot, "err", err)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // its functions return nil
+	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindSample, Time: vt.Cluster.View().Now().Unix()}
+	for i, sealed := range answers {
+		if sealed == nil {
+			continue
+		}
+		if err := r.State().CheckSample(member.Index(robots[i]), sealed); err != nil {
+			vt.Log.Warn("metrics not taken", "member", robots[i], "err", err)
+			continue
+		}
+		d.Observe = append(d.Observe, sealed)
+	}
+	if len(d.Observe) == 0 {
+		return
+	}
+	if err := r.Propose(ctx, d); err != nil && ctx.Err() == nil {
+		vt.Log.Debug("proposal came to nothing", "err", err)
+	}
+}
+
+// askSample does not ask whom gossip holds gone: each would keep the others waiting.
+func (vt *Voter) askSample(ctx context.Context, robot member.Index, q rollout.Question) ([]byte, error) {
+	v, request := vt.Cluster.View(), canonical.Encode(SampleRequest{rollout.SampleFormat, q})
+	if robot == v.Self {
+		return vt.RPC.Dispatch(ctx, vt.Cluster.Key(), SampleProtocol, request)
+	}
+	if m, ok := vt.Cluster.Gossip.Lookup(robot); !ok || m.State > gossip.Suspect {
+		return nil, fmt.Errorf("%s is not within reach", v.NameOf(robot))
+	}
+	return vt.RPC.Call(ctx, v.KeyOf(robot), SampleProtocol, request, envelope.MaxBytes(envelope.Sample))
+}

@@ -1,0 +1,69 @@
+package voter
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+)
+
+// raftStreams connects a Replica with other voters over the control host.
+type raftStreams struct {
+	control  *p2p.Host
+	accepted chan *p2p.Stream // from acceptRaft to Accept; unbuffered: a stream that nobody takes is reset
+	done     chan struct{}    // closed by Close
+	once     chan struct{}    // holds one token, taken by the first Close
+}
+
+func newRaftStreams(control *p2p.Host) *raftStreams {
+	s := &raftStreams{control: control, accepted: make(chan *p2p.Stream), done: make(chan struct{}), once: make(chan struct{}, 1)}
+	s.once <- struct{}{}
+	return s
+}
+
+// Dial connects to the voter with this key.
+func (s *raftStreams) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
+	return s.control.Open(ctx, to, raftProtocol)
+}
+
+// Accept waits for a voter's connection.
+func (s *raftStreams) Accept() (net.Conn, envelope.Key, error) {
+	select {
+	case c := <-s.accepted:
+		return c, c.Peer(), nil
+	case <-s.done:
+		return nil, envelope.Key{}, net.ErrClosed
+	}
+}
+
+// Close ends Accept.
+func (s *raftStreams) Close() error {
+	select {
+	case <-s.once:
+		close(s.done)
+	default:
+	}
+	return nil
+}
+
+// acceptRaft hands a voter's stream to the replica that runs now, if one does.
+func (vt *Voter) acceptRaft(ctx context.Context, c *p2p.Stream) {
+	s := vt.streams.Load()
+	if s == nil {
+		vt.RPC.Reset(c)
+		return
+	}
+	t := time.NewTimer(vt.Cluster.Timing.Call)
+	defer t.Stop()
+	select {
+	case s.accepted <- c:
+	case <-s.done:
+		vt.RPC.Reset(c)
+	case <-t.C:
+		vt.RPC.Reset(c)
+	case <-ctx.Done():
+		vt.RPC.Reset(c)
+	}
+}

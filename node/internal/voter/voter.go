@@ -1,0 +1,430 @@
+// Package voter runs a node's Raft replica and everything that only a voter does. It checks and signs
+// orders, accepts proposals, replaces dead voters, raises the feature level, and permits robots to
+// switch releases. Proposer is the client side of proposals, and works on every node.
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/electorate"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	raftProtocol   = "/starling/raft/1"
+	signProtocol   = "/starling/sign/1"
+	accuseProtocol = "/starling/accuse/1"
+	// ArmProtocol carries a robot's request for permission to switch.
+	ArmProtocol = "/starling/arm/1"
+	// ProposeProtocol carries a Proposal.
+	ProposeProtocol = "/starling/propose/1"
+)
+
+// Documents fetches the documents that a voter needs to check a decision. documents.Fetcher
+// implements it.
+type Documents interface {
+	Want(join.DocumentKind, manifest.Digest) bool
+	Get(context.Context, join.DocumentKind, manifest.Digest) ([]byte, error)
+	Request(ctx context.Context, from envelope.Key, k join.DocumentKind, d manifest.Digest, request []byte) ([]byte, error)
+	StoreRolloutDocuments(v *verified.View, release, plan []byte) error
+}
+
+// Config holds the dependencies of a Voter.
+type Config struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Absences  *discovery.Absences
+	Documents Documents
+	Syncer    *metadata.Syncer
+	Plans     *plans.Tracker
+	Health    *reports.Table
+	History   *history.Log
+	Log       *slog.Logger
+}
+
+// A Voter is a node's voter role. Every node has one. It runs a replica only while the node has a seat
+// or is invited to one.
+type Voter struct {
+	Config
+	Audit    *recorder.Recorder     // set before the node is ready
+	Serving  atomic.Pointer[string] // the Raft server ID of the replica, or nil
+	Liveness *electorate.Liveness
+	Renewal  Renewal
+
+	arbiter     *arbiter
+	accusations *accusations
+	replica     atomic.Pointer[consensus.Replica]
+	streams     atomic.Pointer[raftStreams]
+	reports     chan rollout.Reported // for the leader's controller; robots resend dropped reports
+	news        *async.Broadcast      // Serving or seating has changed
+	settled     atomic.Bool           // the voter knows which order is the newest
+	seating     seating
+	endorsing   chan struct{} // full while the voter considers a change of voters
+
+	// Used by Run only.
+	swept    uint64          // logs of generations before this one are removed
+	sweptFor manifest.Digest // the genesis of swept
+	damaged  int             // consecutive failures of the replica on its directory
+}
+
+// New returns a Voter without a replica.
+func New(cfg Config) *Voter {
+	vt := &Voter{
+		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.AskShare),
+		accusations: &accusations{Cluster: cfg.Cluster, History: cfg.History, Log: cfg.Log},
+		reports:     make(chan rollout.Reported, 256), news: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
+	}
+	vt.arbiter = newArbiter(vt)
+	return vt
+}
+
+// Protocols lists the protocols that the Voter serves.
+func (vt *Voter) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: raftProtocol, VotersOnly: true, Stream: vt.acceptRaft},
+		{Name: signProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxSignedBatch, Handler: vt.handleSignature},
+		{Name: seatProtocol, MaxRequest: maxSeatBytes, Handler: vt.handleSeat},
+		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handle},
+		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handle},
+		// Not idempotent: the second copy of a proposal would be refused as a repetition.
+		{Name: ProposeProtocol, MaxRequest: maxProposeBytes, Handler: vt.handleProposal},
+		{Name: renewProtocol, MaxRequest: maxRenewBytes, Handler: vt.handleRenewal},
+	}
+}
+
+// Replica returns the running replica, or nil.
+func (vt *Voter) Replica() *consensus.Replica { return vt.replica.Load() }
+
+// IsLeader reports whether this node is the Raft leader.
+func (vt *Voter) IsLeader() bool {
+	r := vt.Replica()
+	return r != nil && r.IsLeader()
+}
+
+// Recheck makes the replica check again whether it can sign. Call it when a document has arrived.
+func (vt *Voter) Recheck() {
+	if r := vt.Replica(); r != nil {
+		r.Recheck()
+	}
+}
+
+// Observe passes a new health report to the arbiter and to the leader's controller.
+func (vt *Voter) Observe(h *member.Health, sealed []byte) {
+	vt.arbiter.voterLock.heard(h)
+	if h.Phase == member.Committed || h.Phase == member.Reverted {
+		vt.arbiter.catchups.leave(h.Robot)
+	}
+	select {
+	case vt.reports <- rollout.Reported{Health: h, Sealed: sealed}:
+	default: // only a leader reads the channel
+		select {
+		case <-vt.reports:
+		default:
+		}
+	}
+}
+
+// maxSignedBatch bounds one push of signatures.
+const maxSignedBatch = consensus.MaxSignedBytes
+
+// HasSeat reports whether a member may speak the voters' protocols: it has a seat
+// in the newest certified electorate, or in the state that this voter has applied.
+func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
+	if v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0 {
+		return true
+	}
+	r := vt.Replica()
+	return r != nil && r.State().Electorate.Seat(m.Key) >= 0
+}
+
+// Run runs a replica whenever this node has a seat, or is to get one.
+func (vt *Voter) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		next, v := vt.news.Next(), vt.Cluster.View()
+		vt.RemoveOldLogs(v)
+		server, _ := vt.serverID(v)
+		if server == "" {
+			select {
+			case <-ctx.Done():
+			case <-v.Superseded:
+			case <-next:
+			}
+			continue
+		}
+		began := time.Now()
+		err := vt.runReplica(ctx, v, server)
+		if err == nil || ctx.Err() != nil || vt.failed(v, server, err, time.Since(began)) {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(async.Jitter(vt.Cluster.Timing.Retry)):
+		}
+	}
+	return nil
+}
+
+// runReplica runs a replica under server until the seat, the invitation to it or the
+// generation ends.
+func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string) error {
+	dir := vt.LogDir(v)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	streams, applied := newRaftStreams(vt.RPC.Control), make(chan []byte, appliedDepth)
+	r, err := consensus.New(consensus.Config{
+		Dir: dir, Key: vt.Cluster.PrivateKey, Self: v.Self, Server: server,
+		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v),
+		Streams: streams, Checker: vt.check, Push: vt.pushSignature, Heartbeat: vt.Cluster.Timing.Heartbeat, Log: vt.Log,
+		Applied: func(index uint64, decision []byte) {
+			vt.Audit.Applied(v.Generation(), index, decision)
+			select {
+			case applied <- decision:
+			default:
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	vt.streams.Store(streams)
+	vt.replica.Store(r)
+	vt.Liveness.Reset()
+	vt.Serving.Store(&server)
+	vt.news.Wake()
+	vt.Log.Info("runs a voter's replica", "generation", v.Generation(), "server", server, "votes", v.Votes())
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return r.Run(ctx) })
+	g.Go(func() error { return vt.exchangeOrders(ctx, r) })
+	g.Go(func() error { return vt.keepAppliedStarts(ctx, r, applied) })
+	g.Go(func() error { return vt.lead(ctx, r) })
+	g.Go(func() error { return vt.tend(ctx, r) })
+	g.Go(func() error {
+		defer cancel()
+		return vt.watchSeat(ctx, v, server)
+	})
+	err = g.Wait()
+	vt.Serving.Store(nil)
+	vt.replica.Store(nil)
+	vt.streams.Store(nil)
+	return errors.Join(err, r.Close())
+}
+
+func KnownOrders(v *verified.View) []order.Proven {
+	out := append([]order.Proven(nil), v.Chain...)
+	if v.Proven.Certificate != nil {
+		out = append(out, v.Proven)
+	}
+	return out
+}
+
+// exchangeOrders takes certified orders to the keeper, and what the keeper learnt from
+// others to the replica.
+func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error {
+	for {
+		if p := r.Certified(); p.Certificate != nil && vt.Cluster.View().Pointer().Before(p.Order.Pointer()) {
+			reply := &join.MetaReply{Chain: verified.EncodeProofs(r.Chain()...), Order: verified.EncodeProofs(p)}
+			if err := vt.Cluster.Keeper.Offer(ctx, reply); err != nil && ctx.Err() == nil {
+				vt.Log.Error("certified order not kept", "err", err)
+			}
+		}
+		v := vt.Cluster.View()
+		if v.Proven.Certificate != nil && r.Certified().Order.Pointer().Before(v.Pointer()) {
+			for _, p := range KnownOrders(v) { // changes of voters first: the newest may be of voters unknown there
+				if err := r.AddCertified(p); err != nil {
+					vt.Log.Debug("certified order not taken", "err", err)
+				}
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.NewCertificate():
+		case <-v.Superseded:
+			r.Recheck()
+		}
+	}
+}
+
+// pushSignature hands one of our signatures to another voter.
+func (vt *Voter) pushSignature(ctx context.Context, to order.Voter, s consensus.SignedStatement) error {
+	_, err := vt.RPC.Call(ctx, to.Key, signProtocol, s.Encode(), 16)
+	return err
+}
+
+// handleSignature takes another voter's signature.
+func (vt *Voter) handleSignature(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	s, err := consensus.DecodeSigned(request)
+	if err != nil {
+		return nil, err
+	}
+	r := vt.Replica()
+	if r == nil {
+		return nil, model.ErrStarting
+	}
+	err = r.AddSignature(peer, s)
+	vt.accusations.collect(r)
+	return nil, err
+}
+
+// lead proposes while this node leads.
+func (vt *Voter) lead(ctx context.Context, r *consensus.Replica) error {
+	for {
+		if r.IsLeader() {
+			vt.Log.Info("leads", "term", r.Term())
+			vt.History.Record(model.Event{Kind: "leader", Member: string(vt.Cluster.ID()), Text: fmt.Sprintf("leads since term %d", r.Term())})
+			vt.History.NotifyChange()
+			if err := vt.runController(ctx, r); err != nil {
+				return err
+			}
+			vt.History.NotifyChange()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.Changed():
+		}
+	}
+}
+
+// runController runs a Controller until leadership is lost.
+func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error {
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	pollCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	polls := make(chan struct{}, 1) // merged: a comparison waits for samples
+	polling.Go(func() { vt.poll(pollCtx, r, polls) })
+	c := rollout.NewController()
+	var seen *rollout.State
+	results := make(chan error, 8) // of proposals under way; as many at most
+	flying := 0
+	do := func(e rollout.Event) {
+		for _, d := range c.Step(vt.Cluster.View().Now(), e) {
+			if flying == cap(results) {
+				return // the controller asks again
+			}
+			flying++
+			go func() { results <- r.Propose(ctx, &d) }()
+		}
+	}
+	do(rollout.StateChanged{State: r.State()})
+	for _, rep := range vt.Health.All() {
+		do(rollout.Reported{Health: &rep.Health, Sealed: rep.Sealed})
+	}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for r.IsLeader() {
+		if s := r.State(); s != seen {
+			seen = s
+			do(rollout.StateChanged{State: s})
+			if len(s.Polls()) > 0 {
+				async.Signal(polls)
+			}
+		}
+		if at := c.Deadline(); !at.IsZero() {
+			timer.Reset(max(time.Until(at), time.Millisecond))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.Changed():
+		case rep := <-vt.reports:
+			do(rep)
+		case err := <-results:
+			flying--
+			if err != nil && ctx.Err() == nil {
+				vt.Log.Debug("proposal came to nothing", "err", err)
+			}
+		case <-timer.C:
+			do(rollout.Tick{})
+		}
+	}
+	return nil
+}
+
+// Leader is who leads: by raft if this node votes, else by what members say of
+// themselves.
+func (vt *Voter) Leader(v *verified.View, there map[member.Index]gossip.Member) (member.Index, bool) {
+	if r := vt.Replica(); r != nil {
+		l, ok := r.Leader()
+		return l.Member, ok
+	}
+	for _, seat := range v.Electorate.Voters {
+		if g, ok := there[seat.Member]; ok && g.State == gossip.Alive && g.Meta.Flags&gossip.FlagLeader != 0 {
+			return seat.Member, true
+		}
+	}
+	return 0, false
+}
+
+// Leads reports whether this node's replica leads, and in which raft term. It is
+// the replica's own word, not what gossip says.
+func (vt *Voter) Leads() (term uint64, leads bool) {
+	r := vt.Replica()
+	if r == nil {
+		return 0, false
+	}
+	term = r.Term()
+	return term, r.IsLeader() && r.Term() == term // it may have stepped down in between
+}
+
+func (vt *Voter) Ping(ctx context.Context) error {
+	if r := vt.Replica(); r != nil {
+		return r.Ping(ctx)
+	}
+	return nil
+}
+
+// appliedDepth bounds the log entries that wait for keepAppliedStarts. Further ones are dropped,
+// and the voter then requests their documents from other members.
+const appliedDepth = 16
+
+// keepAppliedStarts stores the release and the plan that a start carries in the Raft log. A follower
+// needs the release to sign the order, and would otherwise request it from another member.
+func (vt *Voter) keepAppliedStarts(ctx context.Context, r *consensus.Replica, applied <-chan []byte) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case entry := <-applied:
+			d, err := rollout.DecodeDecision(entry)
+			if err == nil && d.Start != nil {
+				err = vt.Documents.StoreRolloutDocuments(vt.Cluster.View(), d.Start.Release, d.Start.Plan)
+				r.Recheck()
+			}
+			if err != nil {
+				vt.Log.Debug("documents of a log entry not stored", "err", err)
+			}
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/status"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// snapshot collects the input of package status, without the details of rollouts.
+func (n *Node) snapshot() *status.Snapshot {
+	c := n.cluster
+	s := &status.Snapshot{Now: time.Now(), Started: c.Started, View: c.ReadyView(), OperatorNode: c.OperatorNode, Level: c.Level()}
+	if s.View == nil {
+		return s
+	}
+	s.Members, s.LeftUnheard, s.Health = c.Members(), c.Gossip.LeftUnheard, n.reports.Health
+	s.Release, s.Served = c.Releases.Get, n.transfer.Exchange.Stats
+	if s.View.Electorate != nil {
+		s.Leader, s.LeaderKnown = n.voter.Leader(s.View, s.Members)
+	}
+	return s
+}
+
+// rolloutSnapshot is snapshot with all fields. It starts a fetch of the plans that are missing.
+func (n *Node) rolloutSnapshot() *status.Snapshot {
+	s := n.snapshot()
+	v := s.View
+	if v == nil {
+		return s
+	}
+	s.Events, s.Concurrent, s.PlanLimits = n.history.All(), n.transfer.Plans.ConcurrentViews(v), n.transfer.PlanLimits()
+	if r := n.voter.Replica(); r != nil {
+		s.State, s.Term = r.State(), r.Term()
+	}
+	if v.Electorate == nil {
+		s.Bootstrap = n.admin.DescribeBootstrap(v, s.Members)
+	}
+	s.HasComponents, s.Gates = len(n.programs.Components) > 0, map[string]install.GateState{}
+	for _, r := range n.programs.Visible() {
+		s.Gates[r.Name()] = r.Gate().State()
+	}
+	s.Plans = map[manifest.Digest]*rollout.Plan{}
+	for _, v := range append([]*verified.View{v}, s.Concurrent...) {
+		if v.Order == nil || v.Order.Rollout == nil {
+			continue
+		}
+		r := v.Order.Rollout
+		if s.Plans[r.Plan] = n.transfer.Plans.Plan(v, r); s.Plans[r.Plan] == nil && v.Order.Level >= rollout.ChoiceLevel {
+			n.documents.Want(join.PlanDocument, r.Plan) // it lists the robots that take part
+		}
+	}
+	return s
+}
+
+// machine collects the local state for Status.
+func (n *Node) machine(s *status.Snapshot) *status.Machine {
+	c, v := n.cluster, s.View
+	m := &status.Machine{
+		Key: c.Key(), Dir: n.cfg.Dir, Warnings: n.cfg.Warnings,
+		Components: n.programs.Views(), Transfer: n.transfer.View(), LastEvent: n.history.LastNumber(),
+	}
+	if v == nil {
+		m.Joining = &status.Joining{Invite: n.cfg.Invite, WaitReason: n.joiner.WaitReason(), Queued: n.joiner.Queued.Load()}
+		m.Joining.Membership, m.Joining.Err = c.Dir.Membership() // from disk, because Run may be writing the field
+		return m
+	}
+	m.Address, _ = n.discovery.Self(v)
+	m.Host, m.NoNetwork, m.DisplacedPorts = n.discovery.Host(), n.discovery.HasNoNetwork(), n.discovery.Ports.Displaced
+	if m.Alone = c.MissesMembers(v, false); m.Alone {
+		for _, a := range c.Gossip.Attempts() {
+			m.Unreachable = append(m.Unreachable, rpc.WhyUnreachable(a.Err))
+		}
+	}
+	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.Clones.Recent()
+	if v.Order != nil {
+		q := s.Quorum()
+		m.Leaderless, m.FeatureLevel = n.leaderless.Observe(&q, s.Now), n.voter.FeatureLevel(v)
+		m.RosterPending = c.Docs.MadeFrom(v.Roster, v.RosterRef, v.Order.Roster)
+	}
+	m.InvalidOperatorKey = c.OperatorNode && !n.admin.KeyIsValid(v)
+	m.WriteError, m.SpaceError = n.history.WriteErrorText(), store.Admit(n.cfg.Dir, 1, n.cfg.ReserveBytes)
+	m.ReserveLeft, m.ReserveUsed = n.reserve.Used()
+	m.Breaches, m.FailingSources = n.metrics.Board.Troubles(s.Now)
+	return m
+}

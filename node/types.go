@@ -1,0 +1,191 @@
+package node
+
+import (
+	"github.com/starling-swarm/starling/node/internal/admin"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/network"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/storage"
+	"github.com/starling-swarm/starling/node/internal/transfer"
+)
+
+// The types and constants of the API are defined by the services that use them.
+
+// The network of a node.
+type (
+	LocalNetwork  = network.LocalNetwork
+	MobileNetwork = network.MobileNetwork
+	Neighbour     = network.Neighbour
+	Network       = network.Network
+	OSNetwork     = network.OSNetwork
+)
+
+// The status of a node and its swarm.
+type (
+	ComponentView     = model.ComponentView
+	Condition         = model.Condition
+	CongestionControl = model.CongestionControl
+	CongestionReason  = model.CongestionReason
+	Event             = model.Event
+	Explanation       = model.Explanation
+	GateView          = model.GateView
+	LeaseView         = model.LeaseView
+	LevelView         = model.LevelView
+	LevelWait         = model.LevelWait
+	LinkRate          = model.LinkRate
+	MemberCounts      = model.MemberCounts
+	NodeView          = model.NodeView
+	Nodes             = model.Nodes
+	OrderView         = model.OrderView
+	PeerFaults        = model.PeerFaults
+	PlanTransfer      = model.PlanTransfer
+	Quorum            = model.Quorum
+	ReleaseName       = model.ReleaseName
+	ReleaseView       = model.ReleaseView
+	Releases          = model.Releases
+	ReportView        = model.ReportView
+	RolloutCounts     = model.RolloutCounts
+	RolloutDetail     = model.RolloutDetail
+	RolloutView       = model.RolloutView
+	Rollouts          = model.Rollouts
+	RunsOn            = model.RunsOn
+	Seed              = model.Seed
+	Self              = model.Self
+	Status            = model.Status
+	SwarmComponent    = model.SwarmComponent
+	Transfer          = model.Transfer
+	TrustView         = model.TrustView
+	Voter             = model.Voter
+	Warning           = model.Warning
+)
+
+// Requests to the components of a robot.
+type (
+	GateRequest    = programs.GateRequest
+	ProgramRequest = programs.ProgramRequest
+)
+
+// Conditions for downloads.
+type (
+	ConditionView     = transfer.ConditionView
+	Conditions        = transfer.Conditions
+	ConditionsRequest = transfer.ConditionsRequest
+)
+
+// The result of a freeze.
+type (
+	Halting = metadata.Halting
+)
+
+// The result of Reach.
+type (
+	Reached = discovery.Reached
+)
+
+// Administration of a swarm.
+type (
+	Handover       = admin.Handover
+	Heir           = admin.Heir
+	InviteRequest  = admin.InviteRequest
+	Publication    = admin.Publication
+	ReplaceRequest = admin.ReplaceRequest
+	Replacement    = admin.Replacement
+	Revocation     = admin.Revocation
+	Succession     = admin.Succession
+	Successors     = admin.Successors
+)
+
+// Stored images.
+type (
+	CheckedImage = storage.CheckedImage
+	Collected    = storage.Collected
+	Exporting    = storage.Exporting
+	Import       = storage.Import
+	PackView     = storage.PackView
+	Packs        = storage.Packs
+	StoreCheck   = storage.StoreCheck
+	StoreView    = storage.StoreView
+	StoredImage  = storage.StoredImage
+	Watermark    = storage.Watermark
+	Work         = storage.Work
+	Works        = storage.Works
+)
+
+// Queries to members.
+type (
+	Course          = diagnostics.Course
+	CourseMetric    = diagnostics.CourseMetric
+	CourseStage     = diagnostics.CourseStage
+	EvidencePiece   = diagnostics.EvidencePiece
+	EvidenceRequest = diagnostics.EvidenceRequest
+	Facts           = diagnostics.Facts
+	Link            = diagnostics.Link
+	Links           = diagnostics.Links
+	LogLine         = diagnostics.LogLine
+	LogPage         = diagnostics.LogPage
+	Logs            = diagnostics.Logs
+	LogsRequest     = diagnostics.LogsRequest
+	Measure         = diagnostics.Measure
+	MetricDay       = diagnostics.MetricDay
+	MetricTrouble   = diagnostics.MetricTrouble
+	MetricView      = diagnostics.MetricView
+	MetricsView     = diagnostics.MetricsView
+	OwnLink         = diagnostics.OwnLink
+	OwnProbe        = diagnostics.OwnProbe
+	OwnProgram      = diagnostics.OwnProgram
+	OwnView         = diagnostics.OwnView
+	PiecesView      = diagnostics.PiecesView
+	RobotRoom       = diagnostics.RobotRoom
+	Room            = diagnostics.Room
+)
+
+// Constants. The package that defines each one documents it.
+const (
+	Charging              = model.Charging
+	CollectedSchema       = model.CollectedSchema
+	ConditionsSchema      = model.ConditionsSchema
+	CongestionDenied      = model.CongestionDenied
+	CongestionFailed      = model.CongestionFailed
+	CongestionMissing     = model.CongestionMissing
+	CongestionUnsupported = model.CongestionUnsupported
+	ExplainSchema         = model.ExplainSchema
+	GateSchema            = model.GateSchema
+	Idle                  = model.Idle
+	LinksSchema           = model.LinksSchema
+	NodesSchema           = model.NodesSchema
+	PacksSchema           = model.PacksSchema
+	ReachSchema           = model.ReachSchema
+	ReleasesSchema        = model.ReleasesSchema
+	RolloutDetailSchema   = model.RolloutDetailSchema
+	RolloutsSchema        = model.RolloutsSchema
+	RoomSchema            = model.RoomSchema
+	StatusSchema          = model.StatusSchema
+	Still                 = model.Still
+	StoreCheckSchema      = model.StoreCheckSchema
+	StoreSchema           = model.StoreSchema
+	WorksSchema           = model.WorksSchema
+
+	CourseSchema   = diagnostics.CourseSchema
+	EvidenceSchema = diagnostics.EvidenceSchema
+	FactsSchema    = diagnostics.FactsSchema
+	LogsSchema     = diagnostics.LogsSchema
+	MaxOwnLinks    = diagnostics.MaxOwnLinks
+	MaxPieceParts  = diagnostics.MaxPieceParts
+	MetricsSchema  = diagnostics.MetricsSchema
+	OwnSchema      = diagnostics.OwnSchema
+
+	DefaultInviteLife   = admin.DefaultInviteLife
+	MaxInviteLife       = admin.MaxInviteLife
+	MaxPublicationBytes = admin.MaxPublicationBytes
+	ReplacementSchema   = admin.ReplacementSchema
+
+	DefaultProfile = cluster.DefaultProfile
+	SpareLabel     = cluster.SpareLabel
+)
+
+// AllConditions lists the known conditions.
+var AllConditions = model.AllConditions

@@ -1,0 +1,124 @@
+package node
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/internal/admin"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/enrol"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/storage"
+	"github.com/starling-swarm/starling/node/internal/transfer"
+	"github.com/starling-swarm/starling/node/internal/updates"
+	"github.com/starling-swarm/starling/node/internal/voter"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// assemble creates the services and connects them. It locks nothing and opens no port.
+//
+// A service holds pointers only to services that are created before it. The few calls in the other
+// direction are the callbacks that this function sets.
+func assemble(cfg Config, t cluster.Timing) *Node {
+	if cfg.Network == nil {
+		cfg.Network = OSNetwork{}
+	}
+	cfg.Log, cfg.Name = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Name, "robot")
+	log := cfg.Log
+	c := cluster.New(statedir.Dir(cfg.Dir), cfg.Profile, t)
+	c.OperatorNode = cfg.OperatorKey != nil
+	n := &Node{cfg: cfg, cluster: c, history: history.New(log), rpc: &rpc.Client{Cluster: c, Log: log}}
+	n.close = sync.OnceValue(n.release)
+	faults, tracker, health := &rpc.Faults{Cluster: c, History: n.history}, &plans.Tracker{Cluster: c}, reports.NewTable()
+
+	// Members and metadata.
+	n.discovery = discovery.New(discovery.Config{Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Advertise: cfg.Advertise, Log: log})
+	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: faults, Log: log})
+	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
+	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
+
+	// Programs and images.
+	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
+	cache := images.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
+	n.images = &storage.Images{
+		Cluster: c, Cache: cache, Documents: n.documents, Programs: n.programs, History: n.history, Log: log,
+		ReserveBytes: cfg.ReserveBytes, StoreHigh: cfg.StoreHigh, StoreLow: cfg.StoreLow,
+	}
+	n.transfer = transfer.New(transfer.Config{
+		Cluster: c, RPC: n.rpc, Faults: faults, Documents: n.documents, Plans: tracker, Programs: n.programs, Cache: cache, History: n.history, Log: log,
+		Limits:     artifacts.Limits{Up: cfg.UploadBytesPerSec, Down: cfg.DownloadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec},
+		Interfaces: cfg.Interfaces, OnlyWhen: cfg.OnlyWhen, CongestionControl: cfg.CongestionControl,
+	})
+
+	// Decisions and their inputs.
+	n.voter = voter.New(voter.Config{
+		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Health: health, History: n.history, Log: log,
+	})
+	n.reports = reports.New(reports.Config{
+		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: tracker, Programs: n.programs, Health: health, History: n.history,
+		Voter: n.voter, IsCharging: n.transfer.IsCharging, Log: log,
+	})
+	n.admin = admin.New(admin.Config{
+		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
+		Disconnect: func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
+	})
+	n.packer = storage.NewPacker(n.images, n.admin.Signer)
+	n.reserve = &storage.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
+	n.joiner = &enrol.Joiner{
+		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, History: n.history, Log: log,
+		Invite: cfg.Invite, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named,
+	}
+
+	// Diagnostics.
+	n.metrics = diagnostics.OpenMetrics(diagnostics.MetricsConfig{
+		Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Measure: cfg.Measure, Log: log,
+	})
+	n.inspector = &diagnostics.Inspector{
+		Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, Transfer: n.transfer, Metrics: n.metrics,
+		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
+	}
+	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
+	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
+
+	// The node as its components see it.
+	n.host = &updates.Host{
+		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
+		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint,
+		Permits: &updates.Permits{
+			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
+		},
+	}
+
+	// Callbacks to higher services.
+	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
+	n.documents.OnPlan = n.transfer.ApplyLimits
+	n.documents.OnWanted = func(k join.DocumentKind, err error) {
+		if k == join.PlanDocument {
+			n.transfer.PlanFetched(err)
+		}
+		if err == nil {
+			n.voter.Recheck()
+		}
+	}
+	n.admin.NodeByID, n.records.Status, n.records.Nodes = n.NodeByID, n.Status, n.Nodes
+
+	n.rpc.Register(slices.Concat(
+		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
+		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(),
+	)...)
+	return n
+}
