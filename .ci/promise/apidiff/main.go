@@ -1,0 +1,88 @@
+// Command apidiff prints the incompatible changes between the Go APIs of two checkouts of a module.
+//
+//	apidiff OLD_DIR NEW_DIR
+//
+// It differs from golang.org/x/exp/cmd/apidiff in one respect. A type that an internal package defines
+// and a public package exports through an alias counts as a type of the public package. Such a type
+// may therefore move, and its fields and methods are compared.
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"log"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 3 {
+		log.Fatal("usage: apidiff OLD_DIR NEW_DIR")
+	}
+	changes, err := incompatibleChanges(os.Args[1], os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, c := range changes {
+		fmt.Println("-", c)
+	}
+}
+
+func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
+	before, err := load(oldDir)
+	if err != nil {
+		return nil, err
+	}
+	after, err := load(newDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range apidiff.ModuleChanges(before, after).Changes {
+		if !c.Compatible {
+			changes = append(changes, c.Message)
+		}
+	}
+	return changes, nil
+}
+
+// load returns the public packages of the module in dir.
+func load(dir string) (*apidiff.Module, error) {
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.LoadTypes | packages.NeedModule}, "./...")
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", dir, err)
+	}
+	if packages.PrintErrors(all) > 0 || len(all) == 0 {
+		return nil, fmt.Errorf("load %s: no packages, or packages with errors", dir)
+	}
+	slices.SortFunc(all, func(a, b *packages.Package) int { return strings.Compare(a.PkgPath, b.PkgPath) })
+	module := &apidiff.Module{Path: all[0].Module.Path}
+	for _, p := range all {
+		if !isInternal(p.Types) {
+			adoptAliases(p.Types)
+			module.Packages = append(module.Packages, p.Types)
+		}
+	}
+	return module, nil
+}
+
+func isInternal(p *types.Package) bool {
+	return p != nil && slices.Contains(strings.Split(p.Path(), "/"), "internal")
+}
+
+// adoptAliases gives each internal type that p exports through an alias the alias's package and name.
+func adoptAliases(p *types.Package) {
+	for _, name := range p.Scope().Names() {
+		alias, ok := p.Scope().Lookup(name).(*types.TypeName)
+		if !ok || !alias.Exported() || !alias.IsAlias() {
+			continue
+		}
+		if t, ok := types.Unalias(alias.Type()).(*types.Named); ok && isInternal(t.Obj().Pkg()) {
+			*t.Obj() = *types.NewTypeName(alias.Pos(), p, name, t)
+		}
+	}
+}
