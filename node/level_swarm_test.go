@@ -55,7 +55,7 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	require.Contains(t, s.voters(), "base")
 	require.EqualValues(t, voter.MaxAutoLevel-1, s.op.cluster.ReadyView().Order.Level)
-	older := []LevelWait{{"op", voter.MaxAutoLevel - 1}}
+	older := []LevelWait{{ID: "op", Reads: voter.MaxAutoLevel - 1}}
 	for _, m := range s.robots {
 		s.wait("it names the laptop only", func() bool { return slices.Equal(waitsFor(m), older) })
 		w := m.Status().Warnings
@@ -122,7 +122,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 
 	s.older = order.Level - 1
 	gone := s.addRobot("r04")
-	s.wait("it is of an older build", func() bool { return slices.Equal(waitsFor(s.op), []LevelWait{{"r04", order.Level - 1}}) })
+	s.wait("it is of an older build", func() bool { return slices.Equal(waitsFor(s.op), []LevelWait{{ID: "r04", Reads: order.Level - 1}}) })
 	s.robots = s.robots[:len(s.robots)-1]
 	gone.stop()
 	<-gone.gone

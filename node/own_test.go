@@ -56,7 +56,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	s.wait("r01 is well and hears all", ask(s.op, "r01", func() bool {
 		return o.Hears == 5 && o.Programs[0].Probes[0].Result == "passes" && slices.ContainsFunc(o.Links, func(l OwnLink) bool { return l.RoundTripMicros > 0 })
 	}))
-	require.Equal(t, []PiecesView{{"app", "1.1.0", o.Pieces[0].Pieces, strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
+	require.Equal(t, []PiecesView{{Component: "app", Version: "1.1.0", Pieces: o.Pieces[0].Pieces, Parts: strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
 	require.Equal(t, []string{"app", "1.1.0", "committed", ""}, []string{o.Programs[0].Component, o.Programs[0].Running, o.Programs[0].Phase, o.Programs[0].Lock})
 	require.True(t, slices.ContainsFunc(o.Metrics, func(m MetricView) bool { return m.Name == "path_error_m" && m.Value == 0.12 }))
 	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), own.Protocol, own.Question())

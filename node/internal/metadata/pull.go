@@ -246,7 +246,7 @@ func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 			continue
 		}
 		if g, heard := sy.Cluster.Gossip.Lookup(m.Index); heard && g.State == gossip.Alive {
-			connected = append(connected, cluster.Distance{key, sy.Cluster.Gossip.RoundTrip(m.Index)})
+			connected = append(connected, cluster.Distance{Key: key, RoundTrip: sy.Cluster.Gossip.RoundTrip(m.Index)})
 		}
 	}
 	if len(connected) == 0 {

@@ -63,7 +63,7 @@ func (ps *Set) Views() []model.ComponentView {
 func viewGate(g install.GateState) model.GateView {
 	out := model.GateView{Mode: string(g.Mode), Open: g.Open, Reason: g.Reason, Leases: []model.LeaseView{}}
 	for _, l := range g.Leases {
-		out.Leases = append(out.Leases, model.LeaseView{l.Owner, l.Reason, l.Left.Seconds()})
+		out.Leases = append(out.Leases, model.LeaseView{Owner: l.Owner, Reason: l.Reason, LeftSeconds: l.Left.Seconds()})
 	}
 	return out
 }

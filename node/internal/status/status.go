@@ -45,7 +45,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 	if o := v.Order; o != nil {
 		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel
 		for _, c := range o.Components {
-			s.Components = append(s.Components, model.SwarmComponent{c.Name, model.ReleaseByRef(c.Name, c.Active), model.ReleaseByRef(c.Name, c.Previous), c.Floor})
+			s.Components = append(s.Components, model.SwarmComponent{Name: c.Name, Active: model.ReleaseByRef(c.Name, c.Active), Previous: model.ReleaseByRef(c.Name, c.Previous), Floor: c.Floor})
 			s.Others = append(s.Others, sn.runOthers(v, &c)...)
 		}
 		for _, d := range o.Quarantine {
@@ -142,7 +142,7 @@ func (sn *Snapshot) runOthers(v *verified.View, c *order.Component) []model.Runs
 	}
 	var out []model.RunsOn
 	for d, robots := range count {
-		out = append(out, model.RunsOn{c.Name, *model.ReleaseByDigest(v, d), robots})
+		out = append(out, model.RunsOn{Component: c.Name, Release: *model.ReleaseByDigest(v, d), Robots: robots})
 	}
 	slices.SortStableFunc(out, func(a, b model.RunsOn) int {
 		return cmp.Or(cmp.Compare(b.Robots, a.Robots), cmp.Compare(b.Release.Counter, a.Release.Counter), bytes.Compare(a.Release.Digest[:], b.Release.Digest[:]))

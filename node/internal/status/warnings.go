@@ -44,7 +44,7 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 	out := append([]model.Warning{}, m.Warnings...)
 	warn := func(on bool, code, next, format string, args ...any) {
 		if on {
-			out = append(out, model.Warning{code, fmt.Sprintf(format, args...), next})
+			out = append(out, model.Warning{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
 		}
 	}
 	sn.warnRevoked(v, m, warn)

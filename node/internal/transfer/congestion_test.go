@@ -21,12 +21,12 @@ func TestWhyACongestionControlIsNotInUse(t *testing.T) {
 		bulk, control p2p.CongestionControl
 		want          model.CongestionControl
 	}{
-		{"linux", none, none, model.CongestionControl{"auto", "", ""}},
-		{"linux", none, p2p.CongestionControl{Name: "bbr"}, model.CongestionControl{"auto", "bbr", ""}},
-		{"linux", refused(p2p.ErrCongestionDenied), p2p.CongestionControl{Name: "bbr"}, model.CongestionControl{"auto", "cubic", model.CongestionDenied}},
-		{"linux", refused(p2p.ErrCongestionMissing), none, model.CongestionControl{"auto", "cubic", model.CongestionMissing}},
-		{"linux", refused(errors.ErrUnsupported), none, model.CongestionControl{"auto", "cubic", model.CongestionFailed}},
-		{"darwin", refused(p2p.ErrCongestionMissing), none, model.CongestionControl{"auto", "cubic", model.CongestionUnsupported}},
+		{"linux", none, none, model.CongestionControl{Configured: "auto", InUse: "", Reason: ""}},
+		{"linux", none, p2p.CongestionControl{Name: "bbr"}, model.CongestionControl{Configured: "auto", InUse: "bbr", Reason: ""}},
+		{"linux", refused(p2p.ErrCongestionDenied), p2p.CongestionControl{Name: "bbr"}, model.CongestionControl{Configured: "auto", InUse: "cubic", Reason: model.CongestionDenied}},
+		{"linux", refused(p2p.ErrCongestionMissing), none, model.CongestionControl{Configured: "auto", InUse: "cubic", Reason: model.CongestionMissing}},
+		{"linux", refused(errors.ErrUnsupported), none, model.CongestionControl{Configured: "auto", InUse: "cubic", Reason: model.CongestionFailed}},
+		{"darwin", refused(p2p.ErrCongestionMissing), none, model.CongestionControl{Configured: "auto", InUse: "cubic", Reason: model.CongestionUnsupported}},
 	} {
 		require.Equal(t, tt.want, viewCongestionControl("", tt.goos, tt.bulk, tt.control))
 	}

@@ -165,7 +165,7 @@ func (ts *Service) View() model.Transfer {
 	out.CongestionControl = viewCongestionControl(c.CongestionControl, runtime.GOOS, ts.RPC.Bulk.CongestionControl(), ts.RPC.Control.CongestionControl())
 	out.Now, out.Slowed, out.Floored = ts.Exchange.Pace()
 	for _, r := range ts.Exchange.Rates() {
-		out.Measured = append(out.Measured, model.LinkRate{ts.Cluster.PeerName(r.Peer), int64(r.Up), int64(r.Down)})
+		out.Measured = append(out.Measured, model.LinkRate{Member: ts.Cluster.PeerName(r.Peer), Up: int64(r.Up), Down: int64(r.Down)})
 	}
 	return out
 }

@@ -101,7 +101,7 @@ func (l *levels) waits() (out []model.LevelWait, left []member.ID) {
 		case !votes && l.asks() && a.gossip == 0 && a.reads() <= l.swarm && l.silent.Has(int(m.Index)):
 			left = append(left, m.ID)
 		case a.reads() <= l.swarm, votes && l.signed && a.signed() <= l.swarm:
-			out = append(out, model.LevelWait{m.ID, a.reads()})
+			out = append(out, model.LevelWait{ID: m.ID, Reads: a.reads()})
 		}
 	}
 	return out, left
