@@ -63,7 +63,7 @@ func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 
 	// Whatever holds the images' lock keeps the watchdog from hearing that all is well.
 	held, done := make(chan struct{}), make(chan struct{})
-	go r.images.Cache.Refs.Unless(manifest.Digest{}, func() error { //nolint:errcheck // it returns none
+	go r.images.Cache.Refs.RemoveIfUnused(manifest.Digest{}, func() error { //nolint:errcheck // it returns none
 		close(held)
 		<-done
 		return nil

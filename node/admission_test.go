@@ -25,7 +25,7 @@ func TestARobotWaitsInLineForAQuorum(t *testing.T) {
 	first := enter("b01")
 	s.wait("the first", first.cluster.IsReady)
 	require.NoError(t, s.op.Begin(s.ctx, 2))
-	s.wait("both vote", func() bool { return first.cluster.ReadyView().Votes() && s.op.Status().Quorum.Leader != "" })
+	s.wait("both vote", func() bool { return first.cluster.ReadyView().IsVoter() && s.op.Status().Quorum.Leader != "" })
 	epoch := s.op.cluster.ReadyView().RosterRef.Epoch
 	first.stop()
 	<-first.gone

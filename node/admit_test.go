@@ -24,7 +24,7 @@ func TestWhoMaySpeakWhat(t *testing.T) {
 	n := assemble(Config{Dir: t.TempDir()}, cluster.Timing{})
 	n.cluster.Keeper = &verified.Keeper{}
 	const raft, sign = "/starling/raft/1", "/starling/sign/1"
-	n.cluster.Keeper.Show(verified.View{
+	n.cluster.Keeper.SetView(verified.View{
 		Swarm: "orchard",
 		Roster: &member.Roster{Members: []member.Member{
 			{Index: 0, ID: "r00", Key: voting}, {Index: 1, ID: "r01", Key: plain}, {Index: 2, ID: "r02", Key: gone, Revoked: true},

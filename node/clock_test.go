@@ -21,11 +21,11 @@ func TestAWrongClockSignsNothing(t *testing.T) {
 	key := NewKey(t)
 	keys := []envelope.Key{envelope.KeyOf(key)}
 	signers := trust.Signers{Owner: []ed25519.PrivateKey{key}, Operator: []ed25519.PrivateKey{key}}
-	b, err := trust.Init(keys, 1, keys, signers, time.Now().Add(-verified.LongestRest-time.Hour))
+	b, err := trust.Init(keys, 1, keys, signers, time.Now().Add(-verified.MaxIdleTime-time.Hour))
 	require.NoError(t, err)
 	cfg := loopback(t.TempDir())
 	cfg.OperatorKey = key
-	require.NoError(t, verified.Found(cfg.Dir, "orchard-3", "op", b, key))
+	require.NoError(t, verified.InitSwarm(cfg.Dir, "orchard-3", "op", b, key))
 	n, err := New(cfg)
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -24,7 +24,7 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 	s.rollOut(rel)
 	s.wait("the robot waits", func() bool {
 		st := m.Status()
-		return len(st.Here) == 1 && st.Here[0].Reason == component.Waits+"nobody says that it is charging"
+		return len(st.Here) == 1 && st.Here[0].Reason == component.WaitingPrefix+"nobody says that it is charging"
 	})
 	id := string(m.cluster.ReadyView().ID)
 	s.wait("the operator's node knows why", func() bool {
@@ -58,7 +58,7 @@ func TestAStickNeedsNoCondition(t *testing.T) {
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
-	why := component.Waits + "no interface wlan77 with an address is here, nobody says that it is charging"
+	why := component.WaitingPrefix + "no interface wlan77 with an address is here, nobody says that it is charging"
 	s.wait("the robot waits", func() bool { return len(m.Status().Here) == 1 && m.Status().Here[0].Reason == why })
 	_, err := m.Import(s.ctx, star)
 	require.NoError(t, err)

@@ -24,12 +24,12 @@ func Leave(path string) (kept string, err error) { return statedir.Leave(path) }
 // Found makes a directory the first node of a new swarm: the operator's. The
 // trust bundle is that of trust.Init, signed already.
 func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
-	return verified.Found(path, swarm, name, b, operatorKey)
+	return verified.InitSwarm(path, swarm, name, b, operatorKey)
 }
 
-// LongestRest is how long a swarm may have rested when it wakes up: what a clock says beyond that
+// MaxIdleTime is how long a swarm may have rested when it wakes up: what a clock says beyond that
 // needs a person's word.
-const LongestRest = verified.LongestRest
+const LongestRest = verified.MaxIdleTime
 
 // BookOf is the book of invites in an operator's state directory, whose node may be on or off.
 func BookOf(path string) (*join.Book, error) {

@@ -22,7 +22,7 @@ import (
 // spare is a running robot without a seat.
 func (s *swarm) spare() *member0 {
 	for _, m := range s.robots {
-		if !m.cluster.ReadyView().Votes() {
+		if !m.cluster.ReadyView().IsVoter() {
 			return m
 		}
 	}
@@ -91,7 +91,7 @@ func (m *member0) deafen(to *member0) {
 	r.Reset()
 	r.Watch(&m.Node.voter.Replica().State().Electorate, time.Now().Add(-time.Hour))
 	for range 1000 {
-		r.Note(to.cluster.Key(), electorate.Answer{}, time.Now())
+		r.Record(to.cluster.Key(), electorate.Response{}, time.Now())
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *swarm) voter(leads bool) *member0 {
 	var out *member0
 	s.wait("a voter", func() bool {
 		for _, m := range s.robots {
-			if r := m.Node.voter.Replica(); m.cluster.ReadyView().Votes() && r != nil && r.IsLeader() == leads {
+			if r := m.Node.voter.Replica(); m.cluster.ReadyView().IsVoter() && r != nil && r.IsLeader() == leads {
 				out = m
 				return true
 			}
@@ -62,7 +62,7 @@ func (s *swarm) replaced(name string) {
 			if m.cluster.ReadyView().Electorate.Version < version {
 				return false
 			}
-			if m.Node.voter.Serving.Load() != nil && m.cluster.ReadyView().Votes() {
+			if m.Node.voter.Serving.Load() != nil && m.cluster.ReadyView().IsVoter() {
 				serving++
 			}
 		}

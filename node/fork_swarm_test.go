@@ -37,7 +37,7 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 		require.NoError(t, os.WriteFile(n.cluster.Dir.Path("genesis"), h.Sealed.Encode(), 0o600))
 		k, err := verified.Open(n.cluster.Dir, n.cluster.Membership, n.cluster.Key(), clustertest.Log)
 		require.NoError(t, err)
-		require.NoError(t, k.Take(&join.MetaReply{Order: verified.EncodeProofs(truths[i])}, true))
+		require.NoError(t, k.Apply(&join.MetaReply{Order: verified.EncodeProofs(truths[i])}, true))
 		next := n.cfg
 		next.Invite = nil
 		*m = s.start(next)

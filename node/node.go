@@ -132,11 +132,11 @@ func (n *Node) takePart(ctx context.Context, start func(...loop)) error {
 		return err
 	}
 	if c.OperatorNode {
-		k.Lost = func(as member.ID, what string) {
+		k.OnSuperseded = func(as member.ID, what string) {
 			n.history.Record(Event{Kind: "not-published", Member: string(as), Text: what})
 		}
 	}
-	k.SpreadKeys(c.Timing.Pull)
+	k.SetPullInterval(c.Timing.Pull)
 	c.Keeper = k
 	stored := k.View()
 	n.transfer.ApplyLimits()
@@ -228,7 +228,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		return nil
 	}
 	for _, r := range n.programs.All() { // first: their payloads may be ending with us
-		r.Leave()
+		r.Shutdown()
 	}
 	if !n.cluster.IsReady() {
 		return nil

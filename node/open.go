@@ -62,7 +62,7 @@ func (n *Node) openIdentity() error {
 	if !n.cfg.NoReserve {
 		n.reserve.Open()
 	}
-	damaged, err := c.Dir.Mend()
+	damaged, err := c.Dir.Repair()
 	if err != nil {
 		log.Warn("copies of the key and the membership not written; this node goes on", "err", err)
 	}
@@ -103,7 +103,7 @@ func (n *Node) openPrograms() (err error) {
 		}
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.cluster.Dir.Path("state", c.Name), Cache: n.images.Cache, Releases: n.cluster.Releases,
-			Retry: n.cluster.Timing.Retry, Call: n.cluster.Timing.Call, ProgressApart: n.cluster.Timing.Report / 2, Log: n.cfg.Log, Measure: n.metrics.Board.Program,
+			RetryDelay: n.cluster.Timing.Retry, RequestTimeout: n.cluster.Timing.Call, ProgressInterval: n.cluster.Timing.Report / 2, Log: n.cfg.Log, Measure: n.metrics.Board.Program,
 		}, n.host)
 		if err != nil {
 			return err

@@ -59,7 +59,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	require.Equal(t, []PiecesView{{Component: "app", Version: "1.1.0", Pieces: o.Pieces[0].Pieces, Parts: strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
 	require.Equal(t, []string{"app", "1.1.0", "committed", ""}, []string{o.Programs[0].Component, o.Programs[0].Running, o.Programs[0].Phase, o.Programs[0].Lock})
 	require.True(t, slices.ContainsFunc(o.Metrics, func(m MetricView) bool { return m.Name == "path_error_m" && m.Value == 0.12 }))
-	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), own.Protocol, own.Question())
+	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), own.Protocol, own.EncodeRequest())
 	require.NoError(t, err)
 	require.Less(t, len(response), 512)
 	withoutNull(t, o)
@@ -91,7 +91,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	s.wait("a robot hears that it fails", ask(r02, "r01", fails))
 	require.Empty(t, o.Programs[0].Probes[0].Text, "it may not have logs")
 
-	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", own.Question(), own.MaxBytes)
+	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", own.EncodeRequest(), own.MaxBytes)
 	require.ErrorContains(t, s.op.rpc.DescribeFailure(s.ctx, "r01", err), "r01 runs an older Starling")
 	r02.stop()
 	<-r02.gone

@@ -63,7 +63,7 @@ func TestAPackComesInAFile(t *testing.T) {
 		whole, err := b.Manifest(to)
 		require.NoError(t, err)
 		room := func() int64 {
-			need, err := s.robots[0].images.Cache.RoomFor(b)
+			need, err := s.robots[0].images.Cache.SpaceNeeded(b)
 			require.NoError(t, err)
 			return need
 		}
@@ -115,7 +115,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		require.NoError(t, err)
 		b, err := trust.Publish(s.op.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 		require.NoError(t, err)
-		require.NoError(t, s.op.cluster.Keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
+		require.NoError(t, s.op.cluster.Keeper.OfferLocal(s.ctx, &join.MetaReply{Trust: b.Encode()}))
 		return rel, star
 	}
 	old, _ := sign("1.1.0", 0)

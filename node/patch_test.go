@@ -165,7 +165,7 @@ func (s *swarm) signBadPack(from, to manifest.Digest) {
 	b, err := s.op.images.Cache.Open(to)
 	require.NoError(s.t, err)
 	defer b.Close()
-	dir, err := os.MkdirTemp(s.op.cluster.Dir.Path("images"), images.Unfinished)
+	dir, err := os.MkdirTemp(s.op.cluster.Dir.Path("images"), images.TempPrefix)
 	require.NoError(s.t, err)
 	path := filepath.Join(dir, delta.PackFile)
 	f, err := os.Create(path)
@@ -177,5 +177,5 @@ func (s *swarm) signBadPack(from, to manifest.Digest) {
 	require.NoError(s.t, err)
 	data[20] ^= 1 // in the first frame
 	require.NoError(s.t, os.WriteFile(path, data, 0o600))
-	require.NoError(s.t, s.op.images.Cache.KeepPack(s.ctx, s.op.cluster.ReadyView(), s.operator, dir, delta.Notice{From: from, To: to, Bytes: uint64(st.Pack), Covers: uint64(st.Covered), Wire: uint64(st.Saved)}))
+	require.NoError(s.t, s.op.images.Cache.StorePack(s.ctx, s.op.cluster.ReadyView(), s.operator, dir, delta.Notice{From: from, To: to, Bytes: uint64(st.Pack), Covers: uint64(st.Covered), Wire: uint64(st.Saved)}))
 }

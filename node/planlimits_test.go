@@ -26,7 +26,7 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 	why := "nobody says that it is charging (by the plan)"
 	s.wait("each robot waits", func() bool {
 		for _, r := range s.robots {
-			if here := r.Status().Here; len(here) != 1 || here[0].Reason != component.Waits+why {
+			if here := r.Status().Here; len(here) != 1 || here[0].Reason != component.WaitingPrefix+why {
 				return false
 			}
 		}

@@ -17,7 +17,7 @@ func TestAGenerationIsRenewed(t *testing.T) {
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	var gone *member0
 	for i, m := range s.robots {
-		if !m.cluster.ReadyView().Votes() {
+		if !m.cluster.ReadyView().IsVoter() {
 			gone = m
 			s.robots = append(s.robots[:i:i], s.robots[i+1:]...)
 			break

@@ -24,7 +24,7 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 		listeners := []*member0{s.op}
 		since := map[member.Index]uint64{}
 		for _, m := range s.robots {
-			if since[m.cluster.ReadyView().Self] = m.reports.Sequence.Load(); m.cluster.ReadyView().Votes() {
+			if since[m.cluster.ReadyView().Self] = m.reports.Sequence.Load(); m.cluster.ReadyView().IsVoter() {
 				listeners = append(listeners, m)
 			}
 		}
@@ -48,7 +48,7 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 	var teller *member0
 	s.wait("a robot has no connection with some voter", func() bool {
 		for _, robot := range s.robots {
-			if !robot.cluster.ReadyView().Votes() && len(robot.rpc.Control.Connected()) < electorate.FoundingVoters {
+			if !robot.cluster.ReadyView().IsVoter() && len(robot.rpc.Control.Connected()) < electorate.InitialVoters {
 				teller = robot
 			}
 		}

@@ -82,11 +82,11 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	if v.Order != nil {
 		q := s.Quorum()
 		m.Leaderless, m.FeatureLevel = n.leaderless.Observe(&q, s.Now), n.voter.FeatureLevel(v)
-		m.RosterPending = c.Docs.MadeFrom(v.Roster, v.RosterRef, v.Order.Roster)
+		m.RosterPending = c.Docs.DescendsFrom(v.Roster, v.RosterRef, v.Order.Roster)
 	}
 	m.InvalidOperatorKey = c.OperatorNode && !n.admin.KeyIsValid(v)
 	m.WriteError, m.SpaceError = n.history.WriteErrorText(), store.Admit(n.cfg.Dir, 1, n.cfg.ReserveBytes)
 	m.ReserveLeft, m.ReserveUsed = n.reserve.Used()
-	m.Breaches, m.FailingSources = n.metrics.Board.Troubles(s.Now)
+	m.Breaches, m.FailingSources = n.metrics.Board.Problems(s.Now)
 	return m
 }

@@ -97,7 +97,7 @@ func (r *loneRobot) start() (stop func()) {
 }
 
 // until looks at the component until cond holds.
-func (r *loneRobot) until(what string, cond func(component.Standing) bool) {
+func (r *loneRobot) until(what string, cond func(component.Snapshot) bool) {
 	r.t.Helper()
 	end := time.After(2 * time.Minute)
 	for !cond(r.node.programs.Components[0].Status()) {
@@ -124,7 +124,7 @@ func TestAloneTheCommittedSlotRuns(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	r.start()
-	r.until("the program", func(s component.Standing) bool { return s.Healthy > 0 })
+	r.until("the program", func(s component.Snapshot) bool { return s.Healthy > 0 })
 	require.Equal(t, "1.0.0\n", r.ran())
 	require.False(t, r.node.cluster.IsReady(), "it knows no roster")
 }
@@ -148,7 +148,7 @@ func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 	b := r.onTrial("exec sleep 600")
 	r.rec.TrialLeft = 1
 	r.start()
-	r.until("back on 1.0.0", func(s component.Standing) bool {
+	r.until("back on 1.0.0", func(s component.Snapshot) bool {
 		return s.Phase == member.Reverted && s.Running.Version == "1.0.0" && s.Healthy > 0
 	})
 	require.Contains(t, r.node.programs.Components[0].Status().Reason, "not healthy for")
@@ -169,7 +169,7 @@ func TestTheLastWordsOfAPayloadAreReported(t *testing.T) {
 	r := newLoneRobot(t)
 	r.onTrial("echo starting; echo 'no such camera: /dev/video0' >&2; exit 3")
 	r.start()
-	r.until("back on 1.0.0", func(s component.Standing) bool { return s.Phase == member.Reverted && s.Running.Version == "1.0.0" })
+	r.until("back on 1.0.0", func(s component.Snapshot) bool { return s.Phase == member.Reverted && s.Running.Version == "1.0.0" })
 	h := r.node.programs.Components[0].Health()
 	require.Equal(t, "program ended: exit status 3: no such camera: /dev/video0", h.Reason)
 	here := r.node.programs.Views()[0]

@@ -146,7 +146,7 @@ func (s *swarm) begin(limit time.Duration, robots int, releases ...string) {
 		stars = append(stars, star)
 	}
 	dir := filepath.Join(s.dir, "operator")
-	require.NoError(t, verified.Found(dir, "orchard-3", "op", b, s.operator))
+	require.NoError(t, verified.InitSwarm(dir, "orchard-3", "op", b, s.operator))
 	cfg := loopback(dir)
 	cfg.OperatorKey = s.operator
 	s.op = s.start(cfg)
@@ -291,7 +291,7 @@ func (s *swarm) sign(rel *manifest.Release, star string) {
 	require.NoError(s.t, err)
 	b, err := trust.Publish(s.op.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(s.t, err)
-	require.NoError(s.t, s.op.cluster.Keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
+	require.NoError(s.t, s.op.cluster.Keeper.OfferLocal(s.ctx, &join.MetaReply{Trust: b.Encode()}))
 }
 
 func (s *swarm) publish(rel *manifest.Release, star string) {

@@ -51,7 +51,7 @@ func TestARestartOfBothIsNoFailure(t *testing.T) {
 	r.onTrial("exec sleep 600")
 	r.rec.TrialLeft, r.rec.HealthyDeadline = 600, 600
 	stop := r.start()
-	r.until("1.1.0 runs", func(component.Standing) bool { return r.pid() > 0 && strings.Contains(r.ran(), "1.1.0") })
+	r.until("1.1.0 runs", func(component.Snapshot) bool { return r.pid() > 0 && strings.Contains(r.ran(), "1.1.0") })
 	pid := r.pid()
 	require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
 	require.NoError(t, r.node.Leave(context.Background()))
@@ -64,7 +64,7 @@ func TestARestartOfBothIsNoFailure(t *testing.T) {
 
 	r.rec = rec
 	r.start()
-	r.until("1.1.0 runs again", func(component.Standing) bool { return r.ran() == "1.1.0\n1.1.0\n" })
+	r.until("1.1.0 runs again", func(component.Snapshot) bool { return r.ran() == "1.1.0\n1.1.0\n" })
 	require.Equal(t, member.Trial, r.node.programs.Components[0].Status().Phase)
 	h := r.node.programs.Components[0].Health()
 	require.Equal(t, member.Deferred, h.Result, "others would count it as lost")
@@ -86,11 +86,11 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	r.rec.Slots[update.B], r.rec.Committed, r.rec.Current = b, update.B, update.B
 	require.NoError(t, d.Activate(t.Context(), install.Payload{Slot: update.B, Release: b.Release}, false))
 	stop := r.start()
-	r.until("health", func(s component.Standing) bool { return s.Healthy > 0 })
+	r.until("health", func(s component.Snapshot) bool { return s.Healthy > 0 })
 
 	const why = "stopped by hand: start it when you are out of the arm"
 	d.ByHand(t.Context(), false)
-	r.until("the reason", func(s component.Standing) bool { return s.Stopped == why })
+	r.until("the reason", func(s component.Snapshot) bool { return s.Stopped == why })
 	h := r.node.programs.Components[0].Health()
 	require.Equal(t, member.Deferred, h.Result)
 	require.Equal(t, why, h.Reason)
@@ -104,14 +104,14 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	r.rec, err = r.disk.Load()
 	require.NoError(t, err)
 	r.start()
-	r.until("the reason after a restart", func(s component.Standing) bool { return s.Stopped == why })
+	r.until("the reason after a restart", func(s component.Snapshot) bool { return s.Stopped == why })
 	_, err = r.node.Rollback(t.Context(), "", "it drifts")
 	require.NoError(t, err)
-	r.until("back", func(s component.Standing) bool { return s.Phase == member.Reverted && s.Committed.Version == "1.0.0" })
+	r.until("back", func(s component.Snapshot) bool { return s.Phase == member.Reverted && s.Committed.Version == "1.0.0" })
 	require.Len(t, d.Starts(), 1, "something started it")
 
 	d.ByHand(t.Context(), true)
-	r.until("health", func(s component.Standing) bool {
+	r.until("health", func(s component.Snapshot) bool {
 		return s.Healthy > 0 && s.Stopped == "" && s.Running.Version == "1.0.0"
 	})
 	found, err := d.Find(t.Context())
@@ -126,7 +126,7 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	stop := r.start()
-	r.until("it runs", func(component.Standing) bool { return r.pid() > 0 && r.ran() != "" })
+	r.until("it runs", func(component.Snapshot) bool { return r.pid() > 0 && r.ran() != "" })
 	pid := r.pid()
 	_, err := r.node.SetProgram(t.Context(), ProgramRequest{Action: "pause"})
 	require.ErrorIs(t, err, ErrRequest)
@@ -139,12 +139,12 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	r.rec, err = r.disk.Load()
 	require.NoError(t, err)
 	stop = r.start()
-	r.until("the reason after a restart", func(s component.Standing) bool { return s.Stopped == c.Stopped })
+	r.until("the reason after a restart", func(s component.Snapshot) bool { return s.Stopped == c.Stopped })
 	require.Equal(t, "1.0.0\n", r.ran())
 	c, err = r.node.SetProgram(t.Context(), ProgramRequest{Action: "start"})
 	require.NoError(t, err)
 	require.Empty(t, c.Stopped)
-	r.until("it runs again", func(component.Standing) bool { return r.ran() == "1.0.0\n1.0.0\n" })
+	r.until("it runs again", func(component.Snapshot) bool { return r.ran() == "1.0.0\n1.0.0\n" })
 
 	// A boot ends it: the robot goes to work.
 	_, err = r.node.SetProgram(t.Context(), ProgramRequest{Action: "stop"})
@@ -154,7 +154,7 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	r.rec, err = r.disk.Load()
 	require.NoError(t, err)
 	r.start()
-	r.until("it runs after a boot", func(component.Standing) bool { return r.ran() == "1.0.0\n1.0.0\n1.0.0\n" })
+	r.until("it runs after a boot", func(component.Snapshot) bool { return r.ran() == "1.0.0\n1.0.0\n1.0.0\n" })
 
 	// A disk that does not take the word is no reason to let the program run.
 	pid = r.pid()

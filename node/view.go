@@ -49,7 +49,7 @@ func (n *Node) View() *View {
 		Trust: v.Trust, Roster: v.Roster, RosterRef: v.RosterRef,
 		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Order, Electorate: v.Electorate,
 		Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm,
-		known: v, me: v.Me(), votes: v.Votes(),
+		known: v, me: v.Me(), votes: v.IsVoter(),
 	}
 	n.lastView.Store(out)
 	return out

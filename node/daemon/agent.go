@@ -58,7 +58,7 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 	})
 	switch {
 	case ctx.Err() != nil && err == nil && self.Dir != "": // a clean shutdown also gives skipped versions new attempts
-		if err := self.Forgive(update.A, update.B); err != nil {
+		if err := self.ResetBootCounters(update.A, update.B); err != nil {
 			log.Warn("this start still counts as one that went badly", "err", err)
 		}
 	case ctx.Err() == nil && context.Cause(running) == errRestart:

@@ -57,7 +57,7 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 		}
 	})
 	var notified []string
-	unsent := swarm.Tell(apart, controlHost(c), token, func(name string) {
+	unsent := swarm.Broadcast(apart, controlHost(c), token, func(name string) {
 		if notified = append(notified, name); all(notified) {
 			time.AfterFunc(haltGrace, enough)
 		}

@@ -34,7 +34,7 @@ func newMonitoring(c *config.Config, operator bool, log *slog.Logger) *monitorin
 }
 
 func (t *monitoring) amend(s *node.Status) {
-	t.alerts.Amend(s)
+	t.alerts.AddWarnings(s)
 	if t.page != nil {
 		t.page.Amend(s)
 	}

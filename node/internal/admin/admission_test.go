@@ -50,11 +50,11 @@ func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := New(Config{Cluster: clustertest.State(t, &verified.View{})})
-				n.Cluster.Keeper.Show(c.views[0])
+				n.Cluster.Keeper.SetView(c.views[0])
 				go func() {
 					for _, v := range c.views[1:] {
 						time.Sleep(time.Second) // virtual
-						n.Cluster.Keeper.Show(v)
+						n.Cluster.Keeper.SetView(v)
 					}
 				}()
 				began := time.Now()

@@ -57,7 +57,7 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 func (ad *Service) seats(v *verified.View, voters int) ([]order.Voter, error) {
 	there := ad.Cluster.Members()
 	seats := founders(v, there, voters)
-	if me := v.Me(); me != nil && len(seats) < min(voters, electorate.FoundingVoters) {
+	if me := v.Me(); me != nil && len(seats) < min(voters, electorate.InitialVoters) {
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})
 	}
 	if len(seats) < voters {
@@ -183,7 +183,7 @@ func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis) error {
 		return err
 	}
 	e := g.Seal().Sign(ad.Signer())
-	if err := ad.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Genesis: e.Encode()}); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Genesis: e.Encode()}); err != nil {
 		return err
 	}
 	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s with %d deciding robots", model.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})
@@ -275,16 +275,16 @@ func describeMissingVoters(v *verified.View, there map[member.Index]gossip.Membe
 	first, founding := there[cluster.Founder]
 	founding = v.Self == cluster.Founder || (founding && first.State == gossip.Alive)
 	switch {
-	case on >= electorate.FoundingVoters && !founding:
+	case on >= electorate.InitialVoters && !founding:
 		return fmt.Sprintf("%s made the swarm and starts it: switch it on; without it: starling begin on another operator's node", v.NameOf(cluster.Founder))
-	case on >= electorate.FoundingVoters:
+	case on >= electorate.InitialVoters:
 		return fmt.Sprintf("%s: waiting for %s to start the swarm; starling status there names the robots that it waits for", model.EnoughRobots, v.NameOf(cluster.Founder))
-	case may >= electorate.FoundingVoters:
-		return fmt.Sprintf("the swarm starts when %d robots that may decide are on; %d of %d are: switch on %d of %s", electorate.FoundingVoters, on, may, electorate.FoundingVoters-on, strings.Join(off, ", "))
+	case may >= electorate.InitialVoters:
+		return fmt.Sprintf("the swarm starts when %d robots that may decide are on; %d of %d are: switch on %d of %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
 	case len(off) > 0:
-		return fmt.Sprintf("the swarm starts when %d robots that may decide have joined and are on; %d have joined, and of them %s is off or out of reach", electorate.FoundingVoters, may, strings.Join(off, ", "))
+		return fmt.Sprintf("the swarm starts when %d robots that may decide have joined and are on; %d have joined, and of them %s is off or out of reach", electorate.InitialVoters, may, strings.Join(off, ", "))
 	}
-	return fmt.Sprintf("the swarm starts when %d robots that may decide have joined; %d have", electorate.FoundingVoters, may)
+	return fmt.Sprintf("the swarm starts when %d robots that may decide have joined; %d have", electorate.InitialVoters, may)
 }
 
 // From this many changes of voters, or this few free places in the roster, a renewal is due.

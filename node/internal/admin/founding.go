@@ -20,7 +20,7 @@ const (
 	// longer than a typical fade, and shorter than gossip takes to declare a member dead.
 	freshShare = 3
 	// maxFounderProbes bounds the robots that are probed at a time. The others wait for gossip.
-	maxFounderProbes = 2 * electorate.FoundingVoters
+	maxFounderProbes = 2 * electorate.InitialVoters
 )
 
 // founding selects the voters of the first generation. A robot that joins and is then switched off
@@ -102,7 +102,7 @@ func (f *founding) prospects(now time.Time, v *verified.View, there map[member.I
 	return out
 }
 
-// chooseFounders returns the first FoundingVoters qualified prospects. If there are too few, it
+// chooseFounders returns the first InitialVoters qualified prospects. If there are too few, it
 // returns the prospects that are worth probing instead.
 func chooseFounders(all []prospect) (voters, probe []order.Voter) {
 	for _, c := range all {
@@ -114,9 +114,9 @@ func chooseFounders(all []prospect) (voters, probe []order.Voter) {
 		}
 	}
 	switch {
-	case len(voters) >= electorate.FoundingVoters:
-		return voters[:electorate.FoundingVoters], nil
-	case len(all) < electorate.FoundingVoters:
+	case len(voters) >= electorate.InitialVoters:
+		return voters[:electorate.InitialVoters], nil
+	case len(all) < electorate.InitialVoters:
 		return nil, nil
 	}
 	return nil, probe[:min(len(probe), maxFounderProbes)]
@@ -124,7 +124,7 @@ func chooseFounders(all []prospect) (voters, probe []order.Voter) {
 
 // describe names the robots that the start waits for. It is empty if too few are present.
 func (f *founding) describe(all []prospect) string {
-	if len(all) < electorate.FoundingVoters {
+	if len(all) < electorate.InitialVoters {
 		return ""
 	}
 	var waits []string
@@ -137,7 +137,7 @@ func (f *founding) describe(all []prospect) string {
 			waits = append(waits, c.seat.Server+" (no response yet)")
 		}
 	}
-	text := fmt.Sprintf("%s: the swarm starts when %d of them have been online for %s", model.EnoughRobots, electorate.FoundingVoters, f.steady)
+	text := fmt.Sprintf("%s: the swarm starts when %d of them have been online for %s", model.EnoughRobots, electorate.InitialVoters, f.steady)
 	if more := len(waits) - model.MaxNamed; more > 0 {
 		waits = append(waits[:model.MaxNamed], fmt.Sprintf("and %d more", more))
 	}

@@ -125,7 +125,7 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	there[7] = gossip.Member{Index: 7, State: gossip.Left}
 	v := &verified.View{Roster: r, Self: 0}
 	var names []string
-	for _, s := range founders(v, there, electorate.FoundingVoters) {
+	for _, s := range founders(v, there, electorate.InitialVoters) {
 		names = append(names, s.Server)
 	}
 	require.Equal(t, []string{"r02", "r05", "base", "r08"}, names)
@@ -138,7 +138,7 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 
 	delete(there, 8)
 	delete(there, 9)
-	require.Len(t, founders(v, there, electorate.FoundingVoters), 3)
+	require.Len(t, founders(v, there, electorate.InitialVoters), 3)
 	require.Equal(t, "the swarm starts when 4 robots that may decide are on; 3 of 7 are: switch on 1 of off, left, r08, r09", describeMissingVoters(v, there))
 	v.Roster = &member.Roster{Members: r.Members[:3]}
 	require.Equal(t, "the swarm starts when 4 robots that may decide have joined and are on; 2 have joined, and of them off is off or out of reach", describeMissingVoters(v, there))

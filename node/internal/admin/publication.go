@@ -42,7 +42,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 		if !ad.Cluster.OperatorNode {
 			return fmt.Errorf("%w; the swarm has not started, and its operator's node alone can change it", model.ErrNotOperator)
 		}
-		return ad.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: p.Trust, Roster: p.Roster})
+		return ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: p.Trust, Roster: p.Roster})
 	}
 	e, err := envelope.Decode(p.Word, envelope.Publish)
 	if err != nil {
@@ -132,7 +132,7 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 	if err != nil {
 		return false, err
 	}
-	if err := ad.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: bundle}); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: bundle}); err != nil {
 		return false, err
 	}
 	for {
@@ -140,7 +140,7 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 		if v.Order == nil {
 			return false, nil // the genesis will carry it
 		}
-		if v.Trust.Ref() != ours.Ref() && !verified.GoesOn(ours, v.Trust, before.Trust) {
+		if v.Trust.Ref() != ours.Ref() && !verified.Extends(ours, v.Trust, before.Trust) {
 			return false, fmt.Errorf("%w: %s", verified.ErrOvertaken, verified.LostTrust(ours, v.Trust))
 		}
 		if v.Order.Trust == v.Trust.Ref() || v.Order.Trust == ours.Ref() {
@@ -160,5 +160,5 @@ func openTrust(v *verified.View, bundle []byte) (*trust.Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return trust.Open(v.Root, b, nil, v.Floor())
+	return trust.Open(v.Root, b, nil, v.TimeFloor())
 }

@@ -124,7 +124,7 @@ func inherit(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaRepl
 	if err != nil {
 		return err
 	}
-	if err := k.Take(docs, true); err != nil {
+	if err := k.Apply(docs, true); err != nil {
 		return err
 	}
 	return d.SaveMembership(m)

@@ -56,12 +56,12 @@ func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, e
 			return err
 		}
 		out.Epoch = ad.Cluster.View().RosterRef.Epoch
-		out.Text = fmt.Sprintf("%s is revoked; the others send with a new gossip key in %s", id, verified.SpreadPulls*ad.Cluster.Timing.Pull)
+		out.Text = fmt.Sprintf("%s is revoked; the others send with a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 		if out.WasVoter {
 			out.Text += "; it decides nothing any more, and another robot takes its place as soon as one that may is on; while none is, a laptop may stand in"
 		}
 		if len(v.GossipKeys) == gossip.MaxKeys {
-			out.Text += fmt.Sprintf("; each further revocation puts that key off, and after pauses between so many, robots that are on may look dead until %s after the last: revoke the rest in one go", 2*verified.SpreadPulls*ad.Cluster.Timing.Pull)
+			out.Text += fmt.Sprintf("; each further revocation puts that key off, and after pauses between so many, robots that are on may look dead until %s after the last: revoke the rest in one go", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 		}
 		ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
 		ad.Disconnect(m.Key)
@@ -111,7 +111,7 @@ func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index)
 	}
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer())
 	keys := append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...)
-	if err := ad.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
 		return err
 	}
 	return ad.checkKept(e)

@@ -91,7 +91,7 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 		return err
 	}
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer())
-	if err := ad.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
 		return err
 	}
 	return ad.checkKept(e)

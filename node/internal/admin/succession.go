@@ -147,7 +147,7 @@ func succeedingGenesis(v *verified.View, roster *member.Roster, next Successors)
 	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
 	if len(voters) == 0 && next.Stolen {
 		for _, m := range roster.Members {
-			if cluster.MayVote(&m) && len(voters) < electorate.FoundingVoters {
+			if cluster.MayVote(&m) && len(voters) < electorate.InitialVoters {
 				voters = append(voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 			}
 		}
@@ -199,7 +199,7 @@ func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 		next.Genesis != nil && (next.Genesis.After.Generation != v.Generation() || s.Confirm && next.Genesis.After != v.Pointer()) {
 		return fmt.Errorf("%w: the swarm has decided more since this was signed; do it again", verified.ErrOvertaken)
 	}
-	if err := ad.Cluster.Keeper.OfferOwn(ctx, docs); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, docs); err != nil {
 		return err
 	}
 	for _, m := range next.Roster.Members {

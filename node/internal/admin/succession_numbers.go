@@ -20,7 +20,7 @@ const (
 	// itself, so that robots which never heard the thief go on as ever, and another place after each theft.
 	rootStride = 1_000_000
 	// haltLead is how far a halt's counter may be ahead of the clock and pass for honest. A stick's is a year.
-	haltLead = 10 * verified.LongestRest
+	haltLead = 10 * verified.MaxIdleTime
 )
 
 // errLastNumber is for a number that cannot rise, and whose key counts.

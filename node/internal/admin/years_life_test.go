@@ -68,7 +68,7 @@ func newDecades(t *testing.T, robots int) *decades {
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(d.owner)}, 1, []envelope.Key{envelope.KeyOf(d.operator)}, d.signers(), time.Now())
 	require.NoError(t, err)
 	path := t.TempDir()
-	require.NoError(t, verified.Found(path, "orchard-3", "op", b, d.operator))
+	require.NoError(t, verified.InitSwarm(path, "orchard-3", "op", b, d.operator))
 	d.op = d.node(path)
 	d.op.Cluster.OperatorNode = true
 	require.NoError(t, d.op.Open(d.operator))
@@ -124,8 +124,8 @@ func (d *decades) open(n *machine) {
 	require.NoError(d.t, err)
 	n.Cluster.Membership, err = n.Cluster.Dir.Membership()
 	require.NoError(d.t, err)
-	n.Cluster.Docs = verified.DocumentsIn(n.Cluster.Dir.Path("docs"))
-	n.Cluster.Releases = verified.ReleasesIn(n.Cluster.Docs)
+	n.Cluster.Docs = verified.NewDocuments(n.Cluster.Dir.Path("docs"))
+	n.Cluster.Releases = verified.NewReleases(n.Cluster.Docs)
 	n.Discovery.Book, err = discovery.OpenAddressBook(n.Cluster.Dir.Path("peers"))
 	require.NoError(d.t, err)
 	require.NoError(d.t, n.Discovery.Absences.Open(n.Cluster.Dir.Path("absences")))
@@ -275,7 +275,7 @@ func (d *decades) publish() {
 // signs has the laptop take new trust metadata.
 func (d *decades) signs(b *trust.Bundle, err error) {
 	require.NoError(d.t, err)
-	require.NoError(d.t, d.op.Cluster.Keeper.OfferOwn(d.t.Context(), &join.MetaReply{Trust: b.Encode()}))
+	require.NoError(d.t, d.op.Cluster.Keeper.OfferLocal(d.t.Context(), &join.MetaReply{Trust: b.Encode()}))
 }
 
 // boot has the robot and the laptop lose power while they write, and start again.

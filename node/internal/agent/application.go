@@ -24,7 +24,7 @@ const (
 // Supervise combines Boot and New for an application that embeds a node. The application keeps its
 // command-line arguments.
 func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Logger) (d *Driver, err error) {
-	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], Fit: checkSupervised, Restart: restart, Log: log}
+	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], CheckProgram: checkSupervised, Restart: restart, Log: log}
 	if err := os.Unsetenv(supervisedBy); err != nil { // child processes must not inherit it
 		return nil, err
 	}
@@ -62,6 +62,6 @@ func checkSupervised(program string) error {
 	}
 }
 
-// Leave records a clean shutdown. It resets the boot counters of both slots, so that a skipped slot
+// Shutdown records a clean shutdown. It resets the boot counters of both slots, so that a skipped slot
 // is tried again.
-func (d *Driver) Leave() error { return d.cfg.Forgive(update.A, update.B) }
+func (d *Driver) Shutdown() error { return d.cfg.ResetBootCounters(update.A, update.B) }

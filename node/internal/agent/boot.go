@@ -131,8 +131,8 @@ func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 	return err
 }
 
-// Forgive resets the boot counters of the slots.
-func (h Home) Forgive(slots ...update.Slot) (err error) {
+// ResetBootCounters resets the boot counters of the slots.
+func (h Home) ResetBootCounters(slots ...update.Slot) (err error) {
 	for _, s := range slots {
 		err = errors.Join(err, statedir.Remove(h.path(bootCounterFile+s.String())))
 	}

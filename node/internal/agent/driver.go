@@ -38,9 +38,9 @@ type Config struct {
 	// Program is the path of this process's executable, as chosen by Boot. File is the path of its
 	// configuration file.
 	Program, File string
-	// Fit returns an error if the driver must not switch to a program. If Fit is nil, the driver
+	// CheckProgram returns an error if the driver must not switch to a program. If Fit is nil, the driver
 	// runs the program with --check instead.
-	Fit func(program string) error
+	CheckProgram func(program string) error
 	// Restart makes this process shut down its node and start the rescue binary. It must not block.
 	Restart func()
 	Log     *slog.Logger
@@ -130,7 +130,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		if err := d.checkSwitch(ctx, p.Slot); err != nil {
 			return err
 		}
-		if err := d.cfg.Forgive(p.Slot); err != nil {
+		if err := d.cfg.ResetBootCounters(p.Slot); err != nil {
 			return deferredError(err.Error())
 		}
 	}
@@ -154,8 +154,8 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 // checkSwitch verifies that both the old and the new agent accept the configuration and the state.
 // If the old agent rejects them, the update is deferred, because the new agent is not at fault.
 func (d *Driver) checkSwitch(ctx context.Context, to update.Slot) error {
-	if d.cfg.Fit != nil {
-		return d.cfg.Fit(d.cfg.program(to))
+	if d.cfg.CheckProgram != nil {
+		return d.cfg.CheckProgram(d.cfg.program(to))
 	}
 	if err := d.check(ctx, d.cfg.Program); err != nil {
 		return deferredError("no way back: " + err.Error())
@@ -206,7 +206,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	case <-time.After(stableAfter):
 	}
 	own := slices.DeleteFunc([]update.Slot{update.A, update.B}, func(s update.Slot) bool { return !d.runs(s) })
-	if err := d.cfg.Forgive(own...); err != nil {
+	if err := d.cfg.ResetBootCounters(own...); err != nil {
 		d.cfg.Log.Warn("this start still counts as one that went badly", "err", err)
 	}
 	<-ctx.Done()

@@ -80,7 +80,7 @@ func TestMessagesWaitForAWebhookOverARestart(t *testing.T) {
 			s.warn()
 			s.within(hour, "over: the trust metadata was renewed")
 			var status node.Status
-			s.Amend(&status)
+			s.AddWarnings(&status)
 			require.Contains(t, status.Warnings[0].Text, "alerts do not get out by the webhook, 2 wait")
 			require.NotContains(t, fmt.Sprint(status, s.Alerts()), "secret")
 			s.stop()

@@ -265,7 +265,7 @@ func TestADiskThatFailsKeepsNobodyUntold(t *testing.T) {
 		s.start(config.Alerts{})
 		s.within(hour, "begun: expired")
 		var status node.Status
-		s.Amend(&status)
+		s.AddWarnings(&status)
 		require.Equal(t, "alerts_unsaved", status.Warnings[0].Code)
 		require.NoError(t, os.RemoveAll(file))
 		s.within(minute)

@@ -204,8 +204,8 @@ func (s *Service) save(more []queuedMessage) {
 	s.saveErr.Store(nil)
 }
 
-// Amend adds warnings to a status if alerts cannot be delivered or saved.
-func (s *Service) Amend(to *node.Status) {
+// AddWarnings adds warnings to a status if alerts cannot be delivered or saved.
+func (s *Service) AddWarnings(to *node.Status) {
 	for _, w := range s.out.channelStatus() {
 		if w.Error != "" {
 			to.Warnings = append(to.Warnings, node.Warning{

@@ -49,9 +49,9 @@ type State struct {
 
 // New returns the state of a node that has opened nothing yet.
 func New(dir statedir.Dir, profile string, t Timing) *State {
-	docs := verified.DocumentsIn(dir.Path("docs"))
+	docs := verified.NewDocuments(dir.Path("docs"))
 	return &State{
-		Dir: dir, Docs: docs, Releases: verified.ReleasesIn(docs), Profile: cmp.Or(profile, DefaultProfile), Timing: t,
+		Dir: dir, Docs: docs, Releases: verified.NewReleases(docs), Profile: cmp.Or(profile, DefaultProfile), Timing: t,
 		Started: time.Now(), LargeFrom: LargeSwarm, loaded: make(chan struct{}), ready: make(chan struct{}),
 	}
 }

@@ -50,7 +50,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 		r.cancelGather = cancel
 		spawn(func() update.Event {
 			defer cancel()
-			if err := r.node.Gather(during, r.cfg.Name, a.Release); err != nil {
+			if err := r.node.AwaitGroup(during, r.cfg.Name, a.Release); err != nil {
 				return update.Refused{Op: a.Op, Reason: err.Error()}
 			}
 			return r.arm(ctx, a)
@@ -80,7 +80,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	case update.Report:
 		r.publish()
 		r.reportStatus(a.Status)
-		r.node.NoteStatus(r.cfg.Name, a.Status)
+		r.node.RecordStatus(r.cfg.Name, a.Status)
 	}
 }
 
@@ -90,11 +90,11 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 func (r *Runner) reportStatus(s update.Status) {
 	was := r.reported
 	was.Progress, was.Healthy = s.Progress, s.Healthy
-	if was == s && time.Since(r.reportedAt) < r.env.ProgressApart {
+	if was == s && time.Since(r.reportedAt) < r.env.ProgressInterval {
 		return
 	}
 	r.reported, r.reportedAt = s, time.Now()
-	r.node.Tell()
+	r.node.SendReport()
 }
 
 func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
@@ -203,7 +203,7 @@ func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 	if err := r.images.DropPack(img.Digest()); err != nil { // free the disk space of another image's pack
 		return fail(err)
 	}
-	if err := r.images.Admit(a.Slot, img.Digest(), m.Bytes()); err != nil {
+	if err := r.images.CheckSpace(a.Slot, img.Digest(), m.Bytes()); err != nil {
 		return fail(err)
 	}
 	progress := func(permille int) { r.send(ctx, update.Progress{Op: a.Op, Permille: uint16(permille)}) }
@@ -211,7 +211,7 @@ func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 		return fail(err)
 	}
 	if rel := r.env.Releases.Get(a.Release.Digest); rel != nil { // lets this node export the release when the importing node is offline
-		r.node.Want(join.ProvenanceDocument, rel.Provenance)
+		r.node.RequestDocument(join.ProvenanceDocument, rel.Provenance)
 	}
 	return update.FetchDone{Op: a.Op}
 }
@@ -255,7 +255,7 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
 			r.log.Warn("hook after a refusal", "err", e)
 		}
-		var turn Turn
+		var turn TurnError
 		return update.Refused{Op: a.Op, Reason: err.Error(), Turn: errors.As(err, &turn)}
 	}
 	return update.Granted{Op: a.Op}

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// NobodyHas follows Waits in the reported reason when no reachable member has some pieces of
+	// UnavailablePrefix follows WaitingPrefix in the reported reason when no reachable member has some pieces of
 	// the image.
-	NobodyHas = "nobody who is there has "
+	UnavailablePrefix = "nobody who is there has "
 	// availabilityPollInterval is how often a download is checked for unavailable pieces. They are
 	// reported only after unavailableAfter, because members come and go and advertise their pieces
 	// at different times.
@@ -49,7 +49,7 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 			return
 		case <-tick.C:
 		}
-		missing, all := r.node.Nowhere(img.Digest())
+		missing, all := r.node.UnavailablePieces(img.Digest())
 		if missing == 0 {
 			since = time.Now()
 			say("")
@@ -59,8 +59,8 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 			continue
 		}
 		if said == "" {
-			r.note("fetch-waits", fmt.Sprintf("%s %s%s%d of the image's %d pieces", r.cfg.Name, Waits, NobodyHas, missing, all))
+			r.note("fetch-waits", fmt.Sprintf("%s %s%s%d of the image's %d pieces", r.cfg.Name, WaitingPrefix, UnavailablePrefix, missing, all))
 		}
-		say(fmt.Sprintf("%s%d of its %d pieces", NobodyHas, missing, all))
+		say(fmt.Sprintf("%s%d of its %d pieces", UnavailablePrefix, missing, all))
 	}
 }

@@ -38,14 +38,14 @@ type Config struct {
 
 // Env holds the resources and settings that the node provides to a component.
 type Env struct {
-	Dir      string // the component's state directory
-	Cache    *images.Cache
-	Releases *verified.Releases
-	Retry    time.Duration // delay before a failed operation is retried
-	Call     time.Duration // timeout of one request to another member
-	// ProgressApart is the minimum time between reports that differ only in download progress.
-	ProgressApart time.Duration
-	Log           *slog.Logger
+	Dir            string // the component's state directory
+	Cache          *images.Cache
+	Releases       *verified.Releases
+	RetryDelay     time.Duration // delay before a failed operation is retried
+	RequestTimeout time.Duration // timeout of one request to another member
+	// ProgressInterval is the minimum time between reports that differ only in download progress.
+	ProgressInterval time.Duration
+	Log              *slog.Logger
 	// Measure is called whenever the probes start: after each start of the program and after a
 	// deferred switch. ctx ends when the probes stop. Measure returns additional probes and a
 	// function to run alongside them. It may be nil.
@@ -64,44 +64,44 @@ type Node interface {
 	// Wanted returns the event that the order in v implies for a component that runs the given
 	// release. It returns nil if nothing changes.
 	Wanted(ctx context.Context, v *verified.View, component string, runs manifest.Ref) (update.Event, error)
-	// Moved reports that a component has committed a different release. Other components may depend
+	// OnCommit reports that a component has committed a different release. Other components may depend
 	// on it.
-	Moved(component string)
-	// Gather waits until all robots that switch together with this one are ready. The program keeps
+	OnCommit(component string)
+	// AwaitGroup waits until all robots that switch together with this one are ready. The program keeps
 	// running during the wait.
-	Gather(ctx context.Context, component string, to manifest.Ref) error
+	AwaitGroup(ctx context.Context, component string, to manifest.Ref) error
 	// Arm returns nil if the voters permit this robot to switch now. empty means that no release is
 	// running yet.
 	Arm(ctx context.Context, component string, to manifest.Ref, empty bool) error
 
-	// Manifest and Notice return documents from the local store or from other members. Want
+	// Manifest and Notice return documents from the local store or from other members. RequestDocument
 	// requests a document in the background and returns false if it cannot do so now.
 	Manifest(context.Context, manifest.Digest) (*manifest.Manifest, error)
 	Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
-	// NewNotice is like Notice, but waits until an operator's node has built the pack.
-	NewNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
-	Want(join.DocumentKind, manifest.Digest) bool
-	// Lacks returns the unmet condition that blocks downloading a release, or "" if there is none.
-	Lacks(release manifest.Digest) string
+	// AwaitNotice is like Notice, but waits until an operator's node has built the pack.
+	AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
+	RequestDocument(join.DocumentKind, manifest.Digest) bool
+	// UnmetCondition returns the unmet condition that blocks downloading a release, or "" if there is none.
+	UnmetCondition(release manifest.Digest) string
 	// Fetch downloads the missing pieces of an image from other members. Announce advertises an
 	// image that was obtained locally to a few members.
 	Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error
 	Announce(ctx context.Context, img *store.Image, members int)
-	// Nowhere returns how many missing pieces of a download no reachable member has, and the total
+	// UnavailablePieces returns how many missing pieces of a download no reachable member has, and the total
 	// number of pieces.
-	Nowhere(image manifest.Digest) (missing, pieces int)
+	UnavailablePieces(image manifest.Digest) (missing, pieces int)
 
-	// Note, NoteExit and NoteStatus append to the event history. Tell triggers a health report to
+	// RecordEvent, RecordExit and RecordStatus append to the event history. SendReport triggers a health report to
 	// the swarm.
-	Note(component, kind, text string)
-	NoteExit(component string, x install.Exit)
-	NoteStatus(component string, s update.Status)
-	Tell()
+	RecordEvent(component, kind, text string)
+	RecordExit(component string, x install.Exit)
+	RecordStatus(component string, s update.Status)
+	SendReport()
 	// Healthy reports that the healthy time of the committed release has increased. from and to are
 	// in seconds.
 	Healthy(release manifest.Ref, from, to uint32)
-	// Trouble returns a machine-wide problem, for health reports that have no reason of their own.
-	Trouble() string
+	// MachineProblem returns a machine-wide problem, for health reports that have no reason of their own.
+	MachineProblem() string
 	// FailPoint lets a test terminate the process at a named step.
 	FailPoint(step string)
 }
@@ -135,18 +135,18 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	if err != nil { // the state machine recovers from what the driver finds on disk
 		r.recordLost = errors.Is(err, recordfile.ErrLost)
 		r.log.Error("record damaged", "err", err)
-		n.Note(c.Name, "record-damaged", err.Error())
+		n.RecordEvent(c.Name, "record-damaged", err.Error())
 	}
 	r.u, r.phase = update.New(rec, c.Update), rec.Phase
 	r.publish()
 	return r, nil
 }
 
-// A Turn is an error from Node.Arm that means that other robots must switch before this one.
-type Turn string
+// A TurnError is an error from Node.Arm that means that other robots must switch before this one.
+type TurnError string
 
 // Error names the robots that switch first.
-func (t Turn) Error() string { return string(t) }
+func (t TurnError) Error() string { return string(t) }
 
 // Name returns the component's name, as used in releases.
 func (r *Runner) Name() string { return r.cfg.Name }
@@ -157,18 +157,18 @@ func (r *Runner) Gate() *install.Gate { return r.cfg.Gate }
 // Images returns the images in the component's slots.
 func (r *Runner) Images() *images.Slots { return r.images }
 
-// Taking returns a channel that is closed once the component accepts user commands.
-func (r *Runner) Taking() <-chan struct{} { return r.ready }
+// Ready returns a channel that is closed once the component accepts user commands.
+func (r *Runner) Ready() <-chan struct{} { return r.ready }
 
-// Began returns a channel that is closed after the first attempt to start the program, or if no
+// Started returns a channel that is closed after the first attempt to start the program, or if no
 // program is installed.
-func (r *Runner) Began() <-chan struct{} { return r.started }
+func (r *Runner) Started() <-chan struct{} { return r.started }
 
-// Leave announces a clean shutdown of this process. It must be called at most once.
-func (r *Runner) Leave() {
+// Shutdown announces a clean shutdown of this process. It must be called at most once.
+func (r *Runner) Shutdown() {
 	close(r.shutdown)
 	if d, self := r.cfg.Installer.(*agent.Driver); self {
-		if err := d.Leave(); err != nil {
+		if err := d.Shutdown(); err != nil {
 			r.log.Warn("this start still counts as one that went badly", "err", err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // locks and conditions expire without a notification.
 const conditionPollInterval = time.Second
 
-// Waits is the prefix of the reported reason while a download waits for a condition.
-const Waits = "waits with fetching: "
+// WaitingPrefix is the prefix of the reported reason while a download waits for a condition.
+const WaitingPrefix = "waits with fetching: "
 
 // errConditions cancels a download whose conditions have stopped holding.
 var errConditions = errors.New("node: the conditions of transfer do not hold any more")
@@ -23,7 +23,7 @@ var errConditions = errors.New("node: the conditions of transfer do not hold any
 // when they stop holding and resumes it when they hold again, keeping the downloaded data. It
 // returns the error of fetch or ctx.
 func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, fetch func(context.Context) error) error {
-	lacks := func() string { return r.node.Lacks(release) }
+	lacks := func() string { return r.node.UnmetCondition(release) }
 	for {
 		if err := r.awaitConditions(ctx, lacks); err != nil {
 			return err
@@ -70,13 +70,13 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 	defer tick.Stop()
 	for said := ""; ; why = lacks() {
 		if why == "" {
-			r.node.Note(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": the conditions hold, fetching goes on")
+			r.node.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": the conditions hold, fetching goes on")
 			return nil
 		}
 		if why != said {
 			said = why
 			r.setWaitReason(why)
-			r.node.Note(r.cfg.Name, "fetch-waits", r.cfg.Name+" "+Waits+why)
+			r.node.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+" "+WaitingPrefix+why)
 		}
 		select {
 		case <-ctx.Done():
@@ -89,13 +89,13 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 // setWaitReason sets the wait reason in the robot's health reports. An empty string clears it.
 func (r *Runner) setWaitReason(why string) {
 	r.waitReason.Store(&why)
-	r.node.Tell()
+	r.node.SendReport()
 }
 
-// Waiting returns why a download is blocked, or "" if none is.
-func (r *Runner) Waiting() string {
+// WaitReason returns why a download is blocked, or "" if none is.
+func (r *Runner) WaitReason() string {
 	if w := r.waitReason.Load(); w != nil && *w != "" {
-		return Waits + *w
+		return WaitingPrefix + *w
 	}
 	return ""
 }

@@ -38,7 +38,7 @@ func TestAFetchIsInterrupted(t *testing.T) {
 		}))
 		require.Equal(t, 2, begun)
 		require.InDelta(t, 90, time.Since(start).Seconds(), 2)
-		require.Empty(t, r.Waiting())
-		require.Equal(t, []string{"fetch-waits: app " + Waits + "not still", "fetch-goes-on: app: the conditions hold, fetching goes on"}, n.notes)
+		require.Empty(t, r.WaitReason())
+		require.Equal(t, []string{"fetch-waits: app " + WaitingPrefix + "not still", "fetch-goes-on: app: the conditions hold, fetching goes on"}, n.notes)
 	})
 }

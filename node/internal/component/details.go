@@ -11,12 +11,12 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Own returns the component's details for the member view. It has no side effects.
+// Details returns the component's details for the member view. It has no side effects.
 //
 // The pieces describe the first available of these images: the one being downloaded, that of
 // rolling (which may be zero), and that of the latest release. version formats a release for
 // display. If why is set, the result includes probe failure messages.
-func (r *Runner) Own(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
+func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
 	s := r.current.Load()
 	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}
 	if g := r.cfg.Gate.State(); !g.Open {
@@ -49,7 +49,7 @@ func (r *Runner) Own(rolling manifest.Ref, version func(manifest.Ref) string, wh
 }
 
 // imageOf returns the image of a release if a slot holds it, even partially, or nil.
-func (r *Runner) imageOf(s *Standing, release manifest.Ref) *store.Image {
+func (r *Runner) imageOf(s *Snapshot, release manifest.Ref) *store.Image {
 	for i := range s.record.Slots {
 		slot, img := &s.record.Slots[i], r.images.At(update.Slot(i))
 		if img != nil && !release.IsZero() && slot.Release.Digest == release.Digest && slot.Manifest == img.Digest() {

@@ -18,10 +18,10 @@ const (
 )
 
 const (
-	// KeepsEnding is the prefix of the reported reason for a crash loop: a committed program that
+	// CrashLoopPrefix is the prefix of the reported reason for a crash loop: a committed program that
 	// has exited crashLoopExits times in a row, each time soon after its start.
-	KeepsEnding    = "its program keeps ending: "
-	crashLoopExits = 3
+	CrashLoopPrefix = "its program keeps ending: "
+	crashLoopExits  = 3
 )
 
 // crashLoopReason returns the reason to report for a crash loop, or "". It is for display only,
@@ -31,7 +31,7 @@ func (r *Runner) crashLoopReason() string {
 	if x == nil || r.fails.Load() < crashLoopExits || time.Since(time.Unix(0, r.startedAt.Load())) > 2*stableRunTime {
 		return ""
 	}
-	return text.Clip(KeepsEnding+x.Text(), member.MaxReason)
+	return text.Clip(CrashLoopPrefix+x.Text(), member.MaxReason)
 }
 
 // unhealthyAfter returns how long the probes must fail before the program is unhealthy.
@@ -86,7 +86,7 @@ func (r *Runner) trackHealth(e update.Event) {
 	r.failure.Store(is)
 	if is.unhealthy() != was.unhealthy() {
 		r.note("payload-health", r.cfg.Name+how)
-		r.node.Tell()
+		r.node.SendReport()
 	}
 }
 
@@ -98,7 +98,7 @@ func (r *Runner) trackHealth(e update.Event) {
 //
 // After a rollback, the status describes the abandoned release. Once the swarm has blocked that
 // release and the running one is unhealthy, the status describes the running release.
-func (r *Runner) Status() Standing {
+func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
 	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {
 		s.Reason = r.crashLoopReason()

@@ -24,7 +24,7 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 			return manifest.Ref{Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
 		}
 		runs := release("1.1.0", 2)
-		stands := Standing{Status: update.Status{Phase: member.Committed, Release: runs, Running: runs, Result: member.Good}, Committed: runs}
+		stands := Snapshot{Status: update.Status{Phase: member.Committed, Release: runs, Running: runs, Result: member.Good}, Committed: runs}
 		r.current.Store(&stands)
 		says := func(result member.Result, reason string) {
 			t.Helper()
@@ -83,7 +83,7 @@ func TestAProgramThatKeepsEnding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
 		runs := manifest.Ref{Version: "1.1.0", Counter: 2, Digest: manifest.Sum([]byte("1.1.0"))}
-		r.current.Store(&Standing{Status: update.Status{Phase: member.Committed, Release: runs, Running: runs, Result: member.Good}, Committed: runs})
+		r.current.Store(&Snapshot{Status: update.Status{Phase: member.Committed, Release: runs, Running: runs, Result: member.Good}, Committed: runs})
 		ends := func() {
 			r.startedAt.Store(time.Now().UnixNano())
 			time.Sleep(5 * time.Second)
@@ -95,7 +95,7 @@ func TestAProgramThatKeepsEnding(t *testing.T) {
 		ends()
 		h := r.Health()
 		require.NoError(t, h.Check())
-		require.Equal(t, KeepsEnding+"exit status 9: cannot read format 2", h.Reason)
+		require.Equal(t, CrashLoopPrefix+"exit status 9: cannot read format 2", h.Reason)
 		require.Equal(t, 1, n.told)
 		r.startedAt.Store(time.Now().UnixNano())
 		time.Sleep(3 * time.Minute)

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// HasChanged is the prefix of the reported reason when a program has modified files of its own
+	// ModifiedPrefix is the prefix of the reported reason when a program has modified files of its own
 	// image. Other members cannot download those files from this robot.
-	HasChanged = "has changed its own image: "
-	// HasAdded is the prefix of the reported reason when a program has added files to its slot.
-	HasAdded = "keeps files in its release's folder: "
+	ModifiedPrefix = "has changed its own image: "
+	// AddedFilesPrefix is the prefix of the reported reason when a program has added files to its slot.
+	AddedFilesPrefix = "keeps files in its release's folder: "
 	// imageCheckInterval is how often the running image is checked for modifications. It is also
 	// checked after each commit.
 	imageCheckInterval = time.Hour
@@ -32,9 +32,9 @@ type modifications struct{ changed, added []string }
 func (w *modifications) reason() string {
 	switch {
 	case len(w.changed) > 0:
-		return HasChanged + joinFirst(w.changed, 1)
+		return ModifiedPrefix + joinFirst(w.changed, 1)
 	case len(w.added) > 0:
-		return HasAdded + joinFirst(w.added, 1)
+		return AddedFilesPrefix + joinFirst(w.added, 1)
 	}
 	return ""
 }
@@ -60,16 +60,16 @@ func (r *Runner) watchImage(ctx context.Context) error {
 		if !now.record.HasCommitted {
 			continue
 		}
-		changed, err := r.images.Altered(ctx, now.record.Committed)
+		changed, err := r.images.Modified(ctx, now.record.Committed)
 		added, listing := r.images.Added(ctx, now.record.Committed)
 		if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
 			r.log.Warn("the image that runs was not looked at", "err", err)
 		}
-		r.noteModified(of.Version, &w.changed, changed, "image-changed", HasChanged, "others cannot fetch that from here, and it is lost")
-		r.noteModified(of.Version, &w.added, added, "image-added", HasAdded, "they are lost")
+		r.noteModified(of.Version, &w.changed, changed, "image-changed", ModifiedPrefix, "others cannot fetch that from here, and it is lost")
+		r.noteModified(of.Version, &w.added, added, "image-added", AddedFilesPrefix, "they are lost")
 		why := w.reason()
 		if old := r.modified.Swap(&why); old == nil && why != "" || old != nil && *old != why {
-			r.node.Tell()
+			r.node.SendReport()
 		}
 	}
 }
@@ -85,8 +85,8 @@ func (r *Runner) noteModified(version string, known *[]string, names []string, k
 	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, joinFirst(names, 10), then))
 }
 
-// Marred describes the program's modifications of its own image, or returns "" if none are known.
-func (r *Runner) Marred() string {
+// Modifications describes the program's modifications of its own image, or returns "" if none are known.
+func (r *Runner) Modifications() string {
 	if m := r.modified.Load(); m != nil {
 		return *m
 	}

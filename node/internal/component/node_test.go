@@ -26,7 +26,7 @@ type loneNode struct {
 	nowhere  func() int
 	manifest *manifest.Manifest // returned for every image; may be nil
 	notes    []string           // the recorded history events
-	told     int                // number of calls to Tell
+	told     int                // number of calls to SendReport
 }
 
 func (n *loneNode) View() *verified.View    { return n.view }
@@ -35,9 +35,9 @@ func (n *loneNode) Leaving() bool           { return false }
 func (n *loneNode) Wanted(context.Context, *verified.View, string, manifest.Ref) (update.Event, error) {
 	return nil, nil
 }
-func (n *loneNode) Moved(string)                                          {}
-func (n *loneNode) Gather(context.Context, string, manifest.Ref) error    { return nil }
-func (n *loneNode) Arm(context.Context, string, manifest.Ref, bool) error { return context.Canceled }
+func (n *loneNode) OnCommit(string)                                        {}
+func (n *loneNode) AwaitGroup(context.Context, string, manifest.Ref) error { return nil }
+func (n *loneNode) Arm(context.Context, string, manifest.Ref, bool) error  { return context.Canceled }
 func (n *loneNode) Manifest(context.Context, manifest.Digest) (*manifest.Manifest, error) {
 	if n.manifest == nil {
 		return nil, verified.ErrNoDocument
@@ -47,12 +47,12 @@ func (n *loneNode) Manifest(context.Context, manifest.Digest) (*manifest.Manifes
 func (n *loneNode) Notice(context.Context, manifest.Digest, manifest.Digest) (*delta.Notice, error) {
 	return nil, verified.ErrNoDocument
 }
-func (n *loneNode) NewNotice(ctx context.Context, _, _ manifest.Digest) (*delta.Notice, error) {
+func (n *loneNode) AwaitNotice(ctx context.Context, _, _ manifest.Digest) (*delta.Notice, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
-func (n *loneNode) Want(join.DocumentKind, manifest.Digest) bool { return false }
-func (n *loneNode) Lacks(manifest.Digest) string {
+func (n *loneNode) RequestDocument(join.DocumentKind, manifest.Digest) bool { return false }
+func (n *loneNode) UnmetCondition(manifest.Digest) string {
 	if n.lacks == nil {
 		return ""
 	}
@@ -62,29 +62,29 @@ func (n *loneNode) Fetch(ctx context.Context, _ *store.Image, _ func(int)) error
 	<-ctx.Done()
 	return ctx.Err()
 }
-func (n *loneNode) Nowhere(manifest.Digest) (missing, pieces int) {
+func (n *loneNode) UnavailablePieces(manifest.Digest) (missing, pieces int) {
 	if n.nowhere == nil {
 		return 0, 0
 	}
 	return n.nowhere(), 7
 }
 func (n *loneNode) Announce(context.Context, *store.Image, int) {}
-func (n *loneNode) Note(_, kind, text string)                   { n.notes = append(n.notes, kind+": "+text) }
-func (n *loneNode) NoteExit(string, install.Exit)               {}
-func (n *loneNode) NoteStatus(string, update.Status)            {}
+func (n *loneNode) RecordEvent(_, kind, text string)            { n.notes = append(n.notes, kind+": "+text) }
+func (n *loneNode) RecordExit(string, install.Exit)             {}
+func (n *loneNode) RecordStatus(string, update.Status)          {}
 func (n *loneNode) Healthy(manifest.Ref, uint32, uint32)        {}
-func (n *loneNode) Tell()                                       { n.told++ }
-func (n *loneNode) Trouble() string                             { return "" }
+func (n *loneNode) SendReport()                                 { n.told++ }
+func (n *loneNode) MachineProblem() string                      { return "" }
 func (n *loneNode) FailPoint(string)                            {}
 
 // newLone returns a Runner for component app on a loneNode. The Runner is not started.
 func newLone(t *testing.T) (*Runner, *loneNode) {
 	n := &loneNode{}
 	log := slog.New(slog.DiscardHandler)
-	docs := verified.DocumentsIn(t.TempDir())
-	cache := images.New(t.TempDir(), docs, 0, n.Want, log)
+	docs := verified.NewDocuments(t.TempDir())
+	cache := images.New(t.TempDir(), docs, 0, n.RequestDocument, log)
 	cache.Hold = func(artifacts.Store) func() { return func() {} }
-	r, err := New(Config{Name: "app", Installer: installtest.New(t.TempDir(), nil)}, Env{Dir: t.TempDir(), Cache: cache, Releases: verified.ReleasesIn(docs), Log: log}, n)
+	r, err := New(Config{Name: "app", Installer: installtest.New(t.TempDir(), nil)}, Env{Dir: t.TempDir(), Cache: cache, Releases: verified.NewReleases(docs), Log: log}, n)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return r, n

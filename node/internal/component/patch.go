@@ -17,7 +17,7 @@ const (
 	// patchShare is the share of the progress, in per mille, for downloading the pack. The rest is
 	// for applying it.
 	patchShare = 900
-	// packStallCalls is how long a pack download may stall, in multiples of Env.Call. After that
+	// packStallCalls is how long a pack download may stall, in multiples of Env.RequestTimeout. After that
 	// the chunks are downloaded instead, because the pack may be unavailable.
 	packStallCalls = 12
 	// announceFanOut is how many members are notified of an image that was obtained locally.
@@ -35,7 +35,7 @@ var errStalled = errors.New("node: nobody sends the pack")
 func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update.Slot, img *store.Image, progress func(permille int)) (later bool) {
 	old := r.images.At(into.Other())
 	_, missing := img.Missing()
-	if old == nil || missing < images.PackWorth {
+	if old == nil || missing < images.MinPackBytes {
 		return false
 	}
 	x, err := r.node.Notice(ctx, old.Digest(), img.Digest())
@@ -48,7 +48,7 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	}
 	bytes := img.Manifest().Bytes()
 	share := func(permille int64) { progress(int(((bytes-missing)*1000 + missing*permille) / bytes)) }
-	pack, err := r.fetchPack(ctx, release, x, img, packStallCalls*r.env.Call, func(permille int) { share(int64(permille) * patchShare / 1000) })
+	pack, err := r.fetchPack(ctx, release, x, img, packStallCalls*r.env.RequestTimeout, func(permille int) { share(int64(permille) * patchShare / 1000) })
 	if err != nil {
 		r.log.Warn("pack not used", "pack", x.Pack.Short(), "err", err)
 		return false
@@ -58,13 +58,13 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	})
 	if a.Chunks > 0 {
 		r.log.Info("made from a pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
-		r.node.Note(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were made from a pack of %d bytes", a.Bytes, x.Bytes))
+		r.node.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were made from a pack of %d bytes", a.Bytes, x.Bytes))
 	}
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, delta.ErrBad) || errors.Is(err, delta.ErrNotPack):
 		r.log.Error("pack is of no use, fetching chunks instead", "pack", x.Pack.Short(), "err", err)
-		r.node.Note(r.cfg.Name, "pack-dropped", fmt.Sprintf("pack %s does not make what its notice says; the chunks are fetched instead", x.Pack.Short()))
+		r.node.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("pack %s does not make what its notice says; the chunks are fetched instead", x.Pack.Short()))
 		if err := r.images.DropBadPack(x.Pack); err != nil {
 			r.log.Warn("pack not removed", "err", err)
 		}
@@ -81,12 +81,12 @@ func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Ima
 	if old == nil {
 		return false
 	}
-	x, err := r.node.NewNotice(ctx, old.Digest(), img.Digest())
+	x, err := r.node.AwaitNotice(ctx, old.Digest(), img.Digest())
 	if err != nil {
 		return false // the download has ended
 	}
 	_, missing := img.Missing()
-	return missing >= images.PackWorth && x.Worth(missing)
+	return missing >= images.MinPackBytes && x.Worth(missing)
 }
 
 // applyPack applies a downloaded pack.
@@ -118,7 +118,7 @@ func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delt
 		return nil, err
 	}
 	r.env.Cache.CopyTo(pack) // it may have come in a .star file
-	if err := r.images.AdmitPack(pack, img); err != nil {
+	if err := r.images.CheckPackSpace(pack, img); err != nil {
 		return nil, errors.Join(err, r.images.DropPack(manifest.Digest{}))
 	}
 	return pack, r.underConditions(ctx, release, func(ctx context.Context) error { return r.fetchUnlessStalled(ctx, pack, stallTimeout, progress) })

@@ -22,7 +22,7 @@ type slowNode struct {
 	busy atomic.Bool
 }
 
-func (n *slowNode) NoteStatus(string, update.Status) {
+func (n *slowNode) RecordStatus(string, update.Status) {
 	n.busy.Store(true)
 	time.Sleep(2 * time.Second)
 	n.busy.Store(false)

@@ -26,7 +26,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 		reason += " " + r.cfg.Name
 	}
 	unsaved := statedir.SaveVital(r.stopMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
-	if err := r.Act(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
+	if err := r.Dispatch(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
 		return err
 	}
 	r.note("payload-stopped", r.cfg.Name+" is "+reason)
@@ -58,12 +58,12 @@ func (r *Runner) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.Act(ctx, update.StartAsked{})
+	return r.Dispatch(ctx, update.StartAsked{})
 }
 
-// Act sends an event to the state machine and waits until it is processed. It sends a Tick after
+// Dispatch sends an event to the state machine and waits until it is processed. It sends a Tick after
 // the event, which the event loop accepts only after handling the first.
-func (r *Runner) Act(ctx context.Context, e update.Event) error {
+func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
 	for _, e := range []update.Event{e, update.Tick{}} {
 		select {
 		case r.events <- e:

@@ -47,9 +47,9 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 		r.fails.Store(0)
 	}
 	if r.fails.Add(1) == crashLoopExits {
-		r.node.Tell()
+		r.node.SendReport()
 	}
-	r.node.NoteExit(r.cfg.Name, x)
+	r.node.RecordExit(r.cfg.Name, x)
 	return update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
 }
 

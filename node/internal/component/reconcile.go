@@ -21,7 +21,7 @@ func (r *Runner) reconcile(ctx context.Context) error {
 		retry := time.NewTimer(time.Hour)
 		if err != nil {
 			r.log.Debug("not clear yet what is wanted", "err", err)
-			retry.Reset(r.env.Retry)
+			retry.Reset(r.env.RetryDelay)
 		} else if e != nil {
 			select {
 			case r.events <- e:
@@ -43,13 +43,13 @@ func (r *Runner) reconcile(ctx context.Context) error {
 // desired returns the event that v implies for the component. A freeze takes effect at once, and
 // cancels the wait for any document.
 func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, error) {
-	if v.Frozen() && !r.Leaves(v) {
+	if v.Frozen() && !r.MustRollBack(v) {
 		return r.desiredWhileFrozen(v), nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // exits when this call returns
-		for w := v; !w.Frozen() || r.Leaves(w); w = r.node.View() {
+		for w := v; !w.Frozen() || r.MustRollBack(w); w = r.node.View() {
 			select {
 			case <-w.Superseded:
 			case <-ctx.Done():
@@ -100,19 +100,19 @@ func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
 	return e
 }
 
-// Frozen is the prefix of the reported reason while updates are frozen.
-const Frozen = "updates are frozen: "
+// FrozenPrefix is the prefix of the reported reason while updates are frozen.
+const FrozenPrefix = "updates are frozen: "
 
 // desiredWhileFrozen keeps a frozen robot from preparing a release or retrying an earlier order. A
 // trial in progress continues, unless the swarm has rolled back its release.
 func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	switch s := r.Status(); {
-	case s.Phase == member.Trial && v.Withdrawn(v.Self, r.cfg.Name, s.Release.Digest):
+	case s.Phase == member.Trial && v.RolledBack(v.Self, r.cfg.Name, s.Release.Digest):
 		return update.Unwanted{Reason: "the release on trial was taken back"}
 	case s.Phase == member.Trial, s.Phase == member.Reverting:
 		return nil
 	}
-	return update.Unwanted{Reason: text.Clip(Frozen+v.HaltReason+v.Alarm, member.MaxReason)}
+	return update.Unwanted{Reason: text.Clip(FrozenPrefix+v.HaltReason+v.Alarm, member.MaxReason)}
 }
 
 // awaitRollbackTurn waits until this robot may roll back to the software that ran before the
@@ -127,10 +127,10 @@ func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error 
 	return r.node.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)
 }
 
-// Leaves reports whether this robot must roll back its committed release.
-func (r *Runner) Leaves(v *verified.View) bool {
+// MustRollBack reports whether this robot must roll back its committed release.
+func (r *Runner) MustRollBack(v *verified.View) bool {
 	runs := r.Status().Committed
-	return !unreleased(runs) && v.Withdrawn(v.Self, r.cfg.Name, runs.Digest)
+	return !unreleased(runs) && v.RolledBack(v.Self, r.cfg.Name, runs.Digest)
 }
 
 // unreleased reports whether r is a placeholder for software that was installed before any release.

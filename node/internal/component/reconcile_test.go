@@ -17,7 +17,7 @@ import (
 func TestUnderHaltNothingIsWanted(t *testing.T) {
 	r, _ := newLone(t)
 	for p := member.Idle; int(p) < member.Phases; p++ {
-		r.current.Store(&Standing{Status: update.Status{Phase: p}})
+		r.current.Store(&Snapshot{Status: update.Status{Phase: p}})
 		for _, v := range []*verified.View{{Halted: true, HaltReason: "fire"}, {Alarm: "two truths"}} {
 			e := r.desiredWhileFrozen(v)
 			if p == member.Trial || p == member.Reverting {
@@ -36,12 +36,12 @@ func TestOnlyWhatIsTakenBackIsLeftUnderAHalt(t *testing.T) {
 	v := &verified.View{Halted: true, HaltReason: "fire", Order: &order.Order{Components: []order.Component{{Name: "app", Active: good}}, Quarantine: []manifest.Digest{bad.Digest}}}
 	r, _ := newLone(t)
 	runs := func(committed manifest.Ref, p member.Phase, about manifest.Ref) {
-		r.current.Store(&Standing{Status: update.Status{Phase: p, Release: about}, Committed: committed})
+		r.current.Store(&Snapshot{Status: update.Status{Phase: p, Release: about}, Committed: committed})
 	}
 	runs(bad, member.Committed, bad)
-	require.True(t, r.Leaves(v))
+	require.True(t, r.MustRollBack(v))
 	runs(good, member.Committed, good)
-	require.False(t, r.Leaves(v))
+	require.False(t, r.MustRollBack(v))
 	require.IsType(t, update.Unwanted{}, r.desiredWhileFrozen(v))
 
 	runs(good, member.Trial, bad)
@@ -51,5 +51,5 @@ func TestOnlyWhatIsTakenBackIsLeftUnderAHalt(t *testing.T) {
 
 	v.Order.Quarantine, v.Alarm = []manifest.Digest{bad.Digest}, "two truths"
 	runs(bad, member.Committed, bad)
-	require.False(t, r.Leaves(v))
+	require.False(t, r.MustRollBack(v))
 }

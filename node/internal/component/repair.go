@@ -56,7 +56,7 @@ func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRec
 	if err != nil {
 		return false, err
 	}
-	img, err := r.images.Take(slot, m, false)
+	img, err := r.images.Reopen(slot, m, false)
 	if err != nil {
 		return false, err
 	}

@@ -15,7 +15,7 @@ import (
 func TestProgressAloneIsToldNowAndThen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
-		r.env.ProgressApart = time.Second
+		r.env.ProgressInterval = time.Second
 		s := update.Status{Phase: member.Fetching}
 		for ; s.Progress < 1000; s.Progress += 50 {
 			r.reportStatus(s)

@@ -29,7 +29,7 @@ type Runner struct {
 	probes     *install.Probes
 	images     *images.Slots
 	recordLost bool
-	current    atomic.Pointer[Standing]
+	current    atomic.Pointer[Snapshot]
 	exit       atomic.Pointer[install.Exit] // the last unexpected exit, or nil
 	failure    atomic.Pointer[probeFailure] // nil while the running program passes its probes
 	modified   atomic.Pointer[string]       // describes modifications of the image; nil or empty if none
@@ -44,7 +44,7 @@ type Runner struct {
 	events       chan update.Event
 	reconcileNow chan struct{} // capacity 1; wakes reconcile after this or another component changed
 	committed    chan struct{} // capacity 1; signals that another release was committed
-	shutdown     chan struct{} // closed by Leave at a clean shutdown
+	shutdown     chan struct{} // closed by Shutdown at a clean shutdown
 	ready        chan struct{} // closed when the event loop starts to accept events
 	started      chan struct{} // closed after the first start attempt, or if no program is installed
 
@@ -66,8 +66,8 @@ type Runner struct {
 	startErr string // the last start error; owned by the start or switch in progress
 }
 
-// Standing is a snapshot of a component's state for other goroutines.
-type Standing struct {
+// Snapshot is a snapshot of a component's state for other goroutines.
+type Snapshot struct {
 	update.Status
 	Committed manifest.Ref // the release in the committed slot, which may always run
 	Filled    [2]bool      // whether each slot holds an image, complete or not
@@ -81,7 +81,7 @@ func (r *Runner) Close() error { return r.images.Close() }
 // publish stores a new snapshot of the component's state and signals the changes.
 func (r *Runner) publish() {
 	rec := r.u.Record()
-	s := &Standing{Status: r.u.Status(), record: rec}
+	s := &Snapshot{Status: r.u.Status(), record: rec}
 	for i := range rec.Slots {
 		s.Filled[i] = rec.Slots[i].State != update.Empty
 	}
@@ -93,14 +93,14 @@ func (r *Runner) publish() {
 	}
 	old := r.current.Swap(s)
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
-		r.Rejudge() // the robot may be due for another release
+		r.Reconcile() // the robot may be due for another release
 	}
 	if old != nil && old.Healthy < s.Healthy {
 		r.node.Healthy(s.Committed, old.Healthy, s.Healthy)
 	}
 	if old != nil && old.Committed != s.Committed {
-		r.Rejudge()
-		r.node.Moved(r.cfg.Name)
+		r.Reconcile()
+		r.node.OnCommit(r.cfg.Name)
 		select {
 		case r.committed <- struct{}{}:
 		default:
@@ -108,9 +108,9 @@ func (r *Runner) publish() {
 	}
 }
 
-// Rejudge makes the component recompute its desired state. Call it when the software running on the
+// Reconcile makes the component recompute its desired state. Call it when the software running on the
 // machine has changed.
-func (r *Runner) Rejudge() {
+func (r *Runner) Reconcile() {
 	select {
 	case r.reconcileNow <- struct{}{}:
 	default:
@@ -119,17 +119,17 @@ func (r *Runner) Rejudge() {
 
 // note records an event of the component.
 func (r *Runner) note(kind, text string) {
-	r.node.Note(r.cfg.Name, kind, text)
+	r.node.RecordEvent(r.cfg.Name, kind, text)
 }
 
 // Health returns the component's health report. The node fills in the remaining fields.
 func (r *Runner) Health() *member.Health {
 	s := r.Status()
-	if w := r.Waiting(); w != "" {
+	if w := r.WaitReason(); w != "" {
 		s.Reason = text.Clip(w, member.MaxReason)
-	} else if m := r.Marred(); m != "" && s.Reason == "" {
+	} else if m := r.Modifications(); m != "" && s.Reason == "" {
 		s.Reason = text.Clip(m, member.MaxReason)
-	} else if why := r.node.Trouble(); why != "" && s.Reason == "" {
+	} else if why := r.node.MachineProblem(); why != "" && s.Reason == "" {
 		s.Reason = text.Clip(why, member.MaxReason)
 	}
 	return &member.Health{

@@ -31,7 +31,7 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 	}
 	p, from := &audit.Page{}, rd.Cluster.ID()
 	if m == nil {
-		p = rd.Recorder.Answer(ctx, q)
+		p = rd.Recorder.ReadPage(ctx, q)
 	} else {
 		from = m.ID
 		ask := *q
@@ -41,11 +41,11 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 			return nil, err
 		}
 		if err := canonical.DecodeFormat(data, audit.MaxAnswerBytes, "audit", audit.Format, p); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than its audit: %s", from, logs.Clean(err.Error()))
+			return nil, fmt.Errorf("%s has sent something else than its audit: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Clean(p.Refusal))
+		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = audit.Schema
 	return p, nil
@@ -60,5 +60,5 @@ func (rd *Records) answerAudit(ctx context.Context, peer envelope.Key, request [
 	if err := canonical.DecodeFormat(request, audit.MaxRequestBytes, "audit", audit.Format, &q); err != nil {
 		return nil, err
 	}
-	return canonical.Encode(rd.Recorder.Answer(ctx, &q)), nil
+	return canonical.Encode(rd.Recorder.ReadPage(ctx, &q)), nil
 }

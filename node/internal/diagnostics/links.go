@@ -77,7 +77,7 @@ func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*own.M
 	}
 	limited, cancel := context.WithTimeout(ctx, linksTimeout)
 	defer cancel()
-	data, err := ip.RPC.Call(limited, m.Key, own.LinksProtocol, own.Question(), own.MaxMeasurementsBytes)
+	data, err := ip.RPC.Call(limited, m.Key, own.LinksProtocol, own.EncodeRequest(), own.MaxMeasurementsBytes)
 	if err != nil {
 		return nil, ip.RPC.DescribeFailure(ctx, string(m.ID), err)
 	}
@@ -86,7 +86,7 @@ func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*own.M
 
 // answerLinks handles one request at a time from each member.
 func (ip *Inspector) answerLinks(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	if err := own.CheckQuestion(request); err != nil {
+	if err := own.CheckRequest(request); err != nil {
 		return nil, err
 	}
 	done, err := ip.RPC.Inspections.Acquire(ctx, peer)

@@ -38,7 +38,7 @@ type Records struct {
 	Nodes  func() *model.Nodes
 	Log    *slog.Logger
 
-	spools spool.Shelf
+	spools spool.Store
 }
 
 // Protocols lists the protocols that Records serves.
@@ -91,12 +91,12 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 		from = m.ID
 		ask := *q
 		ask.Format = logs.Format
-		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(ask), join.MaxPackedBytes(logs.MaxAnswerBytes))
+		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(ask), join.MaxPackedBytes(logs.MaxResponseBytes))
 		if err != nil {
 			return nil, err
 		}
 		if err := unpackLogs(&rd.RPC.Packer, data, a); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than logs: %s", from, logs.Clean(err.Error()))
+			return nil, fmt.Errorf("%s has sent something else than logs: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if a.Refusal != "" {
@@ -108,11 +108,11 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 
 // unpackLogs reads a member's answer, which need not have been cleaned there.
 func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
-	data, err := packer.Unpack(answer, logs.MaxAnswerBytes)
+	data, err := packer.Unpack(answer, logs.MaxResponseBytes)
 	if err != nil {
 		return err
 	}
-	return errors.Join(canonical.DecodeFormat(data, logs.MaxAnswerBytes, "logs", logs.Format, a), a.Tidy())
+	return errors.Join(canonical.DecodeFormat(data, logs.MaxResponseBytes, "logs", logs.Format, a), a.Tidy())
 }
 
 // confidant is the member with this name, if this node may ask it for secrets; nil is this node itself.
@@ -176,7 +176,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 		}
 		s := logs.Stream{Name: r.Name()}
 		if all := r.Logs(); len(all) > 0 {
-			s.Source = logs.Of(all[0])
+			s.Source = logs.NewSource(all[0])
 		} else {
 			s.Elsewhere = outputElsewhere(r.Output())
 		}

@@ -37,7 +37,7 @@ type MetricsConfig struct {
 // Metrics measures this machine, stores the values, and queries those of other members.
 type Metrics struct {
 	MetricsConfig
-	Board    measure.Board
+	Board    measure.Collector
 	Series   *series.Store
 	switched chan struct{} // a component runs another release; capacity 1
 }
@@ -56,14 +56,14 @@ func OpenMetrics(cfg MetricsConfig) *Metrics {
 // Protocols lists the protocols that Metrics serves.
 func (mt *Metrics) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxQuestionBytes, Handler: mt.handleQuery},
+		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxRequestBytes, Handler: mt.handleQuery},
 		{Name: voter.SampleProtocol, VotersOnly: true, MaxRequest: voter.MaxQuestionBytes, Handler: mt.handleSample},
 	}
 }
 
 // Runs records which release a component runs.
 func (mt *Metrics) Runs(component string, release manifest.Digest) {
-	if mt.Series.Runs(time.Now(), component, release) {
+	if mt.Series.SetRunning(time.Now(), component, release) {
 		async.Signal(mt.switched)
 	}
 }
@@ -84,7 +84,7 @@ type Measure struct {
 func (mt *Metrics) openBoard() {
 	mt.Board.Open(measure.Config{
 		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,
-		Note: func(component string, over bool, words string) {
+		OnThreshold: func(component string, over bool, words string) {
 			ev := model.Event{Kind: "threshold", Member: string(mt.Cluster.ID()), Component: component, Text: words}
 			if over {
 				ev.Kind = "threshold-over"

@@ -111,7 +111,7 @@ func (mt *Metrics) askMetrics(ctx context.Context, to envelope.Key, d measure.De
 	if to == mt.Cluster.Key() {
 		return mt.Board.Report(time.Now(), d), nil
 	}
-	data, err := mt.RPC.Call(ctx, to, measure.Protocol, measure.Question(d), measure.MaxReportBytes)
+	data, err := mt.RPC.Call(ctx, to, measure.Protocol, measure.EncodeRequest(d), measure.MaxReportBytes)
 	switch {
 	case errors.Is(err, p2p.ErrRefused):
 		return nil, ErrNoMetrics
@@ -129,7 +129,7 @@ func (mt *Metrics) askMetrics(ctx context.Context, to envelope.Key, d measure.De
 
 // handleQuery answers each member once at a time.
 func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	d, err := measure.ParseQuestion(request)
+	d, err := measure.ParseRequest(request)
 	if err != nil {
 		return nil, err
 	}
@@ -143,10 +143,10 @@ func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request [
 
 func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
 	now := time.Now().UTC()
-	troubles := func(list []measure.Trouble) []MetricTrouble {
+	troubles := func(list []measure.Problem) []MetricTrouble {
 		out := []MetricTrouble{}
 		for _, t := range list {
-			out = append(out, MetricTrouble{t.Name, t.Words, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
+			out = append(out, MetricTrouble{t.Name, t.Text, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
 		}
 		return out
 	}
@@ -179,7 +179,7 @@ func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []b
 	m := rollout.Sample{Format: rollout.SampleFormat, Robot: v.Self, Question: q.Question, Measures: make([]rollout.Measure, len(p.Metrics))}
 	if r, err := mt.Programs.Find(p.Component); err == nil { // else it is no measure of any release
 		now := time.Now()
-		since := mt.Series.Since(now, p.Component)
+		since := mt.Series.RunningSince(now, p.Component)
 		m.Running, m.RanSeconds = r.Status().Running.Digest, uint32(min(max(0, now.Sub(since).Seconds()), math.MaxUint32))
 		for i, w := range p.Metrics {
 			m.Measures[i] = mt.Series.Measure(w.Name, now, since, time.Duration(q.Question.Seconds)*time.Second, m.Running == p.Release.Digest)

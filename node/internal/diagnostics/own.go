@@ -33,7 +33,7 @@ type Inspector struct {
 	Transfer  *transfer.Service
 	Metrics   *Metrics
 	// Probe sends a member the cheapest request that every build responds to.
-	Probe func(context.Context, envelope.Key) (electorate.Answer, error)
+	Probe func(context.Context, envelope.Key) (electorate.Response, error)
 	// ReserveBytes is the disk space that images may not use.
 	ReserveBytes int64
 	Log          *slog.Logger
@@ -42,8 +42,8 @@ type Inspector struct {
 // Protocols lists the protocols that the Inspector serves.
 func (ip *Inspector) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: own.Protocol, MaxRequest: own.MaxQuestionBytes, Handler: ip.answerOwn},
-		{Name: own.LinksProtocol, MaxRequest: own.MaxQuestionBytes, Handler: ip.answerLinks},
+		{Name: own.Protocol, MaxRequest: own.MaxRequestBytes, Handler: ip.answerOwn},
+		{Name: own.LinksProtocol, MaxRequest: own.MaxRequestBytes, Handler: ip.answerLinks},
 		{Name: roomProtocol, Idempotent: true, MaxRequest: maxRoomBytes, Handler: ip.answerRoom},
 	}
 }
@@ -64,7 +64,7 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
 	}
-	data, err := ip.RPC.Call(ctx, m.Key, own.Protocol, own.Question(), own.MaxBytes)
+	data, err := ip.RPC.Call(ctx, m.Key, own.Protocol, own.EncodeRequest(), own.MaxBytes)
 	if err != nil {
 		return nil, ip.RPC.DescribeFailure(ctx, string(id), err)
 	}
@@ -77,7 +77,7 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 
 // answerOwn answers each member once at a time.
 func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	if err := own.CheckQuestion(request); err != nil {
+	if err := own.CheckRequest(request); err != nil {
 		return nil, err
 	}
 	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
@@ -99,7 +99,7 @@ func (ip *Inspector) own(v *verified.View, why bool) *own.View {
 		if v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Component == r.Name() {
 			rolling = v.Order.Rollout.Release
 		}
-		o.Programs = append(o.Programs, r.Own(rolling, versionWords, why))
+		o.Programs = append(o.Programs, r.Details(rolling, versionWords, why))
 	}
 	if ip.Metrics.Measure.Root != "" {
 		free, all, err := store.Disk(string(ip.Cluster.Dir))
@@ -130,7 +130,7 @@ func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
 		if m.Index == v.Self || m.State != gossip.Alive || key.IsZero() {
 			continue
 		}
-		o.Hears++
+		o.Reachable++
 		trip := ip.Cluster.Gossip.RoundTrip(m.Index)
 		if up, down := ip.Transfer.Exchange.Flow(key); trip > 0 || up > 0 || down > 0 {
 			micros := min((trip+time.Microsecond-1)/time.Microsecond, math.MaxUint32)
@@ -142,7 +142,7 @@ func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
 // viewOwn leaves out links to members that the roster here does not have.
 func viewOwn(v *verified.View, id member.ID, o *own.View) *OwnView {
 	out := &OwnView{
-		Schema: OwnSchema, Node: id, Time: time.Now().UTC(), Hears: int(o.Hears), FreeBytes: int64(o.Free), DiskBytes: int64(o.Disk),
+		Schema: OwnSchema, Node: id, Time: time.Now().UTC(), Hears: int(o.Reachable), FreeBytes: int64(o.Free), DiskBytes: int64(o.Disk),
 		Links: []OwnLink{}, Pieces: []PiecesView{}, Programs: []OwnProgram{}, Metrics: []MetricView{},
 	}
 	for _, l := range o.Links {

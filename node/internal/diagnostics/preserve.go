@@ -58,11 +58,11 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 			return nil, err
 		}
 		if err := canonical.DecodeFormat(data, maxPreserveAnswerBytes, "evidence", spool.Format, p); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Clean(err.Error()))
+			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Clean(p.Refusal))
+		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = EvidenceSchema
 	return p, nil
@@ -88,7 +88,7 @@ func (rd *Records) giveEvidence(ctx context.Context, q *EvidenceRequest) *Eviden
 		return w.Close(rd.Cluster.PrivateKey)
 	})
 	if err != nil {
-		return &EvidencePiece{Format: spool.Format, Refusal: logs.Clean(err.Error())}
+		return &EvidencePiece{Format: spool.Format, Refusal: logs.Sanitize(err.Error())}
 	}
 	return p
 }

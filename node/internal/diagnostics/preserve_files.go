@@ -183,7 +183,7 @@ func copyIfThere(to io.Writer, path string) error {
 func (w witness) metrics(to io.Writer) error {
 	_, err := io.WriteString(to, "metric,from,values,min,median,max\n")
 	for _, r := range w.records.Metrics.Series.Latest() {
-		for _, p := range w.records.Metrics.Series.Between(r.Name, time.Unix(0, 0), r.At.Add(series.Kept)) {
+		for _, p := range w.records.Metrics.Series.Between(r.Name, time.Unix(0, 0), r.At.Add(series.Retention)) {
 			if err == nil {
 				_, err = fmt.Fprintf(to, "%s,%s,%d,%g,%g,%g\n", r.Name, time.Unix(p.At, 0).UTC().Format(time.RFC3339), p.Count, p.Min, p.Median, p.Max)
 			}
@@ -195,7 +195,7 @@ func (w witness) metrics(to io.Writer) error {
 // logs gives all that the daemon and the programs have printed, as it is.
 func (w witness) logs(ctx context.Context) {
 	keep := func(folder string, s logs.Source) {
-		s.Keep(ctx, func(name string, fill func(io.Writer) error) { w.File(folder+"/"+name, fill) })
+		s.Export(ctx, func(name string, fill func(io.Writer) error) { w.File(folder+"/"+name, fill) })
 	}
 	if h, ok := w.records.Log.Handler().(logs.Handler); ok {
 		keep("daemon", h.Ring)
@@ -208,7 +208,7 @@ func (w witness) logs(ctx context.Context) {
 			w.Bytes(folder+"/none.txt", []byte(outputElsewhere(r.Output())+"\n"))
 		}
 		for _, l := range all {
-			keep(folder, logs.Of(l))
+			keep(folder, logs.NewSource(l))
 		}
 	}
 }

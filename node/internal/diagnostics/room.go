@@ -120,7 +120,7 @@ func (ip *Inspector) answerRoom(ctx context.Context, peer envelope.Key, request 
 	}
 	defer done()
 	a := roomAnswer{Format: roomFormat, Reserve: uint64(ip.ReserveBytes)}
-	err = r.Admit(q.Image, int64(min(q.Bytes, mostBytes)))
+	err = r.CheckSpace(q.Image, int64(min(q.Bytes, mostBytes)))
 	var full *store.SpaceError
 	switch {
 	case errors.As(err, &full):

@@ -69,7 +69,7 @@ func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, reques
 	if err != nil {
 		return nil, err
 	}
-	if v := df.Cluster.View(); df.Cluster.IsLarge(v) && v.Votes() && v.Electorate.Seat(peer) < 0 {
+	if v := df.Cluster.View(); df.Cluster.IsLarge(v) && v.IsVoter() && v.Electorate.Seat(peer) < 0 {
 		df.pending.await(ctx, q.Digest, df.Cluster.Timing.HedgeDelay())
 	}
 	data, err := df.Cluster.Docs.Get(q.Kind, q.Digest)
@@ -143,7 +143,7 @@ func (df *Fetcher) Manifest(ctx context.Context, d manifest.Digest) (*manifest.M
 // the operator's node alone would be asked by all at once.
 func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 	all := df.Cluster.Candidates()
-	if !df.Cluster.IsLarge(v) || v.Electorate == nil || v.Votes() {
+	if !df.Cluster.IsLarge(v) || v.Electorate == nil || v.IsVoter() {
 		return all
 	}
 	var first []envelope.Key

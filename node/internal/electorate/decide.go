@@ -16,7 +16,7 @@
 //
 // The leader is not trusted. A voter is removed only if a quorum of voters cannot reach it
 // themselves, or find it revoked in the roster. Candidates are ranked by a hash that changes with
-// each voter set, so a compromised leader cannot add its accomplices. Objection lets the leader
+// each voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader
 // skip at most two candidates.
 package electorate
 
@@ -33,9 +33,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// FoundingVoters is the number of voters that a generation starts with. Four voters tolerate one
+// InitialVoters is the number of voters that a generation starts with. Four voters tolerate one
 // malicious voter, and five would tolerate no more.
-const FoundingVoters = 4
+const InitialVoters = 4
 
 const (
 	// cleanShutdownFactor multiplies the timeout for a voter that announced its shutdown. A robot
@@ -61,7 +61,7 @@ const (
 	becauseDead     Cause = 3 // the voter is unreachable
 	becauseTooFew   Cause = 4 // there are only one or two voters, so none may fail
 	becauseOperator Cause = 5 // the voter is an operator's node, and a robot can take over
-	becauseFew      Cause = 6 // there are fewer than FoundingVoters voters
+	becauseFew      Cause = 6 // there are fewer than InitialVoters voters
 )
 
 func (c Cause) String() string {
@@ -73,25 +73,25 @@ func (c Cause) String() string {
 	case becauseDead:
 		return "not heard for too long"
 	case becauseTooFew, becauseFew:
-		return fmt.Sprintf("fewer than %d deciding robots", FoundingVoters)
+		return fmt.Sprintf("fewer than %d deciding robots", InitialVoters)
 	case becauseOperator:
 		return "a robot takes over from the operator's node"
 	}
 	return fmt.Sprintf("cause %d", uint8(c))
 }
 
-// Patience holds the timeouts for replacing voters.
-type Patience struct {
-	Dead time.Duration // how long a voter must be unreachable to be replaced
-	Up   time.Duration // how long a candidate must have been online
+// Timeouts holds the timeouts for replacing voters.
+type Timeouts struct {
+	DeadAfter time.Duration // how long a voter must be unreachable to be replaced
+	MinUptime time.Duration // how long a candidate must have been online
 }
 
 // Status is what one voter knows about a member. It is zero for a member that was never seen.
 type Status struct {
-	Unheard time.Duration // time since its replica last responded; voters only
-	Lost    bool          // it reports that it has lost its log
-	Left    bool          // it announced its shutdown through gossip
-	Up      time.Duration // how long gossip has reported it alive; 0 if it is not alive
+	Unreachable time.Duration // time since its replica last responded; voters only
+	LogLost     bool          // it reports that it has lost its log
+	Left        bool          // it announced its shutdown through gossip
+	Uptime      time.Duration // how long gossip has reported it alive; 0 if it is not alive
 }
 
 // Snapshot is the input from which one voter evaluates a change of voters. Its methods are pure.
@@ -100,8 +100,8 @@ type Snapshot struct {
 	Roster   *member.Roster // the roster that State refers to
 	Newest   *member.Roster // the newest roster that this node has verified; may equal Roster
 	Members  map[member.Index]Status
-	Patience Patience
-	Shunned  map[member.Index]bool // members that recently failed to become voters
+	Timeouts Timeouts
+	Excluded map[member.Index]bool // members that recently failed to become voters
 	Changes  int                   // how many more changes this generation allows
 }
 
@@ -157,7 +157,7 @@ func (s *Snapshot) Decide() (Change, bool) {
 // long enough.
 func (s *Snapshot) robotEligibleSoon(remove *member.Index, why Cause) bool {
 	t := *s
-	t.Patience.Up = 0
+	t.Timeouts.MinUptime = 0
 	soon := t.candidates(remove, why)
 	return len(soon) > 0 && soon[0].Role != member.Operator
 }
@@ -168,7 +168,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	seats := s.State.Electorate.Voters
 	if remove == nil {
 		switch {
-		case len(seats) >= FoundingVoters:
+		case len(seats) >= InitialVoters:
 			return 0, fmt.Errorf("%d voters are enough", len(seats))
 		case s.rolloutActive():
 			return 0, fmt.Errorf("more voters wait until rollout %d has ended", s.State.Rollout.ID)
@@ -182,19 +182,19 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return 0, fmt.Errorf("member %d has no seat", *remove)
 	}
 	at := s.Members[*remove]
-	timeout := s.Patience.Dead
+	timeout := s.Timeouts.DeadAfter
 	if m := s.Roster.At(*remove); at.Left && (m == nil || m.Role != member.Operator) { // a laptop that shut down is not expected back soon
 		timeout *= cleanShutdownFactor
 	}
 	switch {
 	case s.revoked(seats[i]):
 		return becauseRevoked, nil
-	case at.Lost:
+	case at.LogLost:
 		return becauseLost, nil
-	case at.Unheard >= timeout:
+	case at.Unreachable >= timeout:
 		return becauseDead, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
-		return 0, fmt.Errorf("the seat of member %d answered %s ago, a voter is given up after %s", *remove, at.Unheard.Round(time.Second), timeout)
+		return 0, fmt.Errorf("the seat of member %d answered %s ago, a voter is given up after %s", *remove, at.Unreachable.Round(time.Second), timeout)
 	case s.rolloutActive():
 		return 0, fmt.Errorf("member %d keeps its seat until rollout %d has ended", *remove, s.State.Rollout.ID)
 	}
@@ -234,11 +234,11 @@ func (s *Snapshot) candidates(remove *member.Index, why Cause) []*member.Member 
 	var out []*member.Member
 	for i := range s.Roster.Members {
 		m := &s.Roster.Members[i]
-		up, least := s.Members[m.Index].Up, s.Patience.Up
+		up, least := s.Members[m.Index].Uptime, s.Timeouts.MinUptime
 		if why == becauseLost && m.Index == *remove {
 			least = 1 // it has been online all along, so any uptime is enough
 		}
-		if up >= least && up > 0 && !s.Shunned[m.Index] && s.checkEligible(s.voter(m), remove, why) == nil {
+		if up >= least && up > 0 && !s.Excluded[m.Index] && s.checkEligible(s.voter(m), remove, why) == nil {
 			out = append(out, m)
 		}
 	}

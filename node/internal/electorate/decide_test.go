@@ -34,14 +34,14 @@ func copyOf(r *member.Roster) *member.Roster {
 func field(n, seats int) *Snapshot {
 	r := &member.Roster{Format: 1, Swarm: "field", Epoch: 1}
 	s := &Snapshot{
-		Roster: r, Newest: r, Members: map[member.Index]Status{}, Patience: Patience{Dead: testDead, Up: testUp},
-		Shunned: map[member.Index]bool{}, Changes: 128,
+		Roster: r, Newest: r, Members: map[member.Index]Status{}, Timeouts: Timeouts{DeadAfter: testDead, MinUptime: testUp},
+		Excluded: map[member.Index]bool{}, Changes: 128,
 		State: &rollout.State{Swarm: "field", Generation: 1, Level: 1, Electorate: order.Electorate{Version: 1}},
 	}
 	for i := range n {
 		m := member.Member{Index: member.Index(i), ID: member.ID(fmt.Sprint("r", i)), Key: envelope.KeyOf(testKey(byte(10 + i))), JoinedAt: 1}
 		r.Members = append(r.Members, m)
-		s.Members[m.Index] = Status{Up: time.Hour}
+		s.Members[m.Index] = Status{Uptime: time.Hour}
 		if i < seats {
 			s.State.Electorate.Voters = append(s.State.Electorate.Voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		}
@@ -57,7 +57,7 @@ func (s *Snapshot) set(i member.Index, f func(*Status)) {
 }
 
 func (s *Snapshot) dead(i member.Index) {
-	s.set(i, func(b *Status) { b.Unheard, b.Up = testDead, 0 })
+	s.set(i, func(b *Status) { b.Unreachable, b.Uptime = testDead, 0 })
 }
 
 // rolling adds a rollout in progress.
@@ -88,15 +88,15 @@ func TestDecide(t *testing.T) {
 		{name: "a dead voter", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2) }, want: "2>4", why: becauseDead},
 		{name: "a dead voter during a rollout", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.rolling() }, want: "2>4", why: becauseDead},
 		{name: "a voter that is silent for almost as long", n: 5, seats: 4, change: func(s *Snapshot) {
-			s.set(2, func(b *Status) { b.Unheard = testDead - 1 })
+			s.set(2, func(b *Status) { b.Unreachable = testDead - 1 })
 		}},
 		{name: "one that said goodbye comes back", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.set(2, func(b *Status) { b.Left = true }) }},
 		{name: "one that said goodbye and did not", n: 5, seats: 4, change: func(s *Snapshot) {
-			s.set(2, func(b *Status) { b.Left, b.Up, b.Unheard = true, 0, cleanShutdownFactor*testDead })
+			s.set(2, func(b *Status) { b.Left, b.Uptime, b.Unreachable = true, 0, cleanShutdownFactor*testDead })
 		}, want: "2>4", why: becauseDead},
 		{name: "nobody else is there: the seat stays", n: 4, seats: 4, change: func(s *Snapshot) { s.dead(2) }},
 		{name: "nobody else may vote", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Roster.Members[4].NoVote = true }},
-		{name: "the other one has just come", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.set(4, func(b *Status) { b.Up = testUp - 1 }) }},
+		{name: "the other one has just come", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.set(4, func(b *Status) { b.Uptime = testUp - 1 }) }},
 		{name: "the other one is dead too", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.dead(4) }},
 		{name: "the other one is revoked in a roster that is not decided yet", n: 5, seats: 4, change: func(s *Snapshot) {
 			s.dead(2)
@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 			next.Members[4].Revoked = true
 			s.Newest = next
 		}},
-		{name: "the other one could not, lately", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Shunned[4] = true }},
+		{name: "the other one could not, lately", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Excluded[4] = true }},
 		{name: "the other one is switching releases", n: 5, seats: 4, change: func(s *Snapshot) {
 			s.dead(2)
 			s.rolling()
@@ -114,9 +114,9 @@ func TestDecide(t *testing.T) {
 		{name: "revoked comes before dead", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(0); s.revoke(1) }, want: "1>4", why: becauseRevoked},
 		{name: "a base node is preferred", n: 12, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Roster.Members[9].Role = member.Base }, want: "2>9", why: becauseDead},
 		{name: "among robots a hash decides", n: 12, seats: 4, change: func(s *Snapshot) { s.dead(2) }, want: "2>*", why: becauseDead},
-		{name: "a lost log: back to the own seat", n: 6, seats: 4, change: func(s *Snapshot) { s.set(3, func(b *Status) { b.Lost = true }) }, want: "3>3", why: becauseLost},
+		{name: "a lost log: back to the own seat", n: 6, seats: 4, change: func(s *Snapshot) { s.set(3, func(b *Status) { b.LogLost = true }) }, want: "3>3", why: becauseLost},
 		{name: "a lost log and the robot is gone since", n: 5, seats: 4, change: func(s *Snapshot) {
-			s.set(3, func(b *Status) { b.Lost, b.Up = true, 0 })
+			s.set(3, func(b *Status) { b.LogLost, b.Uptime = true, 0 })
 		}, want: "3>4", why: becauseLost},
 		{name: "three voters become four", n: 5, seats: 3, change: func(s *Snapshot) { s.dead(4) }, want: "+3", why: becauseFew},
 		{name: "not during a rollout", n: 5, seats: 3, change: func(s *Snapshot) { s.rolling() }},
@@ -128,13 +128,13 @@ func TestDecide(t *testing.T) {
 		{name: "nor while a robot has just come", n: 6, seats: 4, change: func(s *Snapshot) {
 			s.revoke(2)
 			s.asOperator(4)
-			s.set(5, func(b *Status) { b.Up = testUp - 1 })
+			s.set(5, func(b *Status) { b.Uptime = testUp - 1 })
 		}},
 		{name: "a robot that is off is not waited for", n: 6, seats: 4, change: func(s *Snapshot) { s.revoke(2); s.asOperator(4); s.dead(5) }, want: "2>4", why: becauseRevoked},
 		{name: "a laptop that said goodbye in a rollout is not waited for", n: 5, seats: 4, change: func(s *Snapshot) {
 			s.asOperator(0)
 			s.rolling()
-			s.set(0, func(b *Status) { b.Left, b.Up, b.Unheard = true, 0, testDead })
+			s.set(0, func(b *Status) { b.Left, b.Uptime, b.Unreachable = true, 0, testDead })
 		}, want: "0>4", why: becauseDead},
 		{name: "nor beside four others", n: 6, seats: 5, change: func(s *Snapshot) { s.dead(2); s.asOperator(5) }},
 		{name: "it becomes the third", n: 3, seats: 2, change: func(s *Snapshot) { s.asOperator(2) }, want: "+2", why: becauseTooFew},
@@ -170,13 +170,13 @@ func TestDecide(t *testing.T) {
 			require.Equal(t, fmt.Sprintf("r%d-v2", got.Add.Member), got.Add.Server)
 
 			// Voters with the same snapshot endorse the change and reach the same decision.
-			answers := map[member.Index]Answer{got.Add.Member: {Server: got.Add.Server}}
+			answers := map[member.Index]Response{got.Add.Member: {Server: got.Add.Server}}
 			for i := range c.n {
 				if m := member.Index(i); m != got.Add.Member {
-					answers[m] = Answer{Ready: true}
+					answers[m] = Response{Ready: true}
 				}
 			}
-			require.NoError(t, s.Objection(got.SetVoters(), answers))
+			require.NoError(t, s.CheckChange(got.SetVoters(), answers))
 			again, _ := s.Decide()
 			require.Equal(t, got, again)
 		})
@@ -202,83 +202,83 @@ func TestObjection(t *testing.T) {
 	index := func(i int) *member.Index { m := member.Index(i); return &m }
 	for _, c := range []struct {
 		name   string
-		change func(s *Snapshot, c *rollout.SetVoters, answers map[member.Index]Answer)
+		change func(s *Snapshot, c *rollout.SetVoters, answers map[member.Index]Response)
 		want   string // substring of the objection; empty if there is none
 	}{
-		{"a dead voter goes", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {}, ""},
-		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Remove = index(1) }, "answered"},
-		{"one that answers after all", func(s *Snapshot, _ *rollout.SetVoters, _ map[member.Index]Answer) {
-			s.set(2, func(b *Status) { b.Unheard = 0 })
+		{"a dead voter goes", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {}, ""},
+		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(1) }, "answered"},
+		{"one that answers after all", func(s *Snapshot, _ *rollout.SetVoters, _ map[member.Index]Response) {
+			s.set(2, func(b *Status) { b.Unreachable = 0 })
 		}, "answered"},
-		{"one that gossip holds dead but that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"one that gossip holds dead but that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			c.Remove = index(1)
-			s.set(1, func(b *Status) { b.Up = 0 })
+			s.set(1, func(b *Status) { b.Uptime = 0 })
 		}, "answered"},
-		{"a seat is taken away alone", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Add = nil }, "only if another takes it"},
-		{"a seat is added to four", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Remove = nil }, "enough"},
-		{"somebody without a seat leaves", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Remove = index(9) }, "no seat"},
-		{"a stranger enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"a seat is taken away alone", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add = nil }, "only if another takes it"},
+		{"a seat is added to four", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = nil }, "enough"},
+		{"somebody without a seat leaves", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(9) }, "no seat"},
+		{"a stranger enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			c.Add.Key = envelope.KeyOf(testKey(99))
 		}, "not in the roster"},
-		{"a member that does not exist enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Add.Member = 99 }, "not in the roster"},
-		{"a revoked one enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { s.revoke(c.Add.Member) }, "not in the roster"},
-		{"one that may not vote enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"a member that does not exist enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Member = 99 }, "not in the roster"},
+		{"a revoked one enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { s.revoke(c.Add.Member) }, "not in the roster"},
+		{"one that may not vote enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.Roster.Members[c.Add.Member].NoVote = true
 		}, "may not vote"},
-		{"a voter enters twice", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"a voter enters twice", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			in := s.voter(&s.Roster.Members[1])
 			c.Add = &in
 		}, "votes already"},
-		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Add.Server = "r1-v1" }, "is called"},
-		{"the operator's node, and there are robots", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
+		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Server = "r1-v1" }, "is called"},
+		{"the operator's node, and there are robots", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			s.asOperator(c.Add.Member)
 		}, "come before"},
-		{"the operator's node, beside four robots", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"the operator's node, beside four robots", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.asOperator(c.Add.Member)
 			m := s.Roster.Members[9]
 			s.State.Electorate.Voters = append(s.State.Electorate.Voters, order.Voter{Member: 9, Key: m.Key, Server: "r9"})
 		}, "robots to vote"},
-		{"one that does not answer here", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
+		{"one that does not answer here", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			delete(a, c.Add.Member)
 		}, "does not answer here"},
-		{"one that runs another seat", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			a[c.Add.Member] = Answer{Server: "r5-v9", Ready: true}
+		{"one that runs another seat", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
+			a[c.Add.Member] = Response{Server: "r5-v9", Ready: true}
 		}, "does not answer here"},
-		{"a friend of the leader's, the last of all", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
+		{"a friend of the leader's, the last of all", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			last := s.candidates(c.Remove, becauseDead)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
-			a[in.Member] = Answer{Server: in.Server, Ready: true}
+			a[in.Member] = Response{Server: in.Server, Ready: true}
 		}, "come before"},
-		{"the third best, for links differ", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
+		{"the third best, for links differ", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			in := s.voter(s.candidates(c.Remove, becauseDead)[maxSkipped])
 			c.Add = &in
-			a[in.Member] = Answer{Server: in.Server, Ready: true}
+			a[in.Member] = Response{Server: in.Server, Ready: true}
 		}, ""},
-		{"the last of all, and the others do not answer here either", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
+		{"the last of all, and the others do not answer here either", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			last := s.candidates(c.Remove, becauseDead)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			clear(a)
-			a[in.Member] = Answer{Server: in.Server, Ready: true}
+			a[in.Member] = Response{Server: in.Server, Ready: true}
 		}, ""},
-		{"a lost seat goes back to its holder, whoever comes first", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			s.set(2, func(b *Status) { b.Unheard, b.Lost, b.Up = 0, true, time.Hour })
+		{"a lost seat goes back to its holder, whoever comes first", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
+			s.set(2, func(b *Status) { b.Unreachable, b.LogLost, b.Uptime = 0, true, time.Hour })
 			in := s.voter(&s.Roster.Members[2])
 			c.Add = &in
-			a[2] = Answer{Server: in.Server, Lost: "r2", Ready: true}
+			a[2] = Response{Server: in.Server, Lost: "r2", Ready: true}
 		}, ""},
-		{"a live seat is renewed by a leader's wish", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			s.set(2, func(b *Status) { b.Unheard, b.Up = 0, time.Hour })
+		{"a live seat is renewed by a leader's wish", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
+			s.set(2, func(b *Status) { b.Unreachable, b.Uptime = 0, time.Hour })
 			in := s.voter(&s.Roster.Members[2])
 			c.Add = &in
-			a[2] = Answer{Server: in.Server, Ready: true}
+			a[2] = Response{Server: in.Server, Ready: true}
 		}, "answered"},
-		{"the operator's node leaves for a robot", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"the operator's node leaves for a robot", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.asOperator(1)
 			c.Remove = index(1)
 		}, ""},
-		{"not during a rollout", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {
+		{"not during a rollout", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.asOperator(1)
 			c.Remove = index(1)
 			s.rolling()
@@ -289,14 +289,14 @@ func TestObjection(t *testing.T) {
 			s.dead(2)
 			d, ok := s.Decide()
 			require.True(t, ok)
-			answers := map[member.Index]Answer{}
+			answers := map[member.Index]Response{}
 			for i := range 10 {
-				answers[member.Index(i)] = Answer{Ready: true}
+				answers[member.Index(i)] = Response{Ready: true}
 			}
-			answers[d.Add.Member] = Answer{Server: d.Add.Server, Ready: true}
+			answers[d.Add.Member] = Response{Server: d.Add.Server, Ready: true}
 			change := d.SetVoters()
 			c.change(s, change, answers)
-			err := s.Objection(change, answers)
+			err := s.CheckChange(change, answers)
 			if c.want == "" {
 				require.NoError(t, err)
 				return

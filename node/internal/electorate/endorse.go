@@ -30,7 +30,7 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 }
 
 // operatorEligible reports whether an operator's node may take the seat. A laptop is often offline,
-// so it must not raise the quorum, and it votes only while fewer than FoundingVoters robots do.
+// so it must not raise the quorum, and it votes only while fewer than InitialVoters robots do.
 func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why Cause) bool {
 	seats := s.State.Electorate.Voters
 	switch {
@@ -47,12 +47,12 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 			others++
 		}
 	}
-	return others < FoundingVoters
+	return others < InitialVoters
 }
 
-// Objection returns why this voter does not endorse the change, or nil if it does. answers holds
-// fresh responses from the new voter and from the members that Ahead returns.
-func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answer) error {
+// CheckChange returns why this voter does not endorse the change, or nil if it does. answers holds
+// fresh responses from the new voter and from the members that BetterCandidates returns.
+func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Response) error {
 	if c.Add == nil {
 		return errors.New("a seat goes away only if another takes it")
 	}
@@ -67,7 +67,7 @@ func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answ
 		return fmt.Errorf("member %d does not answer here for seat %q", c.Add.Member, c.Add.Server)
 	}
 	var passed []member.ID
-	for _, m := range s.Ahead(c) {
+	for _, m := range s.BetterCandidates(c) {
 		if answers[m.Index].Ready {
 			passed = append(passed, m.ID)
 		}
@@ -78,13 +78,13 @@ func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answ
 	return nil
 }
 
-// Ahead returns the candidates that rank above the proposed voter, best first and at most
+// BetterCandidates returns the candidates that rank above the proposed voter, best first and at most
 // maxCandidateQueries. They must have been online for twice the required time, because voters see a
 // member come online at different times.
 //
 // Online status comes from gossip. A false report that a member is dead gives the leader more
 // choice, but only among members that the roster allows to vote.
-func (s *Snapshot) Ahead(c *rollout.SetVoters) []*member.Member {
+func (s *Snapshot) BetterCandidates(c *rollout.SetVoters) []*member.Member {
 	if c.Add == nil {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (s *Snapshot) Ahead(c *rollout.SetVoters) []*member.Member {
 		return nil
 	}
 	t := *s
-	t.Patience.Up *= 2
+	t.Timeouts.MinUptime *= 2
 	all := t.candidates(c.Remove, why)
 	in := s.Roster.At(c.Add.Member)
 	all = slices.DeleteFunc(all, func(m *member.Member) bool { return in == nil || m.Index == in.Index || s.compare(m, in) >= 0 })

@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// AskShare is how many times each voter probes another within the timeout after which a voter
+// ProbesPerTimeout is how many times each voter probes another within the timeout after which a voter
 // counts as dead.
-const AskShare = 10
+const ProbesPerTimeout = 10
 
 // Liveness tracks when one voter last reached each of the other voters. It uses only authenticated
 // responses and ignores gossip, which any member can forge. A node that responds while its replica
 // is not running counts as unreachable.
 type Liveness struct {
-	Every time.Duration // interval between probes
+	Interval time.Duration // interval between probes
 
 	mu    sync.Mutex // guards seats; never held across I/O
 	seats map[envelope.Key]voterState
@@ -31,7 +31,7 @@ type voterState struct {
 
 // NewLiveness returns an empty Liveness. every is the interval between probes.
 func NewLiveness(every time.Duration) *Liveness {
-	return &Liveness{Every: every, seats: map[envelope.Key]voterState{}}
+	return &Liveness{Interval: every, seats: map[envelope.Key]voterState{}}
 }
 
 // Reset discards all observations. Those from an earlier period as a voter are stale.
@@ -56,8 +56,8 @@ func (r *Liveness) Watch(e *order.Electorate, now time.Time) {
 	r.seats = next
 }
 
-// Note records a voter's response to a probe. The zero Answer means that it did not respond.
-func (r *Liveness) Note(k envelope.Key, a Answer, now time.Time) {
+// Record records a voter's response to a probe. The zero Response means that it did not respond.
+func (r *Liveness) Record(k envelope.Key, a Response, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e, ok := r.seats[k]
@@ -72,15 +72,15 @@ func (r *Liveness) Note(k envelope.Key, a Answer, now time.Time) {
 	r.seats[k] = e
 }
 
-// Of returns how long a voter has been unreachable and whether it has lost its log. Both are zero
+// Unreachable returns how long a voter has been unreachable and whether it has lost its log. Both are zero
 // for an untracked voter. Each failed probe counts for at most one interval, so time during which
 // this node was suspended does not count.
-func (r *Liveness) Of(k envelope.Key, now time.Time) (unheard time.Duration, lost bool) {
+func (r *Liveness) Unreachable(k envelope.Key, now time.Time) (unheard time.Duration, lost bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e, ok := r.seats[k]
 	if !ok {
 		return 0, false
 	}
-	return min(now.Sub(e.lastSeen), time.Duration(e.missed)*r.Every), e.lost
+	return min(now.Sub(e.lastSeen), time.Duration(e.missed)*r.Interval), e.lost
 }

@@ -21,39 +21,39 @@ func TestRoll(t *testing.T) {
 	r := NewLiveness(time.Minute)
 	r.Watch(&order.Electorate{Voters: []order.Voter{a, b}}, begin)
 	unheard := func(v order.Voter, minutes int) time.Duration {
-		d, _ := r.Of(v.Key, at(minutes))
+		d, _ := r.Unreachable(v.Key, at(minutes))
 		return d
 	}
 	for i := 1; i <= 5; i++ {
-		r.Note(a.Key, Answer{Server: "a", Ready: true}, at(i))
-		r.Note(b.Key, Answer{Ready: true}, at(i)) // the node responds, but its replica is not running
+		r.Record(a.Key, Response{Server: "a", Ready: true}, at(i))
+		r.Record(b.Key, Response{Ready: true}, at(i)) // the node responds, but its replica is not running
 	}
 	require.Zero(t, unheard(a, 5))
 	require.Equal(t, 5*time.Minute, unheard(b, 5))
 	require.Equal(t, 5*time.Minute, unheard(b, 65), "an hour in which nobody asked")
 	require.Zero(t, unheard(a, 65))
-	r.Note(a.Key, Answer{}, at(66))
+	r.Record(a.Key, Response{}, at(66))
 	require.Equal(t, time.Minute, unheard(a, 66))
 
-	r.Note(b.Key, Answer{Server: "b"}, at(67))
+	r.Record(b.Key, Response{Server: "b"}, at(67))
 	require.Zero(t, unheard(b, 67))
-	r.Note(b.Key, Answer{Lost: "b"}, at(68))
-	_, lost := r.Of(b.Key, at(68))
+	r.Record(b.Key, Response{Lost: "b"}, at(68))
+	_, lost := r.Unreachable(b.Key, at(68))
 	require.True(t, lost)
-	r.Note(b.Key, Answer{Lost: "an earlier one"}, at(69))
-	_, lost = r.Of(b.Key, at(69))
+	r.Record(b.Key, Response{Lost: "an earlier one"}, at(69))
+	_, lost = r.Unreachable(b.Key, at(69))
 	require.False(t, lost)
 
 	again := seat(2, "b-v7")
 	for range 9 {
-		r.Note(b.Key, Answer{}, at(80))
+		r.Record(b.Key, Response{}, at(80))
 	}
 	r.Watch(&order.Electorate{Voters: []order.Voter{again}}, at(80))
 	require.Zero(t, unheard(again, 80), "a new seat of the same key")
 	require.Zero(t, unheard(a, 80), "no seat any more")
-	r.Note(a.Key, Answer{}, at(81))
+	r.Record(a.Key, Response{}, at(81))
 	require.Zero(t, unheard(a, 90))
-	r.Note(again.Key, Answer{}, at(90))
+	r.Record(again.Key, Response{}, at(90))
 	require.NotZero(t, unheard(again, 90))
 	r.Reset()
 	require.Zero(t, unheard(again, 90))

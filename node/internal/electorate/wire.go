@@ -5,7 +5,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Format is the wire format version of Request and Answer.
+// Format is the wire format version of Request and Response.
 const Format = 1
 
 // A Kind is the type of a Request.
@@ -27,8 +27,8 @@ type Request struct {
 	Change     *rollout.SetVoters `cbor:"5,keyasint"` // for Endorse; carries no endorsements
 }
 
-// Answer is a member's response to a Request. The connection authenticates the sender.
-type Answer struct {
+// Response is a member's response to a Request. The connection authenticates the sender.
+type Response struct {
 	Format uint `cbor:"0,keyasint"`
 	// Server is the server ID of the running replica. Lost is the server ID of a replica whose log
 	// is lost. Each is empty if there is no such replica.

@@ -14,11 +14,11 @@ import (
 // receive buffer.
 const burst = 32
 
-// Tell sends a token to the freeze services of all members, and resends it to those that do not
+// Broadcast sends a token to the freeze services of all members, and resends it to those that do not
 // respond, until ctx ends. The local service listens on host, as in Config. heard is called once
 // with the name of each member that acknowledges the token. If a member presents a newer valid
 // token, the error wraps halt.ErrOld and includes its counter.
-func (s *Swarm) Tell(ctx context.Context, host string, sealed []byte, heard func(name string)) error {
+func (s *Swarm) Broadcast(ctx context.Context, host string, sealed []byte, heard func(name string)) error {
 	t, err := s.Open(sealed)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ const (
 	sumBytes   = len(manifest.Digest{})
 )
 
-// A file is the token file. It is locked while it is open; see Served.
+// A file is the token file. It is locked while it is open; see ServiceRunning.
 type file struct {
 	path string
 	f    *os.File // nil while the file cannot be opened
@@ -100,9 +100,9 @@ func (f *file) close() (err error) {
 	return err
 }
 
-// Kept returns the newest token that a Service has stored in a node's directory, or nil if there is
+// StoredToken returns the newest token that a Service has stored in a node's directory, or nil if there is
 // none. It does not verify the token.
-func Kept(d statedir.Dir) ([]byte, error) {
+func StoredToken(d statedir.Dir) ([]byte, error) {
 	data, err := statedir.ReadOptional(d.Path(fileName))
 	if err != nil || data == nil {
 		return nil, err
@@ -115,8 +115,8 @@ func Kept(d statedir.Dir) ([]byte, error) {
 	return nil, fmt.Errorf("%s is damaged", d.Path(fileName))
 }
 
-// Served reports whether a Service is running for a node's directory.
-func Served(d statedir.Dir) bool {
+// ServiceRunning reports whether a Service is running for a node's directory.
+func ServiceRunning(d statedir.Dir) bool {
 	f, err := os.Open(d.Path(fileName))
 	if err != nil {
 		return false

@@ -107,7 +107,7 @@ func (r *robot) tell(t *testing.T, sealed []byte, answers int) (told []string, e
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	err = s.Tell(ctx, "", sealed, func(name string) {
+	err = s.Broadcast(ctx, "", sealed, func(name string) {
 		if told = append(told, name); len(told) == answers {
 			cancel()
 		}
@@ -127,10 +127,10 @@ func TestAHaltSpreadsWithoutNodes(t *testing.T) {
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"r1", "r2"}, told)
 	last.hears(t, 7, true)
-	require.True(t, Served(last.dir))
+	require.True(t, ServiceRunning(last.dir))
 	stop()
-	require.False(t, Served(last.dir))
-	kept, err := Kept(last.dir)
+	require.False(t, ServiceRunning(last.dir))
+	kept, err := StoredToken(last.dir)
 	require.NoError(t, err)
 	require.Equal(t, token(7, true, operator), kept)
 	last.start(t)
@@ -187,7 +187,7 @@ func TestAHaltThatCannotBeWritten(t *testing.T) {
 	require.True(t, halted, "for the node's next start")
 
 	require.NoError(t, errors.Join(os.Remove(r.dir.Path(fileName)), s.reload()))
-	kept, err := Kept(r.dir)
+	kept, err := StoredToken(r.dir)
 	require.NoError(t, err)
 	require.Equal(t, token(7, true, operator), kept)
 }
@@ -199,7 +199,7 @@ func TestACutLeavesOneToken(t *testing.T) {
 		data := slices.Repeat(block(before), 2)
 		copy(data[:cut], slices.Repeat(block(after), 2))
 		require.NoError(t, os.WriteFile(d.Path(fileName), data, 0o600))
-		kept, err := Kept(d)
+		kept, err := StoredToken(d)
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(kept, after) || cut < blockBytes && bytes.Equal(kept, before), cut)
 	}
@@ -215,7 +215,7 @@ func TestATornBlockIsWrittenFirst(t *testing.T) {
 	require.Empty(t, toWrite(slices.Concat(next, next), next), "a start writes nothing")
 }
 
-// All components of a node call Served at once during a freeze, and must not mistake each other for
+// All components of a node call ServiceRunning at once during a freeze, and must not mistake each other for
 // the service.
 func TestWhoAsksIsNoService(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
@@ -225,7 +225,7 @@ func TestWhoAsksIsNoService(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 5000 {
-				if Served(d) {
+				if ServiceRunning(d) {
 					wrong.Add(1)
 				}
 			}

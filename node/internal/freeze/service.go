@@ -4,7 +4,7 @@
 // out of disk space.
 //
 // The two processes communicate only through files. The Service reads the node's files. The node
-// calls Kept at startup, every second, and before each switch. Swarm.Tell is the client that sends
+// calls StoredToken at startup, every second, and before each switch. Swarm.Broadcast is the client that sends
 // a new token.
 package freeze
 
@@ -117,7 +117,7 @@ func (s *Service) Run(ctx context.Context) error {
 // loadToken loads the stored token unless the node's token is at least as new. An outdated freeze
 // must not trigger hooks.
 func (s *Service) loadToken() {
-	sealed, err := Kept(s.cfg.Dir)
+	sealed, err := StoredToken(s.cfg.Dir)
 	if err == nil && sealed != nil {
 		var t *halt.Token
 		if t, err = s.swarm.Open(sealed); err == nil && t.Counter > halt.Load(s.cfg.Dir.Path("halt")).Counter() {

@@ -33,7 +33,7 @@ func TestAThiefsLastWordEndsWithHisKey(t *testing.T) {
 		trust.Signers{Owner: []ed25519.PrivateKey{keyOf(201)}, Operator: []ed25519.PrivateKey{next}}, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, durable.WriteFile(r.dir.Path("trust"), b.Encode(), 0o600))
-	require.Eventually(t, func() bool { kept, err := Kept(r.dir); return err == nil && kept == nil }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { kept, err := StoredToken(r.dir); return err == nil && kept == nil }, patience, 10*time.Millisecond)
 
 	s, err := Read(r.dir)
 	require.NoError(t, err)

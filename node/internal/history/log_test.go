@@ -114,7 +114,7 @@ func openEvents(path string) (*Log, error) {
 func TestChangedTellsOfEachView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, k := New(nil), &verified.Keeper{}
-		k.Show(verified.View{})
+		k.SetView(verified.View{})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- n.NotifyViews(ctx, k) }()
@@ -123,7 +123,7 @@ func TestChangedTellsOfEachView(t *testing.T) {
 			changed := n.Changed()
 			synctest.Wait()
 			require.False(t, isClosed(changed))
-			k.Show(verified.View{})
+			k.SetView(verified.View{})
 			synctest.Wait()
 			require.True(t, isClosed(changed))
 		}

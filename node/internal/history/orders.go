@@ -61,7 +61,7 @@ func Changes(was, v *verified.View) []model.Event {
 	}
 	if v.Halted != was.Halted || (v.Halted && v.HaltCounter != was.HaltCounter) {
 		if v.Halted {
-			say("halt", component.Frozen+"%s", v.HaltReason)
+			say("halt", component.FrozenPrefix+"%s", v.HaltReason)
 		} else {
 			say("halt", "updates go on")
 		}

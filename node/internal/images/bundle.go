@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// RoomFor returns the disk space in bytes that importing a bundle needs: the missing parts of its
+// SpaceNeeded returns the disk space in bytes that importing a bundle needs: the missing parts of its
 // images, plus all its packs.
-func (s *Cache) RoomFor(b *bundle.Bundle) (need int64, err error) {
+func (s *Cache) SpaceNeeded(b *bundle.Bundle) (need int64, err error) {
 	for _, p := range b.Packs() {
 		need += p.Bytes()
 	}
@@ -30,11 +30,11 @@ func (s *Cache) RoomFor(b *bundle.Bundle) (need int64, err error) {
 	return need, nil
 }
 
-// TakePacks imports and serves the bundle's delta packs that lead to its release. As with packs
+// ImportPacks imports and serves the bundle's delta packs that lead to its release. As with packs
 // from a member, each needs an operator's signature that is valid under this node's trust metadata.
 // It returns the number of packs that are available, and errors for the others. These errors are
 // not fatal, because packs are only an optimization. The caller must hold the lock.
-func (s *Cache) TakePacks(ctx context.Context, v *verified.View, b *bundle.Bundle) (here int, not []error) {
+func (s *Cache) ImportPacks(ctx context.Context, v *verified.View, b *bundle.Bundle) (here int, not []error) {
 	taken := map[manifest.Digest]bool{} // count duplicates once
 	for i, p := range b.Packs() {
 		d, err := s.importPack(ctx, v, b.Release(), p)

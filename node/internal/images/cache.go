@@ -25,8 +25,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ErrNone is returned for an image that this node does not have. Import its .star file.
-var ErrNone = errors.New("node: image not here")
+// ErrNotFound is returned for an image that this node does not have. Import its .star file.
+var ErrNotFound = errors.New("node: image not here")
 
 // Cache holds the images outside the slots and has references to the slots. It is safe for
 // concurrent use. Callers must hold Lock to add or remove images.
@@ -173,10 +173,10 @@ func (s *Cache) Open(d manifest.Digest) (*store.Image, error) {
 	dir, journal := s.Paths(d)
 	data, err := s.docs.Get(join.ManifestDocument, d)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", ErrNone, d.Short())
+		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s", ErrNone, d.Short())
+		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
 	}
 	m, err := manifest.Decode(data)
 	if err != nil {
@@ -196,7 +196,7 @@ func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error
 		return nil, nil, err
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), Unfinished) {
+		if strings.HasPrefix(e.Name(), TempPrefix) {
 			unfinished = append(unfinished, filepath.Join(s.dir, e.Name()))
 		} else if d, err := manifest.ParseDigest(e.Name()); err == nil && e.IsDir() { // other entries are journals
 			images = append(images, d)
@@ -237,13 +237,13 @@ func (s *Cache) Remove(d manifest.Digest) error {
 		return err
 	}
 	// Rename the tree first. After a crash, a partly deleted tree would be served as complete.
-	gone := filepath.Join(s.dir, Unfinished+d.String())
+	gone := filepath.Join(s.dir, TempPrefix+d.String())
 	if err := errors.Join(store.Remove(gone), os.Rename(dir, gone), durable.SyncDir(s.dir)); err != nil {
 		return err
 	}
 	return store.Remove(gone)
 }
 
-// Unfinished is the name prefix of temporary directories in the cache: packs being built and images
+// TempPrefix is the name prefix of temporary directories in the cache: packs being built and images
 // being removed. Leftovers are deleted at the next start.
-const Unfinished = "pack-"
+const TempPrefix = "pack-"

@@ -6,10 +6,10 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Admit returns nil if the slot's disk has space for an image of the given size, and a
+// CheckSpace returns nil if the slot's disk has space for an image of the given size, and a
 // *store.SpaceError otherwise. Data that Open and DropPack would remove counts as free space. An
 // early check therefore gives the same result as the check before the download.
-func (s *Slots) Admit(slot update.Slot, image manifest.Digest, bytes int64) error {
+func (s *Slots) CheckSpace(slot update.Slot, image manifest.Digest, bytes int64) error {
 	s.mu.Lock()
 	img, pack := s.held[slot].img, s.pack.img != nil && s.into != image
 	s.mu.Unlock()

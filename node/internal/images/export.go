@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Reading holds the open images of a release for an export. They cannot be removed before Close.
-type Reading struct {
+// A Export holds the open images of a release for an export. They cannot be removed before Close.
+type Export struct {
 	Images map[manifest.Digest]bundle.Held
 	Packs  []bundle.Carried
 
@@ -23,15 +23,15 @@ type Reading struct {
 	releases []func() // release the references to the images
 }
 
-// Read opens all images of a release, from the slots or the cache. It returns ErrNone if any is
+// OpenExport opens all images of a release, from the slots or the cache. It returns ErrNotFound if any is
 // missing. If packs is set, it also opens the complete delta packs that lead to the release.
-func (s *Cache) Read(ctx context.Context, v *verified.View, rel *manifest.Release, packs bool) (*Reading, error) {
-	r := &Reading{Images: map[manifest.Digest]bundle.Held{}}
+func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.Release, packs bool) (*Export, error) {
+	r := &Export{Images: map[manifest.Digest]bundle.Held{}}
 	var without []string
 	for _, variant := range rel.Variants {
 		r.releases = append(r.releases, s.Refs.Hold(variant.Manifest))
 		img, err := s.openComplete(variant.Manifest)
-		if errors.Is(err, ErrNone) {
+		if errors.Is(err, ErrNotFound) {
 			without = append(without, variant.Name)
 			continue
 		}
@@ -42,7 +42,7 @@ func (s *Cache) Read(ctx context.Context, v *verified.View, rel *manifest.Releas
 		r.Images[variant.Manifest] = img
 	}
 	if len(without) > 0 {
-		return nil, errors.Join(fmt.Errorf("%w: %s, variants %s: a bundle has all, and whole; wait if one is being fetched, or export it where it was imported", ErrNone, displayName(rel), strings.Join(without, ", ")), r.Close())
+		return nil, errors.Join(fmt.Errorf("%w: %s, variants %s: a bundle has all, and whole; wait if one is being fetched, or export it where it was imported", ErrNotFound, displayName(rel), strings.Join(without, ", ")), r.Close())
 	}
 	if packs {
 		if err := s.readPacks(ctx, v, rel, r); err != nil {
@@ -60,7 +60,7 @@ func (s *Cache) openComplete(d manifest.Digest) (*store.Image, error) {
 	}
 	img := s.inSlot(d)
 	if img == nil {
-		return nil, fmt.Errorf("%w: %s", ErrNone, d.Short())
+		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
 	}
 	return s.reopen(img)
 }
@@ -72,7 +72,7 @@ func (s *Cache) reopen(img *store.Image) (*store.Image, error) {
 
 // readPacks adds the packs that lead to the release. It skips unreadable packs, because the
 // bundle's recipient can download chunks instead.
-func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.Release, r *Reading) error {
+func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.Release, r *Export) error {
 	all, err := s.docs.All(join.DeltaDocument)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (s *Cache) openPack(ctx context.Context, d manifest.Digest) (*store.Image, 
 }
 
 // Close releases the images. It is idempotent.
-func (r *Reading) Close() error {
+func (r *Export) Close() error {
 	var errs []error
 	for _, img := range r.opened {
 		errs = append(errs, img.Close())

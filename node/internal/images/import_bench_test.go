@@ -66,7 +66,7 @@ func BenchmarkImport(b *testing.B) {
 		require.NoError(b, os.RemoveAll(out))
 
 		open := func() *Cache {
-			c := New(filepath.Join(dir, "images"), verified.DocumentsIn(filepath.Join(dir, "docs")), 0,
+			c := New(filepath.Join(dir, "images"), verified.NewDocuments(filepath.Join(dir, "docs")), 0,
 				func(join.DocumentKind, manifest.Digest) bool { return false }, slog.New(slog.DiscardHandler))
 			c.Hold = func(artifacts.Store) func() { return func() {} }
 			return c

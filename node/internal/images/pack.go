@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// PackWorth is the minimum number of missing bytes for which a delta pack is built or downloaded.
+// MinPackBytes is the minimum number of missing bytes for which a delta pack is built or downloaded.
 // Below it, downloading the chunks is just as fast.
-const PackWorth = 64 << 10
+const MinPackBytes = 64 << 10
 
 // A Pack describes the savings of a delta pack for one variant.
 type Pack struct {
@@ -31,10 +31,10 @@ type Pack struct {
 	Text    string
 }
 
-// MakePacks builds, signs and serves the delta packs from one release to another, one for each
+// BuildPacks builds, signs and serves the delta packs from one release to another, one for each
 // variant of the newer release. It holds the lock only while it stores a finished pack. Calls must
 // not overlap. progress is reported separately for each variant.
-func (s *Cache) MakePacks(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to *manifest.Release, progress func(done, total int64)) ([]Pack, error) {
+func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to *manifest.Release, progress func(done, total int64)) ([]Pack, error) {
 	var out []Pack
 	for i := range to.Variants {
 		fresh := &to.Variants[i]
@@ -80,7 +80,7 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 		return nil, err
 	}
 	defer fresh.Close() //nolint:errcheck // open for reading only
-	dir, err := os.MkdirTemp(s.dir, Unfinished)
+	dir, err := os.MkdirTemp(s.dir, TempPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("make a pack: %w", err)
 	}
@@ -90,7 +90,7 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 		return nil, err
 	}
 	p := &Pack{Missing: b.Missing, Wire: b.Wire, Fetch: b.Wire - b.Saved + b.Pack}
-	if b.Missing < PackWorth || b.Covered == 0 || p.Fetch*1000 > b.Wire*delta.WorthPermille {
+	if b.Missing < MinPackBytes || b.Covered == 0 || p.Fetch*1000 > b.Wire*delta.WorthPermille {
 		p.Fetch, p.Text = b.Wire, "a pack would save little: the chunks are as good"
 		return p, nil
 	}
@@ -100,7 +100,7 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 		return nil, err
 	}
 	defer done()
-	return p, s.KeepPack(ctx, v, key, dir, delta.Notice{From: from, To: to, Bytes: uint64(b.Pack), Covers: uint64(b.Covered), Wire: uint64(b.Saved)})
+	return p, s.StorePack(ctx, v, key, dir, delta.Notice{From: from, To: to, Bytes: uint64(b.Pack), Covers: uint64(b.Covered), Wire: uint64(b.Saved)})
 }
 
 // servesPack reports whether a pack is served from the cache or by a component that used it.
@@ -125,9 +125,9 @@ func buildPack(ctx context.Context, old, fresh delta.Image, path string, progres
 	return s, errors.Join(err, f.Close())
 }
 
-// KeepPack moves the pack in dir into the cache, serves it, and signs its notice. The caller must
+// StorePack moves the pack in dir into the cache, serves it, and signs its notice. The caller must
 // hold the lock.
-func (s *Cache) KeepPack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, dir string, notice delta.Notice) error {
+func (s *Cache) StorePack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, dir string, notice delta.Notice) error {
 	m, err := bundle.BuildImage(ctx, dir, nil)
 	if err != nil {
 		return err

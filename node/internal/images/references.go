@@ -30,9 +30,9 @@ func (l *References) Hold(d manifest.Digest) (done func()) {
 	}
 }
 
-// Unless calls remove if the image has no readers, and blocks new readers until remove returns. ok
+// RemoveIfUnused calls remove if the image has no readers, and blocks new readers until remove returns. ok
 // reports whether remove was called.
-func (l *References) Unless(d manifest.Digest, remove func() error) (ok bool, err error) {
+func (l *References) RemoveIfUnused(d manifest.Digest, remove func() error) (ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.counts[d] > 0 {

@@ -14,7 +14,7 @@ func TestLent(t *testing.T) {
 	d, removed := manifest.Sum([]byte("image")), 0
 	remove := func() error { removed++; return nil }
 	one, two := l.Hold(d), l.Hold(d)
-	ok, err := l.Unless(d, remove)
+	ok, err := l.RemoveIfUnused(d, remove)
 	require.NoError(t, err)
 	require.False(t, ok)
 	one()
@@ -22,7 +22,7 @@ func TestLent(t *testing.T) {
 	two()
 	require.False(t, l.InUse(d))
 
-	ok, err = l.Unless(d, func() error {
+	ok, err = l.RemoveIfUnused(d, func() error {
 		require.False(t, l.mu.TryLock(), "lend would not wait")
 		return remove()
 	})

@@ -38,8 +38,8 @@ func (s *Slots) OpenPack(m *manifest.Manifest, into manifest.Digest) (*store.Ima
 	return img, nil
 }
 
-// AdmitPack returns nil if the disk has space for both a pack and the image that it produces.
-func (s *Slots) AdmitPack(pack, into *store.Image) error {
+// CheckPackSpace returns nil if the disk has space for both a pack and the image that it produces.
+func (s *Slots) CheckPackSpace(pack, into *store.Image) error {
 	return store.Admit(s.state, store.Need(pack.Manifest(), pack)+store.Need(into.Manifest(), into), s.cache.reserve)
 }
 

@@ -43,12 +43,12 @@ func (s *Slots) Open(slot update.Slot, m *manifest.Manifest) (*store.Image, erro
 	if h.img != nil && !h.readOnly && h.img.Digest() == m.Digest() {
 		return h.img, nil
 	}
-	return s.Take(slot, m, false)
+	return s.Reopen(slot, m, false)
 }
 
-// Take reopens the slot and serves it. Set readOnly if the slot's program may be running, so that
+// Reopen reopens the slot and serves it. Set readOnly if the slot's program may be running, so that
 // nothing is written to the slot.
-func (s *Slots) Take(slot update.Slot, m *manifest.Manifest, readOnly bool) (*store.Image, error) {
+func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*store.Image, error) {
 	if err := s.drop(slot); err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 		}
 		m, err := manifest.Decode(data)
 		if err == nil {
-			_, err = s.Take(update.Slot(slot), m, true)
+			_, err = s.Reopen(update.Slot(slot), m, true)
 		}
 		if err != nil {
 			s.cache.log.Warn("image not served", "release", c.Release.Version, "err", err)
@@ -128,8 +128,8 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 	return all
 }
 
-// Altered returns the files of the slot's image that were modified since the last check.
-func (s *Slots) Altered(ctx context.Context, slot update.Slot) ([]string, error) {
+// Modified returns the files of the slot's image that were modified since the last check.
+func (s *Slots) Modified(ctx context.Context, slot update.Slot) ([]string, error) {
 	img := s.At(slot)
 	if img == nil {
 		return nil, nil

@@ -19,10 +19,10 @@ type Use struct {
 
 // A Need is the reason for keeping an image. The zero value means that the image is not needed.
 type Need struct {
-	Why string
-	// Must is set for the swarm's active release, rollout target and rollback target. Other images
+	Reason string
+	// Required is set for the swarm's active release, rollout target and rollback target. Other images
 	// may be removed manually.
-	Must bool
+	Required bool
 }
 
 // Uses maps image digests to their uses.
@@ -52,7 +52,7 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 		for _, variant := range rel.Variants {
 			u := use(variant.Manifest)
 			u.Names = append(u.Names, displayName(rel)+" "+variant.Name)
-			if need.Why != "" && !s.InSlot(variant.Manifest) && (u.Why == "" || need.Must && !u.Must) {
+			if need.Reason != "" && !s.InSlot(variant.Manifest) && (u.Reason == "" || need.Required && !u.Required) {
 				u.Need = need
 			}
 		}
@@ -83,8 +83,8 @@ func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *m
 		u := use(x.Pack)
 		u.Pack = true
 		u.Names = append(u.Names, "pack "+to.Component+" "+from.Version+" → "+to.Version+" "+to.Variants[i].Name)
-		if why := s.NeedOf(v, known, to).Why; why != "" {
-			u.Need = Need{Why: why}
+		if why := s.NeedOf(v, known, to).Reason; why != "" {
+			u.Need = Need{Reason: why}
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *m
 func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest.Release) Need {
 	o, d := v.Order, rel.Digest()
 	if o == nil {
-		return Need{Why: "the swarm has not started"}
+		return Need{Reason: "the swarm has not started"}
 	}
 	if r := o.Rollout; r != nil && !r.Status.Final() && (r.Release.Digest == d || r.From.Digest == d) {
 		return Need{fmt.Sprintf("rollout %d", r.ID), true}
@@ -101,7 +101,7 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 	c := o.Component(rel.Component)
 	switch {
 	case c == nil:
-		return Need{Why: "nothing of this component runs yet"}
+		return Need{Reason: "nothing of this component runs yet"}
 	case c.Active.Digest == d:
 		return Need{"active", true}
 	case c.Previous.Digest == d:
@@ -109,14 +109,14 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 	case o.Quarantined(d):
 		return Need{}
 	case rel.Counter > c.Active.Counter:
-		return Need{Why: "newer than what is active"}
+		return Need{Reason: "newer than what is active"}
 	case isFallback(known, c.Active, d):
-		return Need{Why: "a fallback of what is active"}
+		return Need{Reason: "a fallback of what is active"}
 	case o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Component == rel.Component && isFallback(known, o.Rollout.Release, d):
-		return Need{Why: "a fallback of what the swarm goes to"}
+		return Need{Reason: "a fallback of what the swarm goes to"}
 	}
 	if known.Intermediate(v, c.Active, d, s.want) {
-		return Need{Why: "an intermediate release on the way to the active one"}
+		return Need{Reason: "an intermediate release on the way to the active one"}
 	}
 	return Need{}
 }
@@ -128,10 +128,10 @@ func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) 
 	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })
 }
 
-// Unknown describes a release in the order whose document is missing, or returns "" if none is.
-// While a document is missing, any image might belong to that release. Unknown also requests the
+// MissingRelease describes a release in the order whose document is missing, or returns "" if none is.
+// While a document is missing, any image might belong to that release. MissingRelease also requests the
 // missing documents.
-func (s *Cache) Unknown(o *order.Order) (why string) {
+func (s *Cache) MissingRelease(o *order.Order) (why string) {
 	if o == nil {
 		return ""
 	}

@@ -14,8 +14,8 @@ import (
 
 // The fallbacks of both the active release and the rollout's target are kept.
 func TestFallbacksAreNeeded(t *testing.T) {
-	docs := verified.DocumentsIn(t.TempDir())
-	known := verified.ReleasesIn(docs)
+	docs := verified.NewDocuments(t.TempDir())
+	known := verified.NewReleases(docs)
 	c := New(t.TempDir(), docs, 0, func(join.DocumentKind, manifest.Digest) bool { return true }, slog.New(slog.DiscardHandler))
 	put := func(r *manifest.Release) manifest.Ref {
 		r.Format, r.Component, r.Provenance = manifest.ReleaseFormat, "app", manifest.Sum(nil)
@@ -33,9 +33,9 @@ func TestFallbacksAreNeeded(t *testing.T) {
 		Components: []order.Component{{Name: "app", Active: active}},
 		Rollout:    &order.Rollout{Component: "app", Release: next},
 	}}
-	require.Equal(t, "a fallback of what is active", c.NeedOf(v, known, old).Why)
-	require.Equal(t, "a fallback of what the swarm goes to", c.NeedOf(v, known, older).Why)
-	require.Empty(t, c.NeedOf(v, known, lone).Why)
+	require.Equal(t, "a fallback of what is active", c.NeedOf(v, known, old).Reason)
+	require.Equal(t, "a fallback of what the swarm goes to", c.NeedOf(v, known, older).Reason)
+	require.Empty(t, c.NeedOf(v, known, lone).Reason)
 	v.Order.Rollout.Status = order.Aborted
-	require.Empty(t, c.NeedOf(v, known, older).Why)
+	require.Empty(t, c.NeedOf(v, known, older).Reason)
 }

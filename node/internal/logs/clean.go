@@ -19,10 +19,10 @@ const (
 	cutMark = " [cut]"
 )
 
-// Clean makes a line safe for terminals and truncates it to MaxLineBytes. It removes colour codes.
+// Sanitize makes a line safe for terminals and truncates it to MaxLineBytes. It removes colour codes.
 // Other unprintable characters, except tabs, are escaped in Go syntax (\x1b, \u202e) so that they
-// stay visible for debugging. Clean is idempotent.
-func Clean(s string) string {
+// stay visible for debugging. Sanitize is idempotent.
+func Sanitize(s string) string {
 	s = strings.TrimRight(s, "\r")
 	var out []byte
 	fits := 0 // the last length of out that leaves space for cutMark

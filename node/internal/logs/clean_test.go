@@ -21,7 +21,7 @@ func TestClean(t *testing.T) {
 		strings.Repeat("x", MaxLineBytes):     strings.Repeat("x", MaxLineBytes),
 		"x" + strings.Repeat("é", 2*MaxLines): "x" + strings.Repeat("é", (MaxLineBytes-7)/2) + " [cut]",
 	} {
-		require.Equal(t, want, Clean(in), "%.40q", in)
+		require.Equal(t, want, Sanitize(in), "%.40q", in)
 	}
 }
 
@@ -29,11 +29,11 @@ func FuzzClean(f *testing.F) {
 	f.Add("\x1b[31m\xff\u202e\r\r")
 	f.Add(strings.Repeat("\x00é", 1000))
 	f.Fuzz(func(t *testing.T, in string) {
-		out := Clean(in)
+		out := Sanitize(in)
 		require.True(t, utf8.ValidString(out))
 		require.LessOrEqual(t, len(out), MaxLineBytes)
 		require.False(t, strings.ContainsFunc(out, func(r rune) bool { return r != '\t' && unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) }))
-		require.Equal(t, out, Clean(out))
+		require.Equal(t, out, Sanitize(out))
 	})
 }
 

@@ -69,8 +69,8 @@ type journal struct{ install.Log }
 // Where returns the command that shows the log.
 func (j journal) Where() string { return "journalctl -u " + human.ShellQuote(j.Unit) }
 
-// Keep exports the journal as text, with times in UTC.
-func (j journal) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
+// Export exports the journal as text, with times in UTC.
+func (j journal) Export(ctx context.Context, file func(string, func(io.Writer) error)) {
 	file("journal", func(w io.Writer) error {
 		n, said := 0, ""
 		count := &splitter{each: func() bool { n++; return true }}

@@ -33,7 +33,7 @@ esac; done; cat "$log"`)
 		p.next++
 		p.print(fmt.Sprintf(`{"__CURSOR":"s=a;i=%05d","__REALTIME_TIMESTAMP":"1700000000000000","MESSAGE":%s}`+"\n", p.next, message))
 	}
-	s := Of(install.Log{Unit: "nav.service", Program: program})
+	s := NewSource(install.Log{Unit: "nav.service", Program: program})
 	f := follow(t, s, 2)
 	require.Empty(t, f.news())
 	entry(`"one"`)
@@ -69,7 +69,7 @@ esac`)
 		p.print(time.Unix(int64(second), 5e8).UTC().Format("2006-01-02T15:04:05.000000000Z ") + text + "\n")
 		return text
 	}
-	s := Of(install.Log{Container: "starling-app-a", Program: program})
+	s := NewSource(install.Log{Container: "starling-app-a", Program: program})
 	f := follow(t, s, 2)
 	require.Empty(t, f.news())
 	var want []string
@@ -85,7 +85,7 @@ esac`)
 	require.Equal(t, want, late.news())
 
 	var kept strings.Builder
-	s.Keep(t.Context(), func(_ string, fill func(io.Writer) error) { require.NoError(t, fill(&kept)) })
+	s.Export(t.Context(), func(_ string, fill func(io.Writer) error) { require.NoError(t, fill(&kept)) })
 	require.Equal(t, 402, strings.Count(kept.String(), "\n"))
 
 	require.NoError(t, os.Remove(p.path))

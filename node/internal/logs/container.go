@@ -29,8 +29,8 @@ type container struct{ install.Log }
 // Where returns the command that shows the log.
 func (c container) Where() string { return filepath.Base(c.Program) + " logs " + c.Container }
 
-// Keep exports the engine's log with timestamps.
-func (c container) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
+// Export exports the engine's log with timestamps.
+func (c container) Export(ctx context.Context, file func(string, func(io.Writer) error)) {
 	file("container", func(w io.Writer) error {
 		return failure(c.Log, "", c.Run(ctx, w, w, "logs", "--timestamps", c.Container))
 	})

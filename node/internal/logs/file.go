@@ -125,8 +125,8 @@ func (f file) rotated(h filePair) bool {
 // Where returns the file's path.
 func (f file) Where() string { return string(f) }
 
-// Keep exports log first, because it is the most useful, and then log.1.
-func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
+// Export exports log first, because it is the most useful, and then log.1.
+func (f file) Export(_ context.Context, file func(string, func(io.Writer) error)) {
 	h, err := f.open()
 	if err != nil {
 		file("log", func(io.Writer) error { return err })

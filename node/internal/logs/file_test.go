@@ -171,7 +171,7 @@ func TestLinesWithoutAnEnd(t *testing.T) {
 	touch(time.Minute)
 	require.Equal(t, []string{"half", "prompt: "}, f.news())
 	p.print("\n" + strings.Repeat("x", 1<<20))
-	require.Equal(t, []string{Clean(strings.Repeat("x", 1<<20))}, f.news())
+	require.Equal(t, []string{Sanitize(strings.Repeat("x", 1<<20))}, f.news())
 	p.print(strings.Repeat("x", 1<<20) + "\nafter\n")
 	require.Equal(t, []string{"after"}, f.news())
 

@@ -30,8 +30,8 @@ const (
 	// MinPageBytes and MaxPageBytes bound the text in a response. Each log may exceed its share by
 	// one line.
 	MinPageBytes, MaxPageBytes = 2 << 10, 48 << 10
-	// MaxRequestBytes and MaxAnswerBytes limit the encoded messages.
-	MaxRequestBytes, MaxAnswerBytes = 16 << 10, 256 << 10
+	// MaxRequestBytes and MaxResponseBytes limit the encoded messages.
+	MaxRequestBytes, MaxResponseBytes = 16 << 10, 256 << 10
 	// maxLogs limits the logs in a response, and maxCursor the length of a cursor in bytes.
 	maxLogs, maxCursor = 16, 512
 	// lineOverhead is the size in bytes charged for a line in addition to its text.
@@ -127,15 +127,15 @@ func (a *Answer) Tidy() error {
 	if len(a.Logs) > maxLogs {
 		return fmt.Errorf("%d logs are more than a machine has", len(a.Logs))
 	}
-	a.Refusal = Clean(a.Refusal)
+	a.Refusal = Sanitize(a.Refusal)
 	for i := range a.Logs {
 		l := &a.Logs[i]
-		if l.Name != Daemon && !manifest.ValidName(l.Name) || len(l.Cursor) > maxCursor || Clean(l.Cursor) != l.Cursor {
+		if l.Name != Daemon && !manifest.ValidName(l.Name) || len(l.Cursor) > maxCursor || Sanitize(l.Cursor) != l.Cursor {
 			return errors.New("a log has no good name, or no good cursor")
 		}
-		l.Where, l.Unread = Clean(l.Where), Clean(l.Unread)
+		l.Where, l.Unread = Sanitize(l.Where), Sanitize(l.Unread)
 		for j := range l.Lines {
-			l.Lines[j].Text = Clean(l.Lines[j].Text)
+			l.Lines[j].Text = Sanitize(l.Lines[j].Text)
 		}
 	}
 	return nil
@@ -145,16 +145,16 @@ func (a *Answer) Tidy() error {
 type Source interface {
 	// Where returns the source's path, or the command that shows it.
 	Where() string
-	// Keep exports the whole log unmodified. It calls file once for each part, with a distinct
+	// Export exports the whole log unmodified. It calls file once for each part, with a distinct
 	// name.
-	Keep(ctx context.Context, file func(name string, fill func(io.Writer) error))
+	Export(ctx context.Context, file func(name string, fill func(io.Writer) error))
 	// read fills p starting at cursor, or with the last lines if cursor is empty. It returns the
 	// next cursor.
 	read(ctx context.Context, p *page, cursor string, last int) (string, error)
 }
 
-// Of returns the Source for a log location that a driver has reported.
-func Of(l install.Log) Source {
+// NewSource returns the Source for a log location that a driver has reported.
+func NewSource(l install.Log) Source {
 	switch {
 	case l.Unit != "":
 		return journal{l}
@@ -180,7 +180,7 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 		room = min(max(q.PageBytes, MinPageBytes), MaxPageBytes)
 	}
 	for _, s := range streams[:min(len(streams), maxLogs)] {
-		l := Log{Name: s.Name, Lines: []Line{}, Unread: Clean(s.Elsewhere)}
+		l := Log{Name: s.Name, Lines: []Line{}, Unread: Sanitize(s.Elsewhere)}
 		if s.Source != nil {
 			l.fill(ctx, s.Source, &page{remaining: room / len(streams)}, q.Cursors[s.Name], q.Lines)
 		}
@@ -192,7 +192,7 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 // fill reads one page. Each cursor starts with a hash of its source, because a program's output can
 // move, for example from a file to a container or between containers.
 func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last int) {
-	l.Where = Clean(s.Where())
+	l.Where = Sanitize(s.Where())
 	mark := manifest.Sum([]byte(l.Where)).Short() + " "
 	at, same := strings.CutPrefix(cursor, mark)
 	if !same && cursor != "" {
@@ -201,7 +201,7 @@ func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last i
 	}
 	next, err := s.read(ctx, p, at, last)
 	if err != nil {
-		l.Cursor, l.Unread, l.Failed = cursor, Clean("not read: "+err.Error()), true
+		l.Cursor, l.Unread, l.Failed = cursor, Sanitize("not read: "+err.Error()), true
 		return
 	}
 	l.Cursor, l.Lines, l.More = mark+next, append(l.Lines, p.lines...), p.more
@@ -223,7 +223,7 @@ func (p *page) add(at time.Time, text string) bool {
 	if p.more = p.remaining <= 0; p.more {
 		return false
 	}
-	l := Line{Text: Clean(text)}
+	l := Line{Text: Sanitize(text)}
 	if !at.IsZero() {
 		l.UnixMillis = at.UnixMilli()
 	}
@@ -231,4 +231,4 @@ func (p *page) add(at time.Time, text string) bool {
 	return true
 }
 
-func (p *page) gap(text string) { p.lines = append(p.lines, Line{Text: Clean(text), Gap: true}) }
+func (p *page) gap(text string) { p.lines = append(p.lines, Line{Text: Sanitize(text), Gap: true}) }

@@ -36,7 +36,7 @@ type Handler struct {
 
 // Add appends a line with the current time.
 func (r *Ring) Add(text string) {
-	l := Line{Text: Clean(text), UnixMillis: time.Now().UnixMilli()}
+	l := Line{Text: Sanitize(text), UnixMillis: time.Now().UnixMilli()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lines, r.bytes = append(r.lines, l), r.bytes+len(l.Text)+2*lineOverhead
@@ -56,8 +56,8 @@ func (r *Ring) all() (lines []Line, first uint64) {
 // Where describes the location, which is not a file.
 func (r *Ring) Where() string { return "the daemon's memory" }
 
-// Keep exports the lines with their timestamps.
-func (r *Ring) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
+// Export exports the lines with their timestamps.
+func (r *Ring) Export(_ context.Context, file func(string, func(io.Writer) error)) {
 	file("memory", func(w io.Writer) error {
 		lines, _ := r.all()
 		for _, l := range lines {

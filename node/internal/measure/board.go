@@ -25,7 +25,7 @@ import (
 // cost little.
 const DefaultEvery = 10 * time.Second
 
-// Config configures a Board.
+// Config configures a Collector.
 type Config struct {
 	// Machine holds the machine's own sources and thresholds. Its Every is the default interval for
 	// all sources; zero means DefaultEvery.
@@ -36,18 +36,18 @@ type Config struct {
 	// Disk is a directory on the file system whose usage is measured.
 	Disk   string
 	Series *series.Store
-	// Note is called when a threshold is breached and when the breach ends. component is empty for
+	// OnThreshold is called when a threshold is breached and when the breach ends. component is empty for
 	// the machine's own thresholds.
-	Note func(component string, over bool, words string)
-	Log  *slog.Logger
+	OnThreshold func(component string, over bool, words string)
+	Log         *slog.Logger
 }
 
-// A Board collects metrics and tracks thresholds and failing sources. The zero value reports no
+// A Collector collects metrics and tracks thresholds and failing sources. The zero value reports no
 // problems; all other use requires Open. It is safe for concurrent use.
-type Board struct {
+type Collector struct {
 	cfg Config
 
-	mu           sync.Mutex // guards the fields below; never held across I/O or Config.Note
+	mu           sync.Mutex // guards the fields below; never held across I/O or Config.OnThreshold
 	facts        map[string]string
 	scopes       map[string]*scope      // by component; "" is the machine
 	exits        map[string][]time.Time // exit times by component, oldest first; at most maxExits each
@@ -62,7 +62,7 @@ type scope struct {
 }
 
 // Open initializes b and must be called first. It starts no goroutines.
-func (b *Board) Open(cfg Config) {
+func (b *Collector) Open(cfg Config) {
 	if cfg.Machine.Every == 0 {
 		cfg.Machine.Every = DefaultEvery
 	}
@@ -71,7 +71,7 @@ func (b *Board) Open(cfg Config) {
 }
 
 // Run collects the system metrics and reads the machine's sources until ctx ends.
-func (b *Board) Run(ctx context.Context, components []string) error {
+func (b *Collector) Run(ctx context.Context, components []string) error {
 	var g errgroup.Group
 	if b.cfg.Root != "" {
 		g.Go(func() error { return b.collectBuiltin(ctx, components) })
@@ -85,7 +85,7 @@ func (b *Board) Run(ctx context.Context, components []string) error {
 
 // Add stores a value and checks it against the thresholds. It returns the errors of
 // series.Store.Add.
-func (b *Board) Add(now time.Time, name string, value float64) error {
+func (b *Collector) Add(now time.Time, name string, value float64) error {
 	if slices.Contains(builtinMetrics, name) {
 		b.mu.Lock()
 		b.overriddenAt[name] = now
@@ -94,7 +94,7 @@ func (b *Board) Add(now time.Time, name string, value float64) error {
 	return b.add(now, name, value)
 }
 
-func (b *Board) add(now time.Time, name string, value float64) error {
+func (b *Collector) add(now time.Time, name string, value float64) error {
 	if !math.IsNaN(value) && !math.IsInf(value, 0) { // check thresholds even if the store rejects the metric
 		b.updateMonitors(func(g *monitor) string {
 			if g.Metric != name {
@@ -107,7 +107,7 @@ func (b *Board) add(now time.Time, name string, value float64) error {
 }
 
 // updateMonitors applies step to every threshold monitor and reports the resulting changes.
-func (b *Board) updateMonitors(step func(*monitor) (news string)) {
+func (b *Collector) updateMonitors(step func(*monitor) (news string)) {
 	var notes []func()
 	b.mu.Lock()
 	for _, component := range slices.Sorted(maps.Keys(b.scopes)) {
@@ -117,7 +117,7 @@ func (b *Board) updateMonitors(step func(*monitor) (news string)) {
 		}
 		for _, g := range s.monitors {
 			if news, over := step(g), g.breached.IsZero(); news != "" {
-				notes = append(notes, func() { b.cfg.Note(component, over, news) })
+				notes = append(notes, func() { b.cfg.OnThreshold(component, over, news) })
 			}
 		}
 	}
@@ -127,17 +127,17 @@ func (b *Board) updateMonitors(step func(*monitor) (news string)) {
 	}
 }
 
-// Troubles returns the breached thresholds and the failing sources, the machine's own first. A
+// Problems returns the breached thresholds and the failing sources, the machine's own first. A
 // threshold whose metric has never had a value counts as a failing source.
-func (b *Board) Troubles(now time.Time) (breaches, faults []Trouble) {
-	trouble := func(to []Trouble, component, name, words string, since time.Time) []Trouble {
+func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
+	trouble := func(to []Problem, component, name, words string, since time.Time) []Problem {
 		if component != "" {
 			name = component + "/" + name
 		}
 		if len(to) == maxTroubles {
 			return to
 		}
-		return append(to, Trouble{Name: text.Plain(name, maxFactBytes), Words: text.Plain(words, maxProblemText), Age: age(now, since)})
+		return append(to, Problem{Name: text.Plain(name, maxFactBytes), Text: text.Plain(words, maxProblemText), Age: age(now, since)})
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -157,19 +157,19 @@ func (b *Board) Troubles(now time.Time) (breaches, faults []Trouble) {
 	return breaches, faults
 }
 
-func (b *Board) has(metric string) bool {
+func (b *Collector) has(metric string) bool {
 	return slices.ContainsFunc(b.cfg.Series.Latest(), func(r series.Reading) bool { return r.Name == metric })
 }
 
 // Report returns the current facts, values and problems at the requested level of detail.
-func (b *Board) Report(now time.Time, d Detail) *Report {
+func (b *Collector) Report(now time.Time, d Detail) *Report {
 	b.mu.Lock()
 	r := &Report{Format: format, Facts: maps.Clone(b.facts)}
 	b.mu.Unlock()
 	if d == Facts {
 		return r
 	}
-	r.Breaches, r.Faults = b.Troubles(now)
+	r.Breaches, r.Faults = b.Problems(now)
 	for _, x := range b.cfg.Series.Latest() {
 		v := Value{Name: x.Name, Value: x.Value, Age: age(now, x.At)}
 		if d >= LastDay {

@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/series"
 )
 
-// A machine is a Board that runs in a synctest bubble.
+// A machine is a Collector that runs in a synctest bubble.
 type machine struct {
-	Board
+	Collector
 	t     *testing.T
 	notes chan string
 }
@@ -31,7 +31,7 @@ func start(t *testing.T, cfg Config, components ...string) *machine {
 	cfg.Disk, cfg.Log = t.TempDir(), slog.New(slog.DiscardHandler)
 	cfg.Series, err = series.Open(filepath.Join(cfg.Disk, "metrics"))
 	require.NoError(t, err)
-	cfg.Note = func(component string, over bool, words string) {
+	cfg.OnThreshold = func(component string, over bool, words string) {
 		m.notes <- fmt.Sprint(component, " ", over, " ", words)
 	}
 	m.Open(cfg)
@@ -114,7 +114,7 @@ func TestAThresholdIsToldOnceAndWhenItIsOver(t *testing.T) {
 		require.Empty(t, m.noted(), "no value came three seconds after another, with none between that was good")
 		m.feed("motor", 90, 90, 90, 91, 92, 70, 93, 70)
 		require.Equal(t, []string{" false motor is 91, above 80 for 3s"}, m.noted())
-		require.Equal(t, []Trouble{{Name: "motor above 80", Words: "motor was 93, above 80 for 3s", Age: 8}}, m.report(Now).Breaches)
+		require.Equal(t, []Problem{{Name: "motor above 80", Text: "motor was 93, above 80 for 3s", Age: 8}}, m.report(Now).Breaches)
 		pass(5 * time.Second)
 		require.Equal(t, []string{" true motor above 80 is over: motor is 70"}, m.noted())
 		require.Empty(t, m.report(Now).Breaches)
@@ -126,7 +126,7 @@ func TestAThresholdWithoutValuesIsTold(t *testing.T) {
 		m := start(t, Config{Machine: thresholds(hot)})
 		require.Empty(t, m.report(Now).Faults)
 		pass(2 * time.Minute)
-		require.Contains(t, m.report(Now).Faults[0].Words, "nothing gives a value of motor")
+		require.Contains(t, m.report(Now).Faults[0].Text, "nothing gives a value of motor")
 		m.feed("motor", 1)
 		require.Empty(t, m.report(Now).Faults)
 	})
@@ -215,7 +215,7 @@ func TestAFileCountsOnceForEachWriting(t *testing.T) {
 		require.Empty(t, r.Faults)
 		require.Equal(t, []any{uint32(2), float32(1), float32(3)}, []any{r.Values[0].Day.Count, r.Values[0].Day.Min, r.Values[0].Day.Max})
 		pass(20 * time.Second)
-		require.Contains(t, m.report(Now).Faults[0].Words, "nav.json was last written 1m9s ago")
+		require.Contains(t, m.report(Now).Faults[0].Text, "nav.json was last written 1m9s ago")
 	})
 }
 
@@ -226,14 +226,14 @@ func TestASourceThatFailsIsTold(t *testing.T) {
 		pass(time.Second)
 		require.Empty(t, m.report(Now).Faults, "the program may be coming up")
 		pass(time.Second)
-		require.Equal(t, []Trouble{{Name: "app/nav", Words: `connection\x1b refused`, Age: 2}}, m.report(Now).Faults)
+		require.Equal(t, []Problem{{Name: "app/nav", Text: `connection\x1b refused`, Age: 2}}, m.report(Now).Faults)
 		f.set("7", time.Time{}, nil)
 		pass(time.Second)
 		require.Empty(t, m.report(Now).Faults)
 		require.Equal(t, map[string]float64{"nav": 7}, m.values())
 		f.set("{", time.Now(), nil)
 		pass(4 * time.Second)
-		require.Contains(t, m.report(Now).Faults[0].Words, "not one JSON document", "though it is read once")
+		require.Contains(t, m.report(Now).Faults[0].Text, "not one JSON document", "though it is read once")
 		stop()
 		require.Empty(t, m.report(Now).Faults)
 	})
@@ -244,6 +244,6 @@ func TestASourceThatHangsIsTold(t *testing.T) {
 		hangs := func(ctx context.Context) ([]byte, time.Time, error) { <-ctx.Done(); return nil, time.Time{}, ctx.Err() }
 		m := start(t, Config{Machine: install.Measures{Sources: []install.Source{{Source: manifest.Source{Name: "slow"}, Read: hangs}}}})
 		pass(time.Minute)
-		require.Equal(t, "no answer within 5s", m.report(Now).Faults[0].Words)
+		require.Equal(t, "no answer within 5s", m.report(Now).Faults[0].Text)
 	})
 }

@@ -41,7 +41,7 @@ const (
 )
 
 // collectBuiltin collects the built-in metrics until ctx ends.
-func (b *Board) collectBuiltin(ctx context.Context, components []string) error {
+func (b *Collector) collectBuiltin(ctx context.Context, components []string) error {
 	machine, read := &linux{root: b.cfg.Root}, time.Time{}
 	return repeat(ctx, b.cfg.Machine.Every, func(now time.Time) {
 		if now.Sub(read) >= factsEvery {
@@ -65,7 +65,7 @@ func (b *Board) collectBuiltin(ctx context.Context, components []string) error {
 }
 
 // disk measures disk usage as df does: blocks reserved for root count as neither free nor used.
-func (b *Board) disk(values map[string]float64) {
+func (b *Collector) disk(values map[string]float64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(b.cfg.Disk, &st); err != nil {
 		b.cfg.Log.Debug("disk not measured", "err", err) // the node's status already warns about this
@@ -77,7 +77,7 @@ func (b *Board) disk(values map[string]float64) {
 }
 
 // Exited records an unexpected exit of a component's program.
-func (b *Board) Exited(now time.Time, component string) {
+func (b *Collector) Exited(now time.Time, component string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.cfg.Root != "" {
@@ -87,9 +87,9 @@ func (b *Board) Exited(now time.Time, component string) {
 }
 
 // restarts counts the exits of the currently running releases within restartWindow.
-func (b *Board) restarts(now time.Time, components []string, values map[string]float64) {
+func (b *Collector) restarts(now time.Time, components []string, values map[string]float64) {
 	for _, c := range components {
-		since := b.cfg.Series.Since(now, c).Add(-time.Second) // Since returns the second after the switch
+		since := b.cfg.Series.RunningSince(now, c).Add(-time.Second) // Since returns the second after the switch
 		b.mu.Lock()
 		b.exits[c] = slices.DeleteFunc(b.exits[c], func(at time.Time) bool { return now.Sub(at) > restartWindow || at.Before(since) })
 		n := float64(len(b.exits[c]))

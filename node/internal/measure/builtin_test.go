@@ -104,7 +104,7 @@ func TestRestartsAreThoseOfTheLastHourAndOfThisRelease(t *testing.T) {
 			m.Exited(time.Now(), c)
 		}
 		require.Equal(t, []float64{3, 2, 1}, restarts(time.Minute))
-		m.cfg.Series.Runs(time.Now(), "app", manifest.Sum([]byte("next")))
+		m.cfg.Series.SetRunning(time.Now(), "app", manifest.Sum([]byte("next")))
 		require.Equal(t, []float64{1, 0, 1}, restarts(time.Minute))
 		require.Equal(t, []float64{0, 0, 0}, restarts(time.Hour))
 	})
@@ -131,29 +131,29 @@ func TestAnotherMembersReportIsNotTrusted(t *testing.T) {
 		"a day of it":  {Values: []Value{{Name: "m", Day: &Day{Max: float32(math.Inf(1))}}}},
 		"a name":       {Values: []Value{{Name: "\x1b[2J"}}},
 		"a fact's too": {Facts: map[string]string{"\x1b[2J": ""}},
-		"too many":     {Faults: make([]Trouble, maxTroubles+1)},
+		"too many":     {Faults: make([]Problem, maxTroubles+1)},
 	} {
 		r.Format = format
 		_, err := ParseReport(r.Encode())
 		require.Error(t, err, name)
 	}
-	r, err := ParseReport((&Report{Format: format, Facts: map[string]string{"kernel": "6\x1b[2J"}, Breaches: []Trouble{{Name: "\a", Words: "a\nb"}}}).Encode())
+	r, err := ParseReport((&Report{Format: format, Facts: map[string]string{"kernel": "6\x1b[2J"}, Breaches: []Problem{{Name: "\a", Text: "a\nb"}}}).Encode())
 	require.NoError(t, err)
-	require.Equal(t, &Report{Format: format, Facts: map[string]string{"kernel": `6\x1b[2J`}, Breaches: []Trouble{{Name: `\x07`, Words: "a b"}}}, r)
+	require.Equal(t, &Report{Format: format, Facts: map[string]string{"kernel": `6\x1b[2J`}, Breaches: []Problem{{Name: `\x07`, Text: "a b"}}}, r)
 	_, err = ParseReport((&Report{Format: format + 1}).Encode())
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
 // These bytes are the released wire format, and must always remain readable.
 func TestTheProtocolAsSpoken(t *testing.T) {
-	require.Equal(t, "\xa2\x00\x01\x01\x02", string(Question(LastDay)))
+	require.Equal(t, "\xa2\x00\x01\x01\x02", string(EncodeRequest(LastDay)))
 	r, err := ParseReport([]byte("\xa4\x00\x01\x01\xa1\x61k\x61v\x02\x81\x84\x61m\xf9\x3c\x00\x05\xf6\x03\x81\x83\x61n\x61w\x07"))
 	require.NoError(t, err)
-	require.Equal(t, &Report{Format: 1, Facts: map[string]string{"k": "v"}, Values: []Value{{Name: "m", Value: 1, Age: 5}}, Breaches: []Trouble{{Name: "n", Words: "w", Age: 7}}}, r)
+	require.Equal(t, &Report{Format: 1, Facts: map[string]string{"k": "v"}, Values: []Value{{Name: "m", Value: 1, Age: 5}}, Breaches: []Problem{{Name: "n", Text: "w", Age: 7}}}, r)
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add((&Report{Format: format, Facts: map[string]string{"k": "v"}, Values: []Value{{Name: "m", Day: &Day{}}}, Faults: []Trouble{{}}}).Encode())
+	f.Add((&Report{Format: format, Facts: map[string]string{"k": "v"}, Values: []Value{{Name: "m", Day: &Day{}}}, Faults: []Problem{{}}}).Encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if r, err := ParseReport(data); err == nil {
 			_, err = ParseReport(r.Encode())

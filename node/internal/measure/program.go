@@ -18,7 +18,7 @@ const trialProbeInterval = time.Second
 // Program activates the thresholds of a component's release. Call it at each start of the program,
 // with a ctx that ends when the program stops. It returns probes for the thresholds that fail a
 // trial, and a function that reads the release's sources until ctx ends.
-func (b *Board) Program(ctx context.Context, component string, d install.Driver) (probes []install.Watch, read func() error) {
+func (b *Collector) Program(ctx context.Context, component string, d install.Driver) (probes []install.Watch, read func() error) {
 	var m install.Measures
 	var err error
 	if knows, is := d.(install.Measuring); is {
@@ -33,7 +33,7 @@ func (b *Board) Program(ctx context.Context, component string, d install.Driver)
 	now := time.Now()
 	s := &scope{monitors: newMonitors(now, m.Thresholds, slowest), trial: newMonitors(now, failing, min(slowest, DefaultEvery)), faults: map[string]*fault{}}
 	for _, g := range b.replace(ctx, component, s) {
-		b.cfg.Note(component, true, g.String()+" is over: the release that runs now has no such threshold")
+		b.cfg.OnThreshold(component, true, g.String()+" is over: the release that runs now has no such threshold")
 	}
 	if err != nil || len(s.trial) > 0 { // a program must not pass because its thresholds are unreadable
 		probes = []install.Watch{{Name: "threshold", Prober: &trialProbe{b: b, monitors: s.trial, loadErr: err}, Every: trialProbeInterval, FailAfter: 1}}
@@ -43,7 +43,7 @@ func (b *Board) Program(ctx context.Context, component string, d install.Driver)
 
 // replace makes s the scope of a component. Unchanged thresholds keep their state. It returns the
 // monitors of breached thresholds that s no longer has.
-func (b *Board) replace(ctx context.Context, component string, s *scope) (ended []*monitor) {
+func (b *Collector) replace(ctx context.Context, component string, s *scope) (ended []*monitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if ctx.Err() != nil { // a later start may have replaced the scope already
@@ -64,7 +64,7 @@ func (b *Board) replace(ctx context.Context, component string, s *scope) (ended 
 
 // A trialProbe checks the thresholds that fail a trial, during one run of a program.
 type trialProbe struct {
-	b        *Board
+	b        *Collector
 	monitors []*monitor // guarded by b.mu
 	loadErr  error      // why the release's thresholds could not be read
 	passed   bool       // the probe has passed at least once; owned by Probe

@@ -16,9 +16,9 @@ const (
 	// Protocol is the protocol for requesting a member's Report.
 	Protocol = "/starling/metrics/1"
 	format   = 1
-	// MaxQuestionBytes and MaxReportBytes limit the encoded request and response.
-	MaxQuestionBytes = 16
-	MaxReportBytes   = 96 << 10
+	// MaxRequestBytes and MaxReportBytes limit the encoded request and response.
+	MaxRequestBytes = 16
+	MaxReportBytes  = 96 << 10
 
 	// Hours is the number of hourly buckets in a Day.
 	Hours = 24
@@ -45,13 +45,13 @@ type request struct {
 	Detail Detail `cbor:"1,keyasint"`
 }
 
-// Question returns the encoded request for a Report.
-func Question(d Detail) []byte { return canonical.Encode(request{format, d}) }
+// EncodeRequest returns the encoded request for a Report.
+func EncodeRequest(d Detail) []byte { return canonical.Encode(request{format, d}) }
 
-// ParseQuestion decodes a request. It returns the errors of canonical.DecodeFormat.
-func ParseQuestion(data []byte) (Detail, error) {
+// ParseRequest decodes a request. It returns the errors of canonical.DecodeFormat.
+func ParseRequest(data []byte) (Detail, error) {
 	var q request
-	err := canonical.DecodeFormat(data, MaxQuestionBytes, "metrics", format, &q)
+	err := canonical.DecodeFormat(data, MaxRequestBytes, "metrics", format, &q)
 	return q.Detail, err
 }
 
@@ -61,8 +61,8 @@ type Report struct {
 	Format   uint              `cbor:"0,keyasint"`
 	Facts    map[string]string `cbor:"1,keyasint,omitempty"`
 	Values   []Value           `cbor:"2,keyasint,omitempty"` // sorted by name
-	Breaches []Trouble         `cbor:"3,keyasint,omitempty"` // breached thresholds
-	Faults   []Trouble         `cbor:"4,keyasint,omitempty"` // failing sources
+	Breaches []Problem         `cbor:"3,keyasint,omitempty"` // breached thresholds
+	Faults   []Problem         `cbor:"4,keyasint,omitempty"` // failing sources
 }
 
 // A Value is the latest value of one metric.
@@ -82,12 +82,12 @@ type Day struct {
 	Hours            [Hours]*float32 // hourly medians, oldest first; nil for hours without values
 }
 
-// A Trouble is a breached threshold or a failing source.
-type Trouble struct {
-	_     struct{} `cbor:",toarray"`
-	Name  string
-	Words string
-	Age   uint32
+// A Problem is a breached threshold or a failing source.
+type Problem struct {
+	_    struct{} `cbor:",toarray"`
+	Name string
+	Text string
+	Age  uint32
 }
 
 // Encode returns the wire form of r.
@@ -111,9 +111,9 @@ func ParseReport(data []byte) (*Report, error) {
 	for _, v := range r.Values {
 		errs = append(errs, v.check())
 	}
-	for _, list := range [][]Trouble{r.Breaches, r.Faults} {
+	for _, list := range [][]Problem{r.Breaches, r.Faults} {
 		for i, t := range list {
-			list[i].Name, list[i].Words = text.Plain(t.Name, maxFactBytes), text.Plain(t.Words, maxProblemText)
+			list[i].Name, list[i].Text = text.Plain(t.Name, maxFactBytes), text.Plain(t.Text, maxProblemText)
 		}
 	}
 	for _, err := range errs {

@@ -34,7 +34,7 @@ type fault struct {
 
 // runSources reads the sources and ends recovered breaches until ctx ends. It then clears the
 // sources' faults.
-func (b *Board) runSources(ctx context.Context, component string, s *scope, m install.Measures) error {
+func (b *Collector) runSources(ctx context.Context, component string, s *scope, m install.Measures) error {
 	var g errgroup.Group
 	for _, x := range m.Sources {
 		x.Every, x.Timeout = cmp.Or(x.Every, m.Every), cmp.Or(x.Timeout, install.DefaultProbeTimeout)
@@ -53,7 +53,7 @@ func (b *Board) runSources(ctx context.Context, component string, s *scope, m in
 }
 
 // setFault records the fault of a source. A nil fault clears it.
-func (b *Board) setFault(component string, s *scope, name string, f *fault) {
+func (b *Collector) setFault(component string, s *scope, name string, f *fault) {
 	b.mu.Lock()
 	_, known := s.faults[name]
 	if s.faults[name] = f; f == nil {
@@ -68,7 +68,7 @@ func (b *Board) setFault(component string, s *scope, name string, f *fault) {
 // A source is the state of a metric source that is being read. One goroutine owns it.
 type source struct {
 	install.Source
-	b     *Board
+	b     *Collector
 	began time.Time
 
 	modTime    time.Time // the file's modification time at the last read; zero before the first

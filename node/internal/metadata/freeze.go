@@ -68,7 +68,7 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	if known := v.HaltCounter; t.Counter <= known && !bytes.Equal(token, v.SealedHalt) {
 		return nil, outdated(t, known)
 	}
-	if err := fz.Cluster.Keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
+	if err := fz.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
 		return nil, err
 	}
 	out := &Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: []string{string(v.ID)}, Unheard: []string{}}

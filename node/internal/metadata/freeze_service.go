@@ -19,7 +19,7 @@ func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
 	if v.Halted && v.HaltCounter == 0 { // its own is lost, and an older one would let any later clear count
 		return nil
 	}
-	sealed, err := freeze.Kept(fz.Cluster.Dir)
+	sealed, err := freeze.StoredToken(fz.Cluster.Dir)
 	if err != nil { // the service says so, and asks others
 		fz.Log.Debug("the freeze service's file is not read", "err", err)
 	}
@@ -58,7 +58,7 @@ func (fz *Freezes) RunHooks(ctx context.Context, component string, hooks install
 	var last uint64
 	for {
 		v := fz.Cluster.View()
-		if v.Halted && v.HaltCounter != last && !freeze.Served(fz.Cluster.Dir) {
+		if v.Halted && v.HaltCounter != last && !freeze.ServiceRunning(fz.Cluster.Dir) {
 			if err := hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: component, Reason: v.HaltReason}); err != nil {
 				fz.Log.Error("a hook of the freeze has failed", "component", component, "err", err)
 			}

@@ -30,7 +30,7 @@ var (
 	ErrNoMember    = errors.New("node: no member of this name")
 	ErrNoRelease   = errors.New("node: no such release")
 	ErrNoRollout   = errors.New("node: no such rollout")
-	ErrNoImage     = images.ErrNone
+	ErrNoImage     = images.ErrNotFound
 	ErrNoDocument  = verified.ErrNoDocument
 	ErrNeeded      = errors.New("node: still needed")
 	ErrBlocked     = errors.New("was taken back by the swarm and is blocked")
@@ -42,7 +42,7 @@ var (
 )
 
 // ErrNoVoters says that nobody decides yet.
-var ErrNoVoters = fmt.Errorf("node: the swarm has not started yet: %d robots that may decide must join first", electorate.FoundingVoters)
+var ErrNoVoters = fmt.Errorf("node: the swarm has not started yet: %d robots that may decide must join first", electorate.InitialVoters)
 
 var (
 	ErrNoAnswer  = errors.New("does not answer")

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/mdns"
 )
 
-// Show advertises this member on the local networks until ctx ends. name must be unique there. A
+// Advertise advertises this member on the local networks until ctx ends. name must be unique there. A
 // value on changed signals that the interfaces may have changed.
-func Show(ctx context.Context, name string, n Neighbour, changed <-chan struct{}, log *slog.Logger) {
+func Advertise(ctx context.Context, name string, n Neighbour, changed <-chan struct{}, log *slog.Logger) {
 	for ctx.Err() == nil {
 		servers, err := serve(name, n)
 		if err != nil {

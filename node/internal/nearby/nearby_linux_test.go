@@ -24,7 +24,7 @@ func TestFind(t *testing.T) {
 	shown := make(chan struct{})
 	go func() {
 		defer close(shown)
-		Show(ctx, "r07.orchard.abc", Neighbour{Swarm: "orchard.abc", Bulk: 7947, Gossip: 7946}, changed, slog.New(slog.DiscardHandler))
+		Advertise(ctx, "r07.orchard.abc", Neighbour{Swarm: "orchard.abc", Bulk: 7947, Gossip: 7946}, changed, slog.New(slog.DiscardHandler))
 	}()
 	for _, addr := range []string{"10.77.0.5/24", "10.9.9.9/24", "fd77::5/64"} {
 		netnstest.IP(t, "addr", "flush", "dev", "wlan0", "scope", "global")
@@ -59,7 +59,7 @@ func TestNoNetwork(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	Show(ctx, "r07", Neighbour{Swarm: "orchard", Bulk: 1, Gossip: 2}, nil, slog.New(slog.DiscardHandler))
+	Advertise(ctx, "r07", Neighbour{Swarm: "orchard", Bulk: 1, Gossip: 2}, nil, slog.New(slog.DiscardHandler))
 	found, err := Find(t.Context(), "orchard")
 	require.NoError(t, err)
 	require.Empty(t, found)

@@ -133,7 +133,7 @@ func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog
 		defer close(watched)
 		netif.Watch(ctx, func() { async.Signal(changed) })
 	}()
-	nearby.Show(ctx, name, nearby.Neighbour(n), changed, log)
+	nearby.Advertise(ctx, name, nearby.Neighbour(n), changed, log)
 	<-watched
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// LinksProtocol requests a member's Measurements. The request is Question.
+	// LinksProtocol requests a member's Measurements. The request is EncodeRequest.
 	LinksProtocol = "/starling/links/1"
 	// MaxMeasurements bounds Measurements.Peers. Bound counts the peers that it drops.
 	MaxMeasurements = 64

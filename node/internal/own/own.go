@@ -20,10 +20,10 @@ const (
 	// Protocol is the protocol for requesting a member's View.
 	Protocol = "/starling/own/1"
 	format   = 1
-	// MaxQuestionBytes and MaxBytes limit the encoded request and response. Most responses are
+	// MaxRequestBytes and MaxBytes limit the encoded request and response. Most responses are
 	// under a kilobyte.
-	MaxQuestionBytes = 16
-	MaxBytes         = 32 << 10
+	MaxRequestBytes = 16
+	MaxBytes        = 32 << 10
 
 	// Limits of a View. Bound drops the excess.
 	MaxLinks    = 12
@@ -41,13 +41,13 @@ const (
 // A View holds the details that a member reports about itself. It uses ages instead of timestamps,
 // because robots' clocks differ.
 type View struct {
-	Format   uint      `cbor:"0,keyasint"`
-	Links    []Link    `cbor:"1,keyasint,omitempty"`
-	Hears    uint16    `cbor:"2,keyasint"`
-	Programs []Program `cbor:"3,keyasint,omitempty"`
-	Free     uint64    `cbor:"4,keyasint"`
-	Disk     uint64    `cbor:"5,keyasint"`
-	Metrics  []Metric  `cbor:"6,keyasint,omitempty"`
+	Format    uint      `cbor:"0,keyasint"`
+	Links     []Link    `cbor:"1,keyasint,omitempty"`
+	Reachable uint16    `cbor:"2,keyasint"`
+	Programs  []Program `cbor:"3,keyasint,omitempty"`
+	Free      uint64    `cbor:"4,keyasint"`
+	Disk      uint64    `cbor:"5,keyasint"`
+	Metrics   []Metric  `cbor:"6,keyasint,omitempty"`
 }
 
 // A Link describes the connection to another member. Up and Down are image transfer rates in bytes
@@ -106,12 +106,12 @@ type request struct {
 	Format uint `cbor:"0,keyasint"`
 }
 
-// Question returns the encoded request for a View.
-func Question() []byte { return canonical.Encode(request{format}) }
+// EncodeRequest returns the encoded request for a View.
+func EncodeRequest() []byte { return canonical.Encode(request{format}) }
 
-// CheckQuestion validates an encoded request. It returns the errors of canonical.DecodeFormat.
-func CheckQuestion(data []byte) error {
-	return canonical.DecodeFormat(data, MaxQuestionBytes, "question", format, &request{})
+// CheckRequest validates an encoded request. It returns the errors of canonical.DecodeFormat.
+func CheckRequest(data []byte) error {
+	return canonical.DecodeFormat(data, MaxRequestBytes, "question", format, &request{})
 }
 
 // Encode returns the wire form of v. Call Bound first.
@@ -140,7 +140,7 @@ func Parse(data []byte) (*View, error) {
 // Bound truncates each list to its most important entries, makes text safe for terminals, and drops
 // metrics that are not finite.
 func (v *View) Bound() {
-	v.Format, v.Hears = format, min(v.Hears, member.MaxMembers)
+	v.Format, v.Reachable = format, min(v.Reachable, member.MaxMembers)
 	v.Disk = min(v.Disk, maxCount)
 	v.Free = min(v.Free, v.Disk)
 	v.boundLinks()

@@ -41,7 +41,7 @@ func TestParts(t *testing.T) {
 
 // excessive returns a View that exceeds every limit.
 func excessive(long string) *View {
-	v := &View{Format: format, Hears: math.MaxUint16, Free: math.MaxUint64, Disk: math.MaxUint64}
+	v := &View{Format: format, Reachable: math.MaxUint16, Free: math.MaxUint64, Disk: math.MaxUint64}
 	for i := range 40 {
 		v.Links = append(v.Links, Link{Member: member.Index(i / 2), RoundTripMicros: math.MaxUint32 - uint32(2*i)})
 	}

@@ -18,7 +18,7 @@ import (
 // A Tracker remembers the open rollouts and caches their verified plans. It is safe for concurrent use.
 type Tracker struct {
 	Cluster *cluster.State
-	Cache   verified.Decoded[rollout.Plan]
+	Cache   verified.DecodedCache[rollout.Plan]
 
 	mu   sync.Mutex                // guards open; not held across I/O
 	open map[string]*order.Rollout // by component
@@ -124,6 +124,6 @@ func (pt *Tracker) Plan(v *verified.View, r *order.Rollout) *rollout.Plan {
 	if err != nil {
 		return nil
 	}
-	pt.Cache.Keep(r.Plan, p)
+	pt.Cache.Put(r.Plan, p)
 	return p
 }

@@ -32,7 +32,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 		return nil, fmt.Errorf("%w: %s holds this node itself: %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
 	}
 	select {
-	case <-r.Taking():
+	case <-r.Ready():
 	default:
 		return nil, model.ErrNotReady
 	}
@@ -103,7 +103,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 		return nil, err
 	}
 	select {
-	case <-r.Taking():
+	case <-r.Ready():
 	default:
 		return nil, model.ErrNotReady
 	}
@@ -117,7 +117,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
 		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, model.ErrBlocked)
 	}
-	if err := r.Act(ctx, update.Back{Reason: text.Clip(reason, member.MaxReason), ByHand: true}); err != nil {
+	if err := r.Dispatch(ctx, update.Back{Reason: text.Clip(reason, member.MaxReason), ByHand: true}); err != nil {
 		return nil, err
 	}
 	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})

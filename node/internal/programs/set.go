@@ -112,7 +112,7 @@ func (ps *Set) WaitStarted() {
 	defer limit.Stop()
 	for _, r := range ps.Components {
 		select {
-		case <-r.Began():
+		case <-r.Started():
 		case <-limit.C:
 			ps.Log.Warn("the program takes long to start; the node goes on without waiting for it", "component", r.Name())
 			return

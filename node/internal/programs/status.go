@@ -26,7 +26,7 @@ func (ps *Set) ClosedGate() string {
 // MaySwitchWhileFrozen reports whether a component of this robot may switch though a halt lies over it.
 func (ps *Set) MaySwitchWhileFrozen(v *verified.View, component string) bool {
 	r, err := ps.Find(component)
-	return err == nil && r.Leaves(v)
+	return err == nil && r.MustRollBack(v)
 }
 
 // FailedWith reports whether a component came back from a release on this robot, and tries nothing since.
@@ -45,9 +45,9 @@ func (ps *Set) Views() []model.ComponentView {
 	for _, r := range ps.Visible() {
 		s := r.Status()
 		exit := r.LastExit()
-		if w := r.Waiting(); w != "" {
+		if w := r.WaitReason(); w != "" {
 			s.Reason = w
-		} else if m := r.Marred(); s.Reason == "" {
+		} else if m := r.Modifications(); s.Reason == "" {
 			s.Reason = m
 		}
 		out = append(out, model.ComponentView{

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// Answer returns the requested page of the audit log, or a page with the reason for the failure. If
+// ReadPage returns the requested page of the audit log, or a page with the reason for the failure. If
 // the node is recording, a first page includes all events up to now.
-func (r *Recorder) Answer(ctx context.Context, q *audit.Request) *audit.Page {
+func (r *Recorder) ReadPage(ctx context.Context, q *audit.Request) *audit.Page {
 	p := &audit.Page{Format: audit.Format}
 	var err error
 	if q.Segment != 0 {

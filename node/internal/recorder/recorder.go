@@ -59,7 +59,7 @@ type event struct {
 type Recorder struct {
 	cfg      Config
 	wake     chan struct{} // capacity 1; signals that the queue is not empty
-	requests chan func()   // unbuffered; functions that Answer runs on Run's goroutine
+	requests chan func()   // unbuffered; functions that ReadPage runs on Run's goroutine
 
 	mu      sync.Mutex // guards queue, queued and dropped
 	queue   []event
@@ -83,15 +83,17 @@ func New(cfg Config) *Recorder {
 // shouldRecord reports whether the node with this view keeps an audit log.
 func shouldRecord(v *verified.View) bool {
 	m := v.Me()
-	return m != nil && v.Trust != nil && (m.Role != member.Robot || v.Votes())
+	return m != nil && v.Trust != nil && (m.Role != member.Robot || v.IsVoter())
 }
 
-// Heard queues a verified health report that is newer than the robot's earlier ones. It retains
+// RecordReport queues a verified health report that is newer than the robot's earlier ones. It retains
 // both arguments and does not block.
-func (r *Recorder) Heard(h *member.Health, sealed []byte) { r.enqueue(event{health: h, data: sealed}) }
+func (r *Recorder) RecordReport(h *member.Health, sealed []byte) {
+	r.enqueue(event{health: h, data: sealed})
+}
 
-// Applied queues a log entry that was applied successfully. It retains decision and does not block.
-func (r *Recorder) Applied(generation uint32, index uint64, decision []byte) {
+// RecordApplied queues a log entry that was applied successfully. It retains decision and does not block.
+func (r *Recorder) RecordApplied(generation uint32, index uint64, decision []byte) {
 	r.enqueue(event{decision: order.Pointer{Generation: generation, Index: index}, data: decision})
 }
 

@@ -77,15 +77,15 @@ func (b *bench) says(robot int, release string, phase member.Phase) {
 	b.sequence++
 	d := manifest.Sum([]byte(release))
 	h := &member.Health{Format: 1, Robot: member.Index(robot), Boot: 1<<60 + b.boots, Sequence: 1<<32 + b.sequence, Component: "app", Release: d, Running: d, Phase: phase}
-	b.Heard(h, h.Seal("orchard").Sign(b.keys[robot]).Encode())
+	b.RecordReport(h, h.Seal("orchard").Sign(b.keys[robot]).Encode())
 }
 
 // at returns the segment that covers a time, and its number of records of each kind.
 func (b *bench) at(at time.Time) (o audit.Opening, kinds map[audit.Kind]int, data []byte) {
-	p := b.Answer(b.t.Context(), &audit.Request{At: at.UnixMilli()})
+	p := b.ReadPage(b.t.Context(), &audit.Request{At: at.UnixMilli()})
 	require.Empty(b.t, p.Refusal)
 	for data = p.Data; uint64(len(data)) < p.Head.Bytes; {
-		data = append(data, b.Answer(b.t.Context(), &audit.Request{Segment: p.Head.Segment, Offset: uint64(len(data))}).Data...)
+		data = append(data, b.ReadPage(b.t.Context(), &audit.Request{Segment: p.Head.Segment, Offset: uint64(len(data))}).Data...)
 	}
 	require.Equal(b.t, p.Head.Sum, manifest.Sum(data))
 	all, _, _ := audit.Parse(data)
@@ -115,7 +115,7 @@ func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
 				b.says(1, "1.0", member.Committed)
 				time.Sleep(time.Minute)
 			}
-			b.Applied(1, 7, observe)
+			b.RecordApplied(1, 7, observe)
 			b.run(audit.MaxBytes, minGrowth)
 		}
 		b.says(1, "1.1", member.Trial)
@@ -146,7 +146,7 @@ func TestARobotWithoutASeatWritesNothing(t *testing.T) {
 		b := newBench(t, member.Robot, 1)
 		b.says(0, "1.0", member.Committed)
 		time.Sleep(time.Hour)
-		require.Zero(t, b.Answer(t.Context(), &audit.Request{}).Head)
+		require.Zero(t, b.ReadPage(t.Context(), &audit.Request{}).Head)
 		require.NoDirExists(t, b.dir)
 	})
 }
@@ -245,8 +245,8 @@ func TestDecisionsAreRecordedAfterAThiefsLastStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		observe := (&rollout.Decision{Format: 1, Kind: rollout.KindObserve}).Encode()
-		b.Applied(1<<32-1, 7, observe)
-		b.Applied(2, 3, observe)
+		b.RecordApplied(1<<32-1, 7, observe)
+		b.RecordApplied(2, 3, observe)
 		time.Sleep(time.Minute)
 		_, kinds, _ := b.at(time.Now())
 		require.Equal(t, 2, kinds[audit.Decision])

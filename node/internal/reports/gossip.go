@@ -17,7 +17,7 @@ func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
 			m.Flags |= flag
 		}
 	}
-	set(v.Votes(), gossip.FlagVoter)
+	set(v.IsVoter(), gossip.FlagVoter)
 	set(rs.Cluster.OperatorNode, gossip.FlagOperator)
 	set(v.Halted, gossip.FlagHalted)
 	set(v.Order != nil && v.Order.Level > rs.Cluster.Level(), gossip.FlagTooOld)

@@ -38,13 +38,13 @@ func TestAVoterHoldsBackOnlyWhatNobodyWaitsFor(t *testing.T) {
 			state.Timing = cluster.Profiles["mesh"]
 			n := New(Config{Cluster: state, Plans: &plans.Tracker{Cluster: state}, Programs: &programs.Set{}, Health: NewTable()})
 			v := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1, 2))
-			n.Cluster.Keeper.Show(*v)
+			n.Cluster.Keeper.SetView(*v)
 			h := member.Health{Robot: 1, Sequence: 1, Component: "app", Phase: member.Committed, Healthy: 100}
 			n.Health.Merge(&h, nil)
 			h.Sequence, h.Healthy = 2, 130
 			plan := &rollout.Plan{WaveGate: rollout.Gate{SoakSeconds: 600}, SilenceDeadlineSeconds: 1800}
 			c.change(&h, plan)
-			n.Plans.Cache.Keep(v.Order.Rollout.Plan, plan)
+			n.Plans.Cache.Put(v.Order.Rollout.Plan, plan)
 
 			told := time.Now()
 			n.Relay.Add(&h, nil, n.routine(v, &h))

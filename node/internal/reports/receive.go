@@ -31,7 +31,7 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	}
 	rs.History.NotifyChange()
 	if h.Component != model.LevelComponent {
-		rs.Audit.Heard(h, sealed)
+		rs.Audit.RecordReport(h, sealed)
 	}
 	rs.Voter.Observe(h, sealed)
 	if firstHand && h.Result == member.Failed && rs.Voter.Replica() != nil {

@@ -120,7 +120,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		deferPinned(v, h)
 		rs.deferUnable(v, h)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
-		routine := v.Votes() && rs.Cluster.IsLarge(v) && rs.routine(v, h)
+		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.routine(v, h)
 		rs.accept(h, sealed, false)
 		rs.deliver(ctx, g, h, sealed, routine)
 	}
@@ -171,7 +171,7 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 			newest, _, _ := rs.Health.Newest(h.Robot, h.Component)
 			return newest.Sequence == h.Sequence
 		})
-	case v.Votes():
+	case v.IsVoter():
 		rs.Relay.Add(h, sealed, routine)
 	case v.Electorate != nil: // before that nobody decides
 		g.TryGo(func() error {

@@ -47,7 +47,7 @@ func downsample(points []Point, now int64, cuts []int64) []Point {
 		if n < 0 {
 			n = len(points)
 		}
-		if now-first <= int64(Kept/time.Second) {
+		if now-first <= int64(Retention/time.Second) {
 			out = append(out, Merge(points[:n]))
 		}
 		points = points[n:]

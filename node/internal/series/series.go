@@ -29,8 +29,8 @@ const (
 	// MaxSeries limits the metrics of a machine. A further metric replaces one that has had no
 	// value for a day, or is rejected.
 	MaxSeries = 64
-	// Kept is the retention period: up to a week of soak time, plus the week before it.
-	Kept = 14 * 24 * time.Hour
+	// Retention is the retention period: up to a week of soak time, plus the week before it.
+	Retention = 14 * 24 * time.Hour
 	// minClockJump is the smallest clock change that counts as a jump rather than a correction.
 	minClockJump = time.Minute
 )
@@ -181,8 +181,8 @@ func (s *Store) Between(name string, from, to time.Time) []Point {
 	return slices.DeleteFunc(slices.Clone(x.Points), func(p Point) bool { return p.At < from.Unix() || p.At > to.Unix() })
 }
 
-// Runs records the release that a component runs, and reports whether it has changed.
-func (s *Store) Runs(now time.Time, component string, release manifest.Digest) bool {
+// SetRunning records the release that a component runs, and reports whether it has changed.
+func (s *Store) SetRunning(now time.Time, component string, release manifest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := s.adjustClock(now)
@@ -194,9 +194,9 @@ func (s *Store) Runs(now time.Time, component string, release manifest.Digest) b
 	return true
 }
 
-// Since returns when the component's recorded release started, or the zero time if none is
+// RunningSince returns when the component's recorded release started, or the zero time if none is
 // recorded.
-func (s *Store) Since(now time.Time, component string) time.Time {
+func (s *Store) RunningSince(now time.Time, component string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.adjustClock(now)

@@ -49,7 +49,7 @@ func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
 		if now.After(switched) {
 			release, value = "new", 2
 		}
-		if s.Runs(now, "app", manifest.Sum([]byte(release))) {
+		if s.SetRunning(now, "app", manifest.Sum([]byte(release))) {
 			continue
 		}
 		require.NoError(t, s.Add(now, "m", value))
@@ -58,11 +58,11 @@ func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
 	require.NoError(t, s.Save(now))
 	s, err := Open(s.path)
 	require.NoError(t, err)
-	since := s.Since(now, "app")
+	since := s.RunningSince(now, "app")
 	require.WithinDuration(t, switched, since, 11*time.Second)
 	before, after := Merge(s.Between("m", noon, since.Add(-time.Second))), Merge(s.Between("m", since, now))
 	require.Equal(t, []float32{1, 1, 2, 2}, []float32{before.Min, before.Max, after.Min, after.Max})
-	require.InDelta(t, Kept/(10*time.Second), before.Count+after.Count, 2*360)
+	require.InDelta(t, Retention/(10*time.Second), before.Count+after.Count, 2*360)
 	require.Len(t, s.Between("m", now.Add(-time.Minute), now), 6, "the last minutes are there value by value")
 	info, err := os.Stat(s.path)
 	require.NoError(t, err)

@@ -62,9 +62,9 @@ type Piece struct {
 // A Fill writes a stream through put, which is suitable for evidence.NewWriter.
 type Fill func(ctx context.Context, put func(frame []byte, vital bool) error) error
 
-// A Shelf holds the spools of a node. The zero value is ready to use and holds no resources. It is
+// A Store holds the spools of a node. The zero value is ready to use and holds no resources. It is
 // safe for concurrent use.
-type Shelf struct {
+type Store struct {
 	mu      sync.Mutex // guards entries and closed; never held across I/O
 	entries []*entry   // oldest first
 	closed  bool
@@ -82,7 +82,7 @@ type entry struct {
 
 // Piece returns the requested piece. For a new archive it runs fill in the background, with a
 // temporary file in dir if necessary.
-func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
+func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
 	if len(q.ID) < 8 || len(q.ID) > 64 {
 		return nil, errors.New("want an id of 8 to 64 random characters")
 	}
@@ -116,7 +116,7 @@ func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 
 // findOrStart returns the spool for a request, and starts a new one for a first request. It returns
 // nil for any other unknown ID.
-func (s *Shelf) findOrStart(q *Request, dir string, fill Fill) *entry {
+func (s *Store) findOrStart(q *Request, dir string, fill Fill) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.entries, func(h *entry) bool { return h.id == q.ID }); i >= 0 {
@@ -137,7 +137,7 @@ func (s *Shelf) findOrStart(q *Request, dir string, fill Fill) *entry {
 }
 
 // run fills a spool and frees it when it is dropped or has been idle for idleTimeout.
-func (s *Shelf) run(ctx context.Context, h *entry, fill Fill) {
+func (s *Store) run(ctx context.Context, h *entry, fill Fill) {
 	defer h.close()
 	defer s.remove(h)
 	within, cancel := context.WithTimeout(ctx, fillTimeout)
@@ -160,7 +160,7 @@ func (s *Shelf) run(ctx context.Context, h *entry, fill Fill) {
 	}
 }
 
-func (s *Shelf) remove(h *entry) {
+func (s *Store) remove(h *entry) {
 	h.drop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +168,7 @@ func (s *Shelf) remove(h *entry) {
 }
 
 // Close frees all spools and rejects new ones.
-func (s *Shelf) Close() {
+func (s *Store) Close() {
 	s.mu.Lock()
 	s.closed = true
 	for _, h := range s.entries {

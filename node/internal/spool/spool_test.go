@@ -28,7 +28,7 @@ func giving(data []byte) Fill {
 
 // fetch downloads a spool, verifies its signature and returns its files.
 func fetch(t *testing.T, dir string, fill Fill) map[string]*bytes.Buffer {
-	var s Shelf
+	var s Store
 	defer s.Close()
 	var stream []byte
 	for total := int64(0); total == 0 || int64(len(stream)) < total; {
@@ -68,7 +68,7 @@ func TestMoreThanMemoryHolds(t *testing.T) {
 
 func TestASpoolIsHeldWhileSomebodyAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s Shelf
+		var s Store
 		defer s.Close()
 		ask := func(id string, offset int64) *Piece {
 			p, err := s.Piece(t.Context(), &Request{ID: "request " + id, Offset: offset}, "", func(ctx context.Context, put func([]byte, bool) error) error {

@@ -65,9 +65,9 @@ func (d Dir) matchesBackup(name string) bool {
 	return err == nil && bad == nil && bytes.Equal(a, b)
 }
 
-// Mend restores damaged vital files from their backups and creates missing backups. It returns the
+// Repair restores damaged vital files from their backups and creates missing backups. It returns the
 // names of the damaged files and any write errors.
-func (d Dir) Mend() (damaged []string, err error) {
+func (d Dir) Repair() (damaged []string, err error) {
 	var found [][]byte // parallel to vitalFiles; nil if unreadable, which the file's user reports
 	for _, f := range vitalFiles {
 		data, bad := d.readVital(f)

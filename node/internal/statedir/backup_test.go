@@ -38,7 +38,7 @@ func TestAMachineKnowsWhoItIs(t *testing.T) {
 					same, err := d.Key()
 					require.NoError(t, err)
 					require.Equal(t, key, same)
-					_, err = d.Mend()
+					_, err = d.Repair()
 					require.NoError(t, err)
 					require.True(t, d.matchesBackup("key") && d.matchesBackup("membership"))
 				}

@@ -225,7 +225,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	switch phase := rep.Phase; {
 	case unhealthy(rep):
 		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
-	case strings.HasPrefix(rep.Reason, component.KeepsEnding):
+	case strings.HasPrefix(rep.Reason, component.CrashLoopPrefix):
 		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s, and %s", w.ID, rep.Running, rep.Reason)
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s runs %s and is to go back: %s", w.ID, rep.Running, gate+because)
@@ -250,10 +250,10 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "deferred", unableNext, "%s can never run %s: it %s", w.ID, to, rep.Reason)
 	case rep.Result == member.Deferred.String():
 		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
-	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.Waits+component.NobodyHas):
+	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
 		explainAs(x, "fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
-	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.Waits):
+	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
 		explainAs(x, "fetch_waits", "nothing: it goes on when that has changed (transfer in its configuration, or what the plan asks for; starling condition show on it), or bring it: starling release import FILE.star on it",
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
 	case phase == member.Fetching.String():

@@ -74,7 +74,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 // taken back, those that still do. known is false while the rollout goes on, and where not all
 // robots are heard.
 func (sn *Snapshot) missing(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
-	if r == nil || v.Roster == nil || !(v.Votes() || sn.OperatorNode) {
+	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.OperatorNode) {
 		return nil, false
 	}
 	rel := sn.Release(r.Release.Digest)

@@ -23,7 +23,7 @@ import (
 // are named, and so are those that still run what was taken back.
 func TestDoneMeansOnAllRobots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		docs := verified.DocumentsIn(t.TempDir())
+		docs := verified.NewDocuments(t.TempDir())
 		rel := &manifest.Release{
 			Format: manifest.ReleaseFormat, Component: "app", Version: "1.1.0", Counter: 2, Provenance: manifest.Sum(nil),
 			Variants: []manifest.Variant{{Name: "all", Driver: "dirslot", Manifest: manifest.Sum(nil), ManifestBytes: 1, Bytes: 1}},
@@ -31,7 +31,7 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		_, err := docs.Put(join.ReleaseDocument, rel.Encode())
 		require.NoError(t, err)
 		n := snapshotOf(nil)
-		n.Started, n.OperatorNode, n.Release = n.Now, true, verified.ReleasesIn(docs).Get
+		n.Started, n.OperatorNode, n.Release = n.Now, true, verified.NewReleases(docs).Get
 		v := clustertest.View(7, clustertest.InStage(order.Finished, order.Done, ""))
 		v.Order.Rollout.Release, v.Order.Components[0].Active = rel.Ref(), rel.Ref()
 		sequence := uint64(0)

@@ -55,7 +55,7 @@ func (sn *Snapshot) runElsewhere(v *verified.View, rel *manifest.Release) map[st
 			continue
 		}
 		if variant := rel.For(m.Labels); variant != nil {
-			out[variant.Name] = out[variant.Name] || !strings.HasPrefix(r.Reason, component.HasChanged)
+			out[variant.Name] = out[variant.Name] || !strings.HasPrefix(r.Reason, component.ModifiedPrefix)
 		}
 	}
 	return out

@@ -87,7 +87,7 @@ type Machine struct {
 	ReserveLeft int64
 	SpaceError  error // of store.Admit for one byte
 
-	Breaches, FailingSources []measure.Trouble
+	Breaches, FailingSources []measure.Problem
 }
 
 // Joining is the state of a node that does not take part in the swarm yet.

@@ -40,7 +40,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
-	s.Self.Voter = v.Votes()
+	s.Self.Voter = v.IsVoter()
 	s.Self.Leader = s.Self.Voter && s.Quorum.Leader == v.ID
 	if o := v.Order; o != nil {
 		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel

@@ -48,7 +48,7 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 		}
 	}
 	sn.warnRevoked(v, m, warn)
-	warn(v.Halted, "halted", thaw, component.Frozen+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
+	warn(v.Halted, "halted", thaw, component.FrozenPrefix+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
 	warn(v.Alarm != "", "alarm", startAnew, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
 	warn(len(m.DisplacedPorts) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
 		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(m.DisplacedPorts, " and "))
@@ -101,10 +101,10 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+sn.Now.Format(time.DateOnly),
 			"%s: it writes no invite, and does not start the swarm", strings.TrimPrefix(err.Error(), "node: "))
 	}
-	if now := sn.Now; sn.OperatorNode && v.Floor().Sub(now) > clockSlack {
+	if now := sn.Now; sn.OperatorNode && v.TimeFloor().Sub(now) > clockSlack {
 		today := now.Format(time.DateOnly)
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+today,
-			"this machine's clock says %s, and the swarm goes by %s", today, v.Floor().Format(time.DateOnly))
+			"this machine's clock says %s, and the swarm goes by %s", today, v.TimeFloor().Format(time.DateOnly))
 	}
 }
 
@@ -212,16 +212,16 @@ func (sn *Snapshot) warnRoom(v *verified.View, warn warnFunc) {
 
 // warnEnding names at the operator's the robots whose programs do not keep running.
 func (sn *Snapshot) warnEnding(v *verified.View, warn warnFunc) {
-	ending, why := sn.whoSays(v, component.KeepsEnding, func(*member.Health) bool { return true })
+	ending, why := sn.whoSays(v, component.CrashLoopPrefix, func(*member.Health) bool { return true })
 	warn(ending != "", "keeps_ending", "what to do about each: starling rollout explain ROBOT", "a program ends again and again on %s: %s", ending, why)
 }
 
 // warnImages names at the operator's the robots that cannot hand on what they run.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
-	keeps, which := sn.whoSays(v, component.HasAdded, func(*member.Health) bool { return true })
+	keeps, which := sn.whoSays(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
 	warn(keeps != "", "image_added", "have the program write to $STARLING_DATA, which all releases share",
 		"a program keeps files in its release's folder on %s (%s): they are lost with another release", keeps, which)
-	changed, what := sn.whoSays(v, component.HasChanged, func(*member.Health) bool { return true })
+	changed, what := sn.whoSays(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
 	warn(changed != "", "image_changed", "have the program write to $STARLING_DATA; until another release runs keep a machine on that has this one whole, such as this laptop",
 		"a program has changed files of its own release on %s (%s): others cannot fetch them from there", changed, what)
 }
@@ -317,12 +317,12 @@ const (
 
 // warnMetrics warns about breached thresholds and failing metric sources on this machine.
 func warnMetrics(m *Machine, warn warnFunc) {
-	age := func(t measure.Trouble) time.Duration { return time.Duration(t.Age) * time.Second }
+	age := func(t measure.Problem) time.Duration { return time.Duration(t.Age) * time.Second }
 	for _, t := range m.Breaches {
-		warn(true, "threshold", "see how it came: starling metrics", "%s (it began %s ago)", t.Words, age(t))
+		warn(true, "threshold", "see how it came: starling metrics", "%s (it began %s ago)", t.Text, age(t))
 	}
 	for _, t := range m.FailingSources {
 		warn(true, "metrics_missing", "look at what gives them, and at measure in robot.yaml or in the release's starling-release.yaml",
-			"metrics are missing from %s: %s (for %s)", t.Name, t.Words, age(t))
+			"metrics are missing from %s: %s (for %s)", t.Name, t.Text, age(t))
 	}
 }

@@ -56,8 +56,8 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	if err != nil {
 		return nil, err
 	}
-	if need := im.Cache.NeedOf(im.Cluster.View(), im.Cluster.Releases, rel); need.Must {
-		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, called(rel), need.Why)
+	if need := im.Cache.NeedOf(im.Cluster.View(), im.Cluster.Releases, rel); need.Required {
+		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, called(rel), need.Reason)
 	}
 	out, err := im.collect(ctx, false, func(_ *StoreView, s *StoredImage, _ int64) bool {
 		return !s.must && slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == s.Image })
@@ -96,7 +96,7 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 			continue
 		}
 		if !dryRun {
-			gone, err := im.Cache.Refs.Unless(s.Image, func() error { return im.Cache.Remove(s.Image) })
+			gone, err := im.Cache.Refs.RemoveIfUnused(s.Image, func() error { return im.Cache.Remove(s.Image) })
 			if err != nil {
 				return nil, fmt.Errorf("remove image %s: %w", s.Image.Short(), err)
 			}

@@ -14,7 +14,7 @@ import (
 // An Exporting is a release on its way out of the node as a bundle. Close it.
 type Exporting struct {
 	*bundle.Export
-	held *images.Reading
+	held *images.Export
 }
 
 // Export makes a bundle of a release from the images that are here, in slots or beside
@@ -41,7 +41,7 @@ func (im *Images) Export(ctx context.Context, component, version string, packs b
 	if err != nil {
 		return nil, fmt.Errorf("export %s: who built it is known where it was imported, and no such member is in reach: %w", called(rel), err)
 	}
-	held, err := im.Cache.Read(ctx, v, rel, packs)
+	held, err := im.Cache.OpenExport(ctx, v, rel, packs)
 	if err != nil {
 		return nil, err
 	}

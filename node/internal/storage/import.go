@@ -65,10 +65,10 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	for _, v := range rel.Variants {
 		total += int64(v.Bytes)
 	}
-	if room, err := im.Cache.RoomFor(b); err != nil {
+	if room, err := im.Cache.SpaceNeeded(b); err != nil {
 		return nil, errors.Join(err, b.Close())
 	} else if store.Admit(im.Cluster.Dir.Path("images"), room, im.ReserveBytes) == nil {
-		im.Cache.TakePacks(ctx, im.Cluster.View(), b)
+		im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
 	}
 	for _, v := range rel.Variants {
 		img, err := b.Image(v.Manifest)
@@ -89,14 +89,14 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	if md := b.Metadata(); len(md) > 0 {
 		offer := im.Cluster.Keeper.Offer
 		if im.Cluster.OperatorNode {
-			offer = im.Cluster.Keeper.OfferOwn
+			offer = im.Cluster.Keeper.OfferLocal
 		}
 		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.outgrown(err, b.ReleaseBytes()) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
 	out := &Import{Release: rel, Text: rel.Describe() + " is here and served"}
-	out.Packs, out.Refused = im.Cache.TakePacks(ctx, im.Cluster.View(), b)
+	out.Packs, out.Refused = im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
 	out.addPacks()
 	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)
 	if len(out.Refused) > 0 {

@@ -47,11 +47,11 @@ func (im *Images) Stored() (*StoreView, error) {
 	if err != nil {
 		return nil, err
 	}
-	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases), im.Cache.Unknown(v.Order)
+	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases), im.Cache.MissingRelease(v.Order)
 	for _, d := range all {
 		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
 		if u := uses[d]; u != nil {
-			s.Releases, s.Pack, s.Needed, s.must = u.Names, u.Pack, u.Why, u.Must
+			s.Releases, s.Pack, s.Needed, s.must = u.Names, u.Pack, u.Reason, u.Required
 		}
 		if im.Cache.Refs.InUse(d) && !s.must {
 			s.Needed, s.must = "being read, for an export or a pack", true

@@ -126,7 +126,7 @@ func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	tell, end := pk.Images.works.begin("pack", j.from.Version+" to "+j.to.Version)
 	defer end()
 	defer debug.FreeOSMemory() // the owner works with the machine, and the next pack is far
-	packs, err := pk.Images.Cache.MakePacks(ctx, pk.Images.Cluster.View(), pk.key(), j.from, j.to, tell)
+	packs, err := pk.Images.Cache.BuildPacks(ctx, pk.Images.Cluster.View(), pk.key(), j.from, j.to, tell)
 	if err != nil {
 		return nil, err
 	}

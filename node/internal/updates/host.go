@@ -56,15 +56,15 @@ func (ho *Host) Joined() <-chan struct{} { return ho.Cluster.Loaded() }
 
 func (ho *Host) Leaving() bool { return ho.Cluster.Leaving.Load() }
 
-func (ho *Host) Moved(component string) {
+func (ho *Host) OnCommit(component string) {
 	for _, r := range ho.Programs.All() {
 		if r.Name() != component {
-			r.Rejudge()
+			r.Reconcile()
 		}
 	}
 }
 
-func (ho *Host) Gather(ctx context.Context, component string, to manifest.Ref) error {
+func (ho *Host) AwaitGroup(ctx context.Context, component string, to manifest.Ref) error {
 	return ho.Permits.AwaitGroup(ctx, component, to)
 }
 
@@ -76,7 +76,7 @@ func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty boo
 	text := err.Error() // a report has little room
 	if i := strings.LastIndex(text, voter.LockedBy); i >= 0 {
 		turn, _, _ := strings.Cut(text[i:], "\n")
-		return component.Turn(turn)
+		return component.TurnError(turn)
 	}
 	return errors.New(strings.TrimPrefix(text, model.ErrNoAck.Error()+": "))
 }
@@ -89,19 +89,23 @@ func (ho *Host) Notice(ctx context.Context, from, to manifest.Digest) (*delta.No
 	return ho.Transfer.Notice(ctx, from, to)
 }
 
-func (ho *Host) NewNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
+func (ho *Host) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	return ho.Transfer.AwaitNotice(ctx, from, to)
 }
 
-func (ho *Host) Want(k join.DocumentKind, d manifest.Digest) bool { return ho.Documents.Want(k, d) }
+func (ho *Host) RequestDocument(k join.DocumentKind, d manifest.Digest) bool {
+	return ho.Documents.Want(k, d)
+}
 
-func (ho *Host) Lacks(release manifest.Digest) string { return ho.Transfer.BlockedFor(release) }
+func (ho *Host) UnmetCondition(release manifest.Digest) string {
+	return ho.Transfer.BlockedFor(release)
+}
 
 func (ho *Host) Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error {
 	return ho.Transfer.Exchange.Fetch(ctx, img, progress)
 }
 
-func (ho *Host) Nowhere(image manifest.Digest) (missing, pieces int) {
+func (ho *Host) UnavailablePieces(image manifest.Digest) (missing, pieces int) {
 	s, _ := ho.Transfer.Exchange.Stats(image)
 	return s.Nowhere, s.Pieces
 }
@@ -110,11 +114,11 @@ func (ho *Host) Announce(ctx context.Context, img *store.Image, members int) {
 	ho.Transfer.Exchange.Tell(ctx, img, members)
 }
 
-func (ho *Host) Note(component, kind, text string) {
+func (ho *Host) RecordEvent(component, kind, text string) {
 	ho.History.Record(model.Event{Kind: kind, Member: string(ho.Cluster.ID()), Component: component, Text: text})
 }
 
-func (ho *Host) NoteExit(component string, x install.Exit) {
+func (ho *Host) RecordExit(component string, x install.Exit) {
 	ho.Metrics.Exited(component)
 	text := component + " ended: " + x.Words()
 	if x.Log != "" {
@@ -123,17 +127,17 @@ func (ho *Host) NoteExit(component string, x install.Exit) {
 	if x.Left != "" {
 		text += "; what it had started was ended with it: " + x.Left
 	}
-	ho.Note(component, "payload-ended", text)
+	ho.RecordEvent(component, "payload-ended", text)
 }
 
-func (ho *Host) NoteStatus(component string, s update.Status) {
+func (ho *Host) RecordStatus(component string, s update.Status) {
 	ho.Metrics.Runs(component, s.Running.Digest)
 	ho.History.RecordPhase(ho.Cluster.ID(), component, s)
 }
 
-func (ho *Host) Tell() { ho.Reports.SendNow() }
+func (ho *Host) SendReport() { ho.Reports.SendNow() }
 
-func (ho *Host) Trouble() string {
+func (ho *Host) MachineProblem() string {
 	if why := ho.History.WriteErrorText(); why != "" {
 		return reports.DiskRefuses + why
 	}

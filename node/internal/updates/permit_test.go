@@ -51,7 +51,7 @@ func TestATurnNeedsAQuorum(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, v := newPermits(t), clustertest.FourVoters(2)
-				n.Cluster.Keeper.Show(*v)
+				n.Cluster.Keeper.SetView(*v)
 				asked := 0
 				err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
 					require.Equal(t, member.Index(1+asked), to.Member)
@@ -75,7 +75,7 @@ func TestATurnNeedsFreshWords(t *testing.T) {
 	for _, parted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			n, v := newPermits(t), clustertest.FourVoters(2)
-			n.Cluster.Keeper.Show(*v)
+			n.Cluster.Keeper.SetView(*v)
 			var asked []member.Index
 			err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
 				asked = append(asked, to.Member)
@@ -98,11 +98,11 @@ func TestATurnNeedsFreshWords(t *testing.T) {
 func TestATurnIsForOneOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newPermits(t), clustertest.FourVoters(2)
-		n.Cluster.Keeper.Show(*v)
+		n.Cluster.Keeper.SetView(*v)
 		err := n.acquireLock(context.Background(), v, func(order.Voter) error {
 			newer := *clustertest.FourVoters(2)
 			newer.Order.Index = 9
-			n.Cluster.Keeper.Show(newer)
+			n.Cluster.Keeper.SetView(newer)
 			return errors.New("knows a newer order")
 		})
 		require.ErrorIs(t, err, errBehind)

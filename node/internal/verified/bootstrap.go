@@ -16,9 +16,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// Found initializes a directory as the first node of a new swarm, which is the operator's node. b
+// InitSwarm initializes a directory as the first node of a new swarm, which is the operator's node. b
 // is the signed result of trust.Init.
-func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
+func InitSwarm(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
 	if err != nil {

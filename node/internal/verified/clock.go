@@ -10,15 +10,15 @@ import (
 // Set the clock, or confirm the date by renewing the trust metadata.
 var ErrClock = errors.New("node: this machine's clock cannot be right")
 
-// LongestRest is the longest time that a swarm is assumed to be idle. A clock that is further ahead
+// MaxIdleTime is the longest time that a swarm is assumed to be idle. A clock that is further ahead
 // of the last signed time needs a user's confirmation.
-const LongestRest = 366 * 24 * time.Hour
+const MaxIdleTime = 366 * 24 * time.Hour
 
 // CheckClock returns an error if the local clock is too far ahead of the latest signed time. Robots
 // without a reliable clock would adopt a wrong time from a signed document.
 func (v *View) CheckClock() error {
-	now, known := time.Now(), v.Floor()
-	if known.IsZero() || now.Sub(known) <= LongestRest {
+	now, known := time.Now(), v.TimeFloor()
+	if known.IsZero() || now.Sub(known) <= MaxIdleTime {
 		return nil
 	}
 	return fmt.Errorf("%w: it says %s, and the newest that this swarm has signed is of %s", ErrClock, now.Format(time.DateOnly), known.Format(time.DateOnly))

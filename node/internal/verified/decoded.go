@@ -10,24 +10,24 @@ import (
 // maxDecoded limits the entries of one cache of decoded documents.
 const maxDecoded = 64
 
-// Decoded caches decoded and verified documents by digest, so that repeated status requests do not
+// DecodedCache caches decoded and verified documents by digest, so that repeated status requests do not
 // read the disk. Entries never go stale, because documents are content-addressed. The cache is
 // cleared when it reaches maxDecoded entries. The zero value is ready to use. It is safe for
 // concurrent use.
-type Decoded[T any] struct {
+type DecodedCache[T any] struct {
 	mu  sync.Mutex // guards all; never held across I/O
 	all map[manifest.Digest]*T
 }
 
 // Get returns the cached document, or nil.
-func (c *Decoded[T]) Get(g manifest.Digest) *T {
+func (c *DecodedCache[T]) Get(g manifest.Digest) *T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.all[g]
 }
 
-// Keep adds a document to the cache.
-func (c *Decoded[T]) Keep(g manifest.Digest, x *T) {
+// Put adds a document to the cache.
+func (c *DecodedCache[T]) Put(g manifest.Digest, x *T) {
 	if onlooker.Looks() {
 		return
 	}

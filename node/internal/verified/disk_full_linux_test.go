@@ -24,9 +24,9 @@ func TestAFullDiskKeepsWhatMatters(t *testing.T) {
 	k, operator, reopen := openTestKeeperAt(t, dir)
 	h := begin(k.View(), operator, 1, "start")
 	take := func(index uint64) error {
-		return k.Take(&join.MetaReply{Order: EncodeProofs(h.Certify(index, 3, nil))}, true)
+		return k.Apply(&join.MetaReply{Order: EncodeProofs(h.Certify(index, 3, nil))}, true)
 	}
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
 	require.NoError(t, take(1))
 	record := recordfile.New(filepath.Join(dir, "record"), "app")
 
@@ -50,7 +50,7 @@ func TestAFullDiskKeepsWhatMatters(t *testing.T) {
 	}
 	fill()
 	token := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: 4, Halted: true, Reason: "fire"}
-	require.NoError(t, k.Take(&join.MetaReply{Halt: token.Seal().Sign(operator).Encode()}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Halt: token.Seal().Sign(operator).Encode()}, true))
 	require.Greater(t, r.Left(), int64(0))
 	require.Less(t, r.Left(), int64(reserveBytes))
 

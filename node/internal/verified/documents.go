@@ -48,8 +48,8 @@ type Documents struct {
 	lineage *lineage
 }
 
-// DocumentsIn returns the store in dir.
-func DocumentsIn(dir string) Documents { return Documents{dir, &lineage{}} }
+// NewDocuments returns the store in dir.
+func NewDocuments(dir string) Documents { return Documents{dir, &lineage{}} }
 
 func (d Documents) file(k join.DocumentKind, g manifest.Digest) string {
 	return filepath.Join(d.dir, string(k), g.String())

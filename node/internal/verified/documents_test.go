@@ -16,7 +16,7 @@ import (
 func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const kind = join.TrustDocument
-		d := DocumentsIn(t.TempDir())
+		d := NewDocuments(t.TempDir())
 		put := func(n byte) manifest.Digest {
 			time.Sleep(48 * time.Hour)
 			g, err := d.Put(kind, []byte{n})
@@ -51,7 +51,7 @@ func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
 // A thousand robots that join within a minute produce several hundred rosters.
 func TestManyDocumentsAtOnceAreBounded(t *testing.T) {
 	const kind = join.TrustDocument
-	d := DocumentsIn(t.TempDir())
+	d := NewDocuments(t.TempDir())
 	var all []manifest.Digest
 	for i := range 2 * graceOverflow * maxDocs(kind) {
 		g, err := d.Put(kind, []byte{byte(i)})

@@ -22,9 +22,9 @@ func (d Documents) Forked(r *member.Roster, ref, from order.RosterRef) bool {
 	return ok && at.Epoch == from.Epoch && at.Digest != from.Digest
 }
 
-// MadeFrom reports whether roster r, identified by ref, is known to descend from the older roster
+// DescendsFrom reports whether roster r, identified by ref, is known to descend from the older roster
 // from. The whole chain between them must be available.
-func (d Documents) MadeFrom(r *member.Roster, ref, from order.RosterRef) bool {
+func (d Documents) DescendsFrom(r *member.Roster, ref, from order.RosterRef) bool {
 	at, ok := d.ancestor(r, ref, from.Epoch)
 	return ok && ref != from && at == from
 }

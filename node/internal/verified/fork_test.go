@@ -15,7 +15,7 @@ import (
 // Forked follows a roster's ancestors through the stored documents, and afterwards uses its cache.
 func TestForkedFollowsTheWayBack(t *testing.T) {
 	dir := t.TempDir()
-	d := DocumentsIn(dir)
+	d := NewDocuments(dir)
 	line := func(swarm string, length int, after order.RosterRef) (all []order.RosterRef, last *member.Roster) {
 		for range length {
 			last = &member.Roster{Format: member.RosterFormat, Swarm: swarm, Epoch: after.Epoch + 1, Previous: after.Digest}
@@ -34,11 +34,11 @@ func TestForkedFollowsTheWayBack(t *testing.T) {
 		require.True(t, d.Forked(last, ours[19], others[0]))
 		require.False(t, d.Forked(nil, others[19], ours[4]))
 		require.True(t, d.Forked(nil, others[19], ours[5]))
-		require.True(t, d.MadeFrom(last, ours[19], ours[3]))
-		require.False(t, d.MadeFrom(last, ours[19], others[0]))
-		require.False(t, d.MadeFrom(last, ours[19], ours[19]))
+		require.True(t, d.DescendsFrom(last, ours[19], ours[3]))
+		require.False(t, d.DescendsFrom(last, ours[19], others[0]))
+		require.False(t, d.DescendsFrom(last, ours[19], ours[19]))
 		require.NoError(t, os.RemoveAll(dir)) // the second pass runs without the documents
 	}
-	require.False(t, DocumentsIn(dir).Forked(last, ours[19], others[0]), "who does not know says nothing")
-	require.False(t, DocumentsIn(dir).MadeFrom(last, ours[19], ours[3]), "nor this")
+	require.False(t, NewDocuments(dir).Forked(last, ours[19], others[0]), "who does not know says nothing")
+	require.False(t, NewDocuments(dir).DescendsFrom(last, ours[19], ours[3]), "nor this")
 }

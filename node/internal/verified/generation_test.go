@@ -24,12 +24,12 @@ func TestAGenerationGoesOnWhereTheLastOneStood(t *testing.T) {
 			Plan: bad, Status: order.Running, Stage: order.Canary, Start: 6,
 		}
 	})
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(last)}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(last)}, true))
 	k.publish()
 	require.Equal(t, last.Order.Pointer(), k.View().Pointer())
 
 	g := k.View().NextGenesis(h.Genesis.Order.Electorate.Voters[:3], "half of the swarm has left")
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: g.Seal().Sign(operator).Encode()}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: g.Seal().Sign(operator).Encode()}, true))
 	k.publish()
 	for _, v := range []*View{k.View(), reopen().View()} {
 		require.Equal(t, order.Pointer{Generation: 2}, v.Pointer())
@@ -42,7 +42,7 @@ func TestAGenerationGoesOnWhereTheLastOneStood(t *testing.T) {
 		require.Equal(t, uint64(3), v.Order.Rollouts, "a word on rollout 2 does not count again")
 		require.Len(t, v.Electorate.Voters, 3)
 	}
-	require.NoError(t, k.Take(&join.MetaReply{Order: EncodeProofs(h.Certify(8, 4, nil))}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Order: EncodeProofs(h.Certify(8, 4, nil))}, true))
 	k.publish()
 	require.Equal(t, order.Pointer{Generation: 2}, k.View().Pointer(), "the old voters decide nothing any more")
 }

@@ -15,11 +15,11 @@ import (
 func TestTheBeginningIsKeptTwice(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
 	k.publish()
 	old := h.Sealed.Encode()
 	next := k.View().NextGenesis(h.Genesis.Order.Electorate.Voters, "again").Seal().Sign(operator).Encode()
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: next}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: next}, true))
 	k.publish()
 	want := k.View().GenesisRef
 	one, two := k.dir.Path("genesis"), k.dir.Path("genesis.copy")

@@ -24,8 +24,8 @@ import (
 // encrypt with more than gossip.MaxKeys different keys, and lose contact until the last key has
 // propagated. Node.Revoke warns about this.
 const (
-	// SpreadPulls is the propagation time of a gossip key, in pull intervals.
-	SpreadPulls = 3
+	// KeyPropagationPulls is the propagation time of a gossip key, in pull intervals.
+	KeyPropagationPulls = 3
 	// oldKeyPeriods is how long the previous key is accepted after the switch, in propagation
 	// times. Members that received the new key late also switch late.
 	oldKeyPeriods = 2
@@ -149,9 +149,11 @@ func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool)
 	return nil
 }
 
-// SpreadKeys sets the interval at which members pull updates. It determines the propagation time of
+// SetPullInterval sets the interval at which members pull updates. It determines the propagation time of
 // a gossip key.
-func (k *Keeper) SpreadKeys(every time.Duration) { k.rotation.propagation = SpreadPulls * every }
+func (k *Keeper) SetPullInterval(every time.Duration) {
+	k.rotation.propagation = KeyPropagationPulls * every
+}
 
 func (k *Keeper) saveKeys(keys [][]byte, newest uint32) error {
 	m, err := k.dir.Membership()

@@ -26,7 +26,7 @@ func deafFor(t *testing.T, revocations uint32, apart int, r *rand.Rand) (longest
 	all, next := make([]*Keeper, 6), make([]int, 6) // next is the second at which each member revokes or pulls
 	for i := range all {
 		all[i] = &Keeper{state: View{GossipKeys: [][]byte{key(1)}, GossipKey: 1}}
-		all[i].SpreadKeys(pull * time.Second)
+		all[i].SetPullInterval(pull * time.Second)
 		all[i].rotation.useNewest(time.Now(), all[i].state.GossipKeys)
 	}
 	laptop := &all[0].state
@@ -75,7 +75,7 @@ func TestManyRevocations(t *testing.T) {
 				if apart <= 20 {
 					require.Zero(t, longest, "in one go, %d s apart, seed %d", apart, seed)
 				}
-				require.Less(t, after, 2*SpreadPulls*30, "%d s apart, seed %d", apart, seed)
+				require.Less(t, after, 2*KeyPropagationPulls*30, "%d s apart, seed %d", apart, seed)
 			}
 		}
 	})

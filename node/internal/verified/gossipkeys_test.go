@@ -100,10 +100,10 @@ func TestKeysForALateMember(t *testing.T) {
 	first := k.View().GossipKeys[0]
 	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
 	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
-	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second, first}, GossipKey: 2}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second, first}, GossipKey: 2}, true))
 	k.publish()
 	require.Equal(t, first, k.View().KeysInUse[0])
-	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, third), GossipKeys: [][]byte{third}, GossipKey: 3}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, third), GossipKeys: [][]byte{third}, GossipKey: 3}, true))
 	k.publish()
 	require.Equal(t, third, k.View().KeysInUse[0])
 }
@@ -112,9 +112,9 @@ func TestKeysForALateMember(t *testing.T) {
 func TestRestartBeforeTheNewKeyIsHere(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
-	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second}, GossipKey: 2}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second}, GossipKey: 2}, true))
 	k.publish()
-	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, third)}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, third)}, true))
 	again := reopen()
 	require.Equal(t, uint32(3), again.View().Roster.GossipKey)
 	require.Equal(t, uint32(2), again.View().GossipKey)

@@ -32,11 +32,11 @@ type Keeper struct {
 	dir  statedir.Dir
 	docs Documents
 	log  *slog.Logger
-	// Lost is called when a locally signed change is superseded and will not take effect. It is nil
+	// OnSuperseded is called when a locally signed change is superseded and will not take effect. It is nil
 	// on robots, and must be set before Run.
-	Lost   func(as member.ID, what string)
-	offers chan offer // unbuffered; from any goroutine to Run
-	view   atomic.Pointer[View]
+	OnSuperseded func(as member.ID, what string)
+	offers       chan offer // unbuffered; from any goroutine to Run
+	view         atomic.Pointer[View]
 
 	// The fields below are owned by Run, and by Open before that.
 	state  View
@@ -70,7 +70,7 @@ type alarm struct {
 
 // Open loads the stored documents and verifies them again.
 func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Logger) (*Keeper, error) {
-	k := &Keeper{dir: d, docs: DocumentsIn(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt"))}
+	k := &Keeper{dir: d, docs: NewDocuments(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt"))}
 	k.state = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
 	if err := k.halt.Err(); err != nil {
 		log.Error("halted", "err", err)
@@ -104,7 +104,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	}
 	k.state.Alarm = a.Text
 	k.loadBase(reply.Trust)
-	if err := k.Take(reply, false); err != nil {
+	if err := k.Apply(reply, false); err != nil {
 		log.Error("stored documents refused, asking other members", "err", err)
 	}
 	if err := k.resumeSuccession(); err != nil {
@@ -142,7 +142,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.publish()
 		case o := <-k.offers:
 			k.own = o.own
-			err := k.Take(o.reply, true)
+			err := k.Apply(o.reply, true)
 			k.publish()
 			o.done <- err
 		}
@@ -155,9 +155,9 @@ func (k *Keeper) Offer(ctx context.Context, r *join.MetaReply) error {
 	return k.put(ctx, offer{r, false, make(chan error, 1)})
 }
 
-// OfferOwn is like Offer, for documents that this node's operator has created. They are accepted
+// OfferLocal is like Offer, for documents that this node's operator has created. They are accepted
 // before the swarm has decided on them.
-func (k *Keeper) OfferOwn(ctx context.Context, r *join.MetaReply) error {
+func (k *Keeper) OfferLocal(ctx context.Context, r *join.MetaReply) error {
 	return k.put(ctx, offer{r, true, make(chan error, 1)})
 }
 
@@ -201,14 +201,14 @@ func (k *Keeper) publish() {
 	if old != nil && old.same(&v) {
 		return
 	}
-	if v.Learnt = time.Now(); old != nil && v.Floor().Equal(old.Floor()) {
+	if v.Learnt = time.Now(); old != nil && v.TimeFloor().Equal(old.TimeFloor()) {
 		v.Learnt = old.Learnt // otherwise View.Now would go backwards
 	}
-	k.Show(v)
+	k.SetView(v)
 }
 
-// Show makes v the latest view and closes the previous view's Superseded channel.
-func (k *Keeper) Show(v View) {
+// SetView makes v the latest view and closes the previous view's Superseded channel.
+func (k *Keeper) SetView(v View) {
 	v.Superseded = make(chan struct{})
 	if old := k.view.Load(); old != nil && old.Roster == v.Roster {
 		v.byKey = old.byKey
@@ -226,10 +226,10 @@ func (v *View) same(w *View) bool {
 		v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
-// Take verifies and applies the documents in r, in the order in which they authenticate each other.
+// Apply verifies and applies the documents in r, in the order in which they authenticate each other.
 // It processes the trust metadata twice, because a newer order may refer to it. If keep is set, new
 // documents are written to disk before they take effect.
-func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
+func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
 	if !keep {
 		return k.acceptParts(r, false)
 	}

@@ -34,7 +34,7 @@ func openTestKeeperAt(t *testing.T, path string) (*Keeper, ed25519.PrivateKey, f
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(owner)}, 1, []envelope.Key{envelope.KeyOf(operator)},
 		trust.Signers{Owner: []ed25519.PrivateKey{owner}, Operator: []ed25519.PrivateKey{operator}}, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, Found(path, "orchard-3", "op", b, operator))
+	require.NoError(t, InitSwarm(path, "orchard-3", "op", b, operator))
 	open := func() *Keeper {
 		m, err := statedir.Dir(path).Membership()
 		require.NoError(t, err)
@@ -63,9 +63,9 @@ func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
 	fresh := bytes.Repeat([]byte{7}, gossip.KeyBytes)
 	roster := rotated(k, operator, fresh)
 
-	require.NoError(t, k.Take(&join.MetaReply{Roster: roster, GossipKeys: [][]byte{bytes.Repeat([]byte{8}, gossip.KeyBytes)}, GossipKey: 2}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: roster, GossipKeys: [][]byte{bytes.Repeat([]byte{8}, gossip.KeyBytes)}, GossipKey: 2}, true))
 	require.Equal(t, [][]byte{old}, k.state.GossipKeys, "a key that the roster does not name")
-	require.NoError(t, k.Take(&join.MetaReply{GossipKeys: [][]byte{fresh, {0}, {1}}, GossipKey: 2}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{GossipKeys: [][]byte{fresh, {0}, {1}}, GossipKey: 2}, true))
 	require.Equal(t, [][]byte{fresh, old}, k.state.GossipKeys, "the proven one, and the one before")
 
 	again := reopen()

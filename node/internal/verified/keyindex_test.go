@@ -15,7 +15,7 @@ func TestAViewFindsTheMembersOfItsOwnRoster(t *testing.T) {
 	second := &member.Roster{Members: []member.Member{{Key: a, Revoked: true}, {Key: b}, {Key: c}}}
 	var k Keeper
 	for _, r := range []*member.Roster{first, first, second} {
-		k.Show(View{Roster: r})
+		k.SetView(View{Roster: r})
 		for _, key := range []envelope.Key{a, b, c, {1, 3}} {
 			require.Same(t, r.ByKey(key), k.View().Member(key))
 		}

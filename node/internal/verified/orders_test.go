@@ -23,7 +23,7 @@ func TestOrdersBeforeARefusedOneAreKept(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
 	good, lies := h.Certify(5, 3, nil), h.Certify(9, 2, nil)
-	err := k.Take(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(good, lies)}, true)
+	err := k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(good, lies)}, true)
 	require.ErrorIs(t, err, order.ErrUncertified)
 	k.publish()
 	require.Equal(t, uint64(5), k.View().Pointer().Index)
@@ -35,13 +35,13 @@ func TestOrdersBeforeARefusedOneAreKept(t *testing.T) {
 func TestOrdersThatCouldNotBeWrittenAreWrittenLater(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
-	require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))
 	path := k.dir.Path("orders")
 	require.NoFileExists(t, path, "nothing is certified yet")
 	require.NoError(t, os.Mkdir(path, 0o700), "a directory stands where the file should go")
-	require.Error(t, k.Take(&join.MetaReply{Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
+	require.Error(t, k.Apply(&join.MetaReply{Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
 	require.NoError(t, os.Remove(path))
-	require.NoError(t, k.Take(&join.MetaReply{}, true))
+	require.NoError(t, k.Apply(&join.MetaReply{}, true))
 	require.Equal(t, uint64(5), reopen().View().Pointer().Index)
 }
 
@@ -63,15 +63,15 @@ func TestANewerGenerationEndsTheAlarm(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			k, operator, reopen := openTestKeeper(t)
 			h := begin(k.View(), operator, 1, "start")
-			require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
-			require.ErrorIs(t, k.Take(c.fork(k, operator, h), true), order.ErrFork)
+			require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
+			require.ErrorIs(t, k.Apply(c.fork(k, operator, h), true), order.ErrFork)
 			k.publish()
 			require.NotEmpty(t, k.View().Alarm)
 
 			k = reopen()
 			require.NotEmpty(t, k.View().Alarm, "after a restart")
 			require.Equal(t, uint64(5), k.View().Pointer().Index, "what came first stays")
-			require.NoError(t, k.Take(&join.MetaReply{Order: EncodeProofs(h.Certify(6, 3, nil))}, true))
+			require.NoError(t, k.Apply(&join.MetaReply{Order: EncodeProofs(h.Certify(6, 3, nil))}, true))
 			k.publish()
 			require.NotEmpty(t, k.View().Alarm, "the same generation goes on, and nothing is explained")
 
@@ -87,9 +87,9 @@ func TestANewerGenerationEndsTheAlarm(t *testing.T) {
 		t.Run(c.name+", while it runs", func(t *testing.T) {
 			k, operator, reopen := openTestKeeper(t)
 			h := begin(k.View(), operator, 1, "start")
-			require.NoError(t, k.Take(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
-			require.ErrorIs(t, k.Take(c.fork(k, operator, h), true), order.ErrFork)
-			require.NoError(t, k.Take(&join.MetaReply{Genesis: begin(k.View(), operator, 2, "again").Sealed.Encode()}, true))
+			require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode(), Order: EncodeProofs(h.Certify(5, 3, nil))}, true))
+			require.ErrorIs(t, k.Apply(c.fork(k, operator, h), true), order.ErrFork)
+			require.NoError(t, k.Apply(&join.MetaReply{Genesis: begin(k.View(), operator, 2, "again").Sealed.Encode()}, true))
 			k.publish()
 			require.Empty(t, k.View().Alarm)
 			require.NoFileExists(t, k.dir.Path("alarm"))

@@ -73,7 +73,7 @@ func TestAThiefsStartEndsWithHisKey(t *testing.T) {
 		require.Equal(t, order.Pointer{Generation: generation, Index: 5}, x.View().Pointer())
 
 		x.hears(x.without)
-		require.ErrorIs(t, x.Take(line, true), envelope.ErrUnsigned, "a robot that has not heard yet hands his on")
+		require.ErrorIs(t, x.Apply(line, true), envelope.ErrUnsigned, "a robot that has not heard yet hands his on")
 		for range 2 {
 			x.publish()
 			x.goesBy(x.without)
@@ -107,7 +107,7 @@ func TestAThiefsFreezeEndsWithHisKey(t *testing.T) {
 		x.hears(earlier)
 		x.open(x.dir)
 		require.True(t, x.View().Halted, "neither the change of keys nor a word from before it ends a freeze")
-		require.Error(t, x.Take(token(counter, true, x.thief), true))
+		require.Error(t, x.Apply(token(counter, true, x.thief), true))
 		x.hears(next)
 		require.False(t, x.View().Halted)
 	}

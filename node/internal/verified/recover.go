@@ -21,7 +21,7 @@ func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
 			}
 			return 0
 		})
-		if err := k.Take(r, false); err != nil || k.state.Trust == nil {
+		if err := k.Apply(r, false); err != nil || k.state.Trust == nil {
 			return err
 		}
 	}
@@ -33,7 +33,7 @@ func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
 			}
 			return roster.Epoch
 		})
-		return k.Take(r, false)
+		return k.Apply(r, false)
 	}
 	return nil
 }

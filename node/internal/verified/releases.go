@@ -11,11 +11,11 @@ import (
 // Releases provides the releases whose documents are stored locally, signed or not.
 type Releases struct {
 	docs    Documents
-	decoded Decoded[manifest.Release]
+	decoded DecodedCache[manifest.Release]
 }
 
-// ReleasesIn returns the releases in a document store.
-func ReleasesIn(docs Documents) *Releases { return &Releases{docs: docs} }
+// NewReleases returns the releases in a document store.
+func NewReleases(docs Documents) *Releases { return &Releases{docs: docs} }
 
 // Get returns the release with this digest, or nil if its document is not stored.
 func (r *Releases) Get(g manifest.Digest) *manifest.Release {
@@ -30,7 +30,7 @@ func (r *Releases) Get(g manifest.Digest) *manifest.Release {
 	if err != nil {
 		return nil
 	}
-	r.decoded.Keep(g, rel)
+	r.decoded.Put(g, rel)
 	return rel
 }
 

@@ -41,8 +41,8 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	if forked && roster.GossipKey == k.state.GossipKey || roster.GossipKey < k.state.GossipKey {
 		k.dropUnprovenKey() // only the superseded roster may have authenticated the newest key
 	}
-	if forked && own && k.Lost != nil {
-		k.Lost(k.state.ID, lostRoster(was.Roster, roster))
+	if forked && own && k.OnSuperseded != nil {
+		k.OnSuperseded(k.state.ID, lostRoster(was.Roster, roster))
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
 		return nil // acceptTrust reports any error
 	}
-	s, err := trust.Open(k.state.Root, b, nil, k.state.Floor())
+	s, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor())
 	if err != nil {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (k *Keeper) resumeSuccession() error {
 	}
 	r, err := join.DecodeMetaReply(data)
 	if err == nil {
-		err = k.Take(r, true)
+		err = k.Apply(r, true)
 	}
 	if err != nil {
 		err = fmt.Errorf("finish a change of keys: %w", err)

@@ -55,7 +55,7 @@ func TestWhoWasAwayFollowsRotations(t *testing.T) {
 	l.hears(r)
 	l.goesBy(r)
 	for _, old := range []*join.MetaReply{before, {Genesis: thief}} {
-		require.Error(t, l.Take(old, true), "the old key counts no more")
+		require.Error(t, l.Apply(old, true), "the old key counts no more")
 		l.open(l.dir)
 		l.goesBy(r)
 	}
@@ -71,7 +71,7 @@ func TestNewRootAloneIsNoSuccession(t *testing.T) {
 		{Trust: r.Trust, Roster: r.Roster, Genesis: other.Genesis},
 	} {
 		l.own = false
-		_ = l.Take(part, true) // some parts are rejected, and others are only ignored
+		_ = l.Apply(part, true) // some parts are rejected, and others are only ignored
 		l.publish()
 		l.has(l.start)
 	}
@@ -104,7 +104,7 @@ func TestNewStartWithItsRosterIsWrittenWhole(t *testing.T) {
 	rosters := l.dir.Path("docs", "roster")
 	require.NoError(t, errors.Join(os.RemoveAll(rosters), os.MkdirAll(l.dir.Path("docs"), 0o700), os.WriteFile(rosters, nil, 0o600)))
 	l.own = true
-	require.Error(t, l.Take(r, true), "the disk takes the genesis, and then nothing")
+	require.Error(t, l.Apply(r, true), "the disk takes the genesis, and then nothing")
 	require.NoError(t, os.Remove(rosters))
 	l.open(l.dir)
 	l.goesBy(r)

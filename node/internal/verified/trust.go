@@ -47,14 +47,14 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 			return k.acceptDecidedTrust(b, keep)
 		case !k.own:
 			// No order refers to it yet. Store it so that a voter can check it.
-			if _, err := trust.Open(k.state.Root, b, nil, k.state.Floor()); err != nil {
+			if _, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor()); err != nil {
 				return fmt.Errorf("trust metadata refused: %w", err)
 			}
 			_, err := k.docs.Put(join.TrustDocument, r.Trust)
 			return err
 		}
 	}
-	s, err := trust.Open(k.state.Root, b, k.bundle, k.state.Floor())
+	s, err := trust.Open(k.state.Root, b, k.bundle, k.state.TimeFloor())
 	if err != nil {
 		return fmt.Errorf("trust metadata refused: %w", err)
 	}
@@ -87,12 +87,12 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided {
 		before = k.base
 	}
-	s, err := trust.Open(k.state.Root, b, before, k.state.Floor())
+	s, err := trust.Open(k.state.Root, b, before, k.state.TimeFloor())
 	if err != nil {
 		return fmt.Errorf("trust metadata refused: %w", err)
 	}
 	ours, base := k.state.Trust, k.baseSet()
-	if k.undecided && GoesOn(s, ours, base) {
+	if k.undecided && Extends(s, ours, base) {
 		if keep {
 			if err := k.saveBase(k.bundle, b); err != nil {
 				return err
@@ -109,10 +109,10 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 			return err
 		}
 	}
-	lost := k.undecided && !GoesOn(ours, s, base)
+	lost := k.undecided && !Extends(ours, s, base)
 	k.bundle, k.state.Trust = b, s
-	if lost && k.Lost != nil {
-		k.Lost(k.state.ID, LostTrust(ours, s))
+	if lost && k.OnSuperseded != nil {
+		k.OnSuperseded(k.state.ID, LostTrust(ours, s))
 	}
 	return k.markDecided()
 }
@@ -164,7 +164,7 @@ func (k *Keeper) loadBase(stored []byte) {
 		base, err = trust.DecodeBundle(s.Base)
 	}
 	if err == nil && base != nil {
-		_, err = trust.Open(k.state.Root, base, nil, k.state.Floor())
+		_, err = trust.Open(k.state.Root, base, nil, k.state.TimeFloor())
 	}
 	if err != nil {
 		k.log.Error("trust-base unreadable, what was signed here counts as decided", "err", err)
@@ -180,7 +180,7 @@ func (k *Keeper) baseSet() *trust.Set {
 	if k.base == nil {
 		return nil
 	}
-	s, err := trust.Open(k.state.Root, k.base, nil, k.state.Floor())
+	s, err := trust.Open(k.state.Root, k.base, nil, k.state.TimeFloor())
 	if err != nil {
 		k.log.Error("the trust metadata before this one does not open any more", "err", err)
 		return nil
@@ -188,10 +188,10 @@ func (k *Keeper) baseSet() *trust.Set {
 	return s
 }
 
-// GoesOn reports whether next extends prev without losing anything. Its versions must follow
+// Extends reports whether next extends prev without losing anything. Its versions must follow
 // prev's, and it must list every release that prev lists. Its roles must equal prev's, unless prev
 // left the roles of base unchanged. base may be nil.
-func GoesOn(prev, next, base *trust.Set) bool {
+func Extends(prev, next, base *trust.Set) bool {
 	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
 	return err == nil && len(unlisted(prev, next)) == 0 && (sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
 }

@@ -37,7 +37,7 @@ func newLaptop(t *testing.T) *laptop {
 	l.start, err = trust.Init(keys, 1, keys, l.signers(), time.Now())
 	require.NoError(t, err)
 	path := t.TempDir()
-	require.NoError(t, Found(path, "orchard-3", "op", l.start, l.key))
+	require.NoError(t, InitSwarm(path, "orchard-3", "op", l.start, l.key))
 	l.open(statedir.Dir(path))
 	l.house = begin(l.Keeper.View(), l.key, 1, "start")
 	l.hears(&join.MetaReply{Genesis: l.house.Sealed.Encode()})
@@ -50,7 +50,7 @@ func (l *laptop) open(d statedir.Dir) {
 	require.NoError(l.t, err)
 	l.Keeper, err = Open(d, m, envelope.KeyOf(l.key), slog.New(slog.DiscardHandler))
 	require.NoError(l.t, err)
-	l.Lost = func(_ member.ID, what string) { l.lostHere = append(l.lostHere, what) }
+	l.OnSuperseded = func(_ member.ID, what string) { l.lostHere = append(l.lostHere, what) }
 }
 
 func (l *laptop) signers() trust.Signers {
@@ -69,13 +69,13 @@ func (l *laptop) lists(b *trust.Bundle, version string, counter uint64) *trust.B
 // signs applies locally created documents. hears applies documents from other members.
 func (l *laptop) signs(r *join.MetaReply) {
 	l.own = true
-	require.NoError(l.t, l.Take(r, true))
+	require.NoError(l.t, l.Apply(r, true))
 	l.publish()
 }
 
 func (l *laptop) hears(r *join.MetaReply) {
 	l.own = false
-	require.NoError(l.t, l.Take(r, true))
+	require.NoError(l.t, l.Apply(r, true))
 	l.publish()
 }
 
@@ -185,8 +185,8 @@ func TestDecidedTrustDoesNotGoBack(t *testing.T) {
 	l.hears(l.decides(first))
 	l.hears(l.decides(other))
 	l.own = false
-	require.ErrorIs(t, l.Take(metadata(other), true), trust.ErrFork)
-	require.ErrorIs(t, l.Take(metadata(l.start), true), nil, "not named: kept to be looked at")
+	require.ErrorIs(t, l.Apply(metadata(other), true), trust.ErrFork)
+	require.ErrorIs(t, l.Apply(metadata(l.start), true), nil, "not named: kept to be looked at")
 	l.publish()
 	l.has(first)
 }

@@ -104,16 +104,16 @@ func (v *View) NameOf(i member.Index) string {
 	return "#" + strconv.Itoa(int(i))
 }
 
-// Votes reports whether this node is a voter.
-func (v *View) Votes() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
+// IsVoter reports whether this node is a voter.
+func (v *View) IsVoter() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
 
 // Frozen reports whether a halt token or an alarm keeps this robot from starting updates.
 func (v *View) Frozen() bool { return (v.Halted && !planted.Is("ignore-halt")) || v.Alarm != "" }
 
-// Withdrawn reports whether the newest order rolls back the release that a robot runs for a
+// RolledBack reports whether the newest order rolls back the release that a robot runs for a
 // component. A rollback also proceeds while updates are frozen, because the user who froze them
-// wants to get rid of the release. During an alarm no order is trusted, so Withdrawn returns false.
-func (v *View) Withdrawn(robot member.Index, component string, runs manifest.Digest) bool {
+// wants to get rid of the release. During an alarm no order is trusted, so RolledBack returns false.
+func (v *View) RolledBack(robot member.Index, component string, runs manifest.Digest) bool {
 	return v.Order != nil && v.Alarm == "" && !runs.IsZero() && rollout.TargetOf(v.Order, robot, component, runs).Cause == rollout.GoingBack
 }
 
@@ -125,9 +125,9 @@ func (v *View) Roles() order.Roles {
 	return v.Trust.Roles()
 }
 
-// Floor returns a lower bound for the current time, taken from signed documents. A clock that is
+// TimeFloor returns a lower bound for the current time, taken from signed documents. A clock that is
 // earlier is wrong.
-func (v *View) Floor() time.Time {
+func (v *View) TimeFloor() time.Time {
 	var t time.Time
 	if v.Trust != nil {
 		t = v.Trust.SignedAt()
@@ -150,10 +150,10 @@ func (v *View) genesisTime() time.Time {
 	return time.Now()
 }
 
-// Now returns the best estimate of the current time. It is the local time, or Floor plus the
-// monotonic time elapsed since Floor was learnt if that is later.
+// Now returns the best estimate of the current time. It is the local time, or TimeFloor plus the
+// monotonic time elapsed since TimeFloor was learnt if that is later.
 func (v *View) Now() time.Time {
-	if at := v.Floor().Add(time.Since(v.Learnt)); time.Now().Before(at) {
+	if at := v.TimeFloor().Add(time.Since(v.Learnt)); time.Now().Before(at) {
 		return at
 	}
 	return time.Now()

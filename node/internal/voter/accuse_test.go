@@ -38,7 +38,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 
 	n := newVoter(t).accusations
 	v := verified.View{Swarm: "orchard", Roster: &member.Roster{Members: []member.Member{{Index: 0, ID: "op"}, {Index: 1, ID: "r01", Key: envelope.KeyOf(liar)}}}}
-	n.Cluster.Keeper.Show(v)
+	n.Cluster.Keeper.SetView(v)
 	accuse := func(a, b []byte) error {
 		_, err := n.handle(context.Background(), envelope.Key{}, canonical.Encode(accusation{Format: accuseFormat, A: a, B: b}))
 		return err

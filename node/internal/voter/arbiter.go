@@ -39,7 +39,7 @@ func (ab *arbiter) handle(ctx context.Context, peer envelope.Key, request []byte
 	knows := a.Empty || ab.Voter.settle(ctx)
 	v := ab.Cluster.View()
 	m := v.Member(peer)
-	if m == nil || m.Index != a.Robot || !v.Votes() {
+	if m == nil || m.Index != a.Robot || !v.IsVoter() {
 		return nil, model.ErrStranger
 	}
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
@@ -114,7 +114,7 @@ func (ab *arbiter) thrownOut(v *verified.View, a *order.Armed) string {
 // letsLeave is mayLeave as a voter sees it, by what the robot last said that it runs.
 func (ab *arbiter) letsLeave(v *verified.View, robot member.Index, component string) bool {
 	h, _, heard := ab.Health.Newest(robot, component)
-	return heard && v.Withdrawn(robot, component, h.Running)
+	return heard && v.RolledBack(robot, component, h.Running)
 }
 
 const MaxArmBytes = 640

@@ -109,7 +109,7 @@ func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
 		v.Order.Electorate.Voters[0].Key = n.Cluster.Key()
 		v.Roster.Members[5].Key = envelope.KeyOf(robot)
 		v.Order.Index, v.Order.Rollout = 7, &order.Rollout{Component: "app", Status: order.Running, Open: []byte{1 << 5}, Release: release}
-		n.Cluster.Keeper.Show(*v)
+		n.Cluster.Keeper.SetView(*v)
 		ask := func(empty bool) *order.Ack {
 			a := &order.Armed{
 				Format: order.ArmFormat, Robot: 5, Index: 7, Order: v.Order.Digest(), Component: "app", Release: release.Digest, Empty: empty,

@@ -107,7 +107,7 @@ func (vt *Voter) trustOf(v *verified.View, d manifest.Digest, stored *trust.Bund
 	if err != nil {
 		return nil, err
 	}
-	return trust.Open(v.Root, b, stored, v.Floor())
+	return trust.Open(v.Root, b, stored, v.TimeFloor())
 }
 
 // rosterOf is the roster that ref names, signed by a key that one of the sets

@@ -34,20 +34,20 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, trustGoodbyes 
 	}
 	s := &electorate.Snapshot{
 		State: state, Roster: roster, Newest: v.Roster, Members: map[member.Index]electorate.Status{},
-		Patience: electorate.Patience{Dead: vt.Cluster.Timing.VoterDead, Up: vt.Cluster.Timing.VoterUp}, Shunned: map[member.Index]bool{},
+		Timeouts: electorate.Timeouts{DeadAfter: vt.Cluster.Timing.VoterDead, MinUptime: vt.Cluster.Timing.VoterUp}, Excluded: map[member.Index]bool{},
 		Changes: consensus.MaxChain - len(r.Chain()),
 	}
 	now := time.Now()
 	for _, g := range vt.Cluster.Gossip.Members() {
 		at := electorate.Status{Left: trustGoodbyes && g.State == gossip.Left}
 		if g.State == gossip.Alive {
-			at.Up = max(now.Sub(g.Since), 1)
+			at.Uptime = max(now.Sub(g.Since), 1)
 		}
 		s.Members[g.Index] = at
 	}
 	for _, seat := range state.Electorate.Voters {
 		at := s.Members[seat.Member]
-		at.Unheard, at.Lost = vt.Liveness.Of(seat.Key, now)
+		at.Unreachable, at.LogLost = vt.Liveness.Unreachable(seat.Key, now)
 		s.Members[seat.Member] = at
 	}
 	return s, nil
@@ -108,21 +108,21 @@ func (vt *Voter) consider(ctx context.Context, r *consensus.Replica, c *rollout.
 			}
 		}
 	}
-	for _, m := range s.Ahead(c) {
+	for _, m := range s.BetterCandidates(c) {
 		whom = append(whom, m.Key)
 	}
 	answers := vt.askAll(ctx, v, whom)
 	if s, err = vt.snapshot(r, v, false); err != nil { // with what was just heard
 		return err
 	}
-	return s.Objection(c, answers)
+	return s.CheckChange(c, answers)
 }
 
 // askAll asks members at once; those that do not answer are missing in what it
 // returns.
-func (vt *Voter) askAll(ctx context.Context, v *verified.View, whom []envelope.Key) map[member.Index]electorate.Answer {
+func (vt *Voter) askAll(ctx context.Context, v *verified.View, whom []envelope.Key) map[member.Index]electorate.Response {
 	var mu sync.Mutex // guards out
-	out := map[member.Index]electorate.Answer{}
+	out := map[member.Index]electorate.Response{}
 	var g errgroup.Group
 	for _, k := range whom {
 		g.Go(func() error {

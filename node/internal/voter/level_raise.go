@@ -98,7 +98,7 @@ func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
 	if v.Order == nil || v.Roster == nil || v.Order.Level >= vt.Cluster.Level() {
 		return nil
 	}
-	l := vt.levelState(v, v.Order.Level, v.Electorate, v.Votes())
+	l := vt.levelState(v, v.Order.Level, v.Electorate, v.IsVoter())
 	if r := v.Order.Rollout; r != nil && !r.Status.Final() {
 		l.rollout = r.ID
 	}

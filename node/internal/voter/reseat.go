@@ -34,19 +34,19 @@ const (
 // gives away one seat at a time. It raises the feature level too, looking as often.
 func (vt *Voter) tend(ctx context.Context, r *consensus.Replica) error {
 	shunned := map[member.Index]time.Time{} // until when
-	tick := time.NewTicker(vt.Liveness.Every)
+	tick := time.NewTicker(vt.Liveness.Interval)
 	defer tick.Stop()
 	var called, raised time.Time
 	for {
 		v, e := vt.Cluster.View(), r.State().Electorate
 		vt.cutOff(v)
-		if time.Since(called) >= vt.Liveness.Every*9/10 && e.Seat(vt.Cluster.Key()) >= 0 {
+		if time.Since(called) >= vt.Liveness.Interval*9/10 && e.Seat(vt.Cluster.Key()) >= 0 {
 			called = time.Now()
 			vt.probeVoters(ctx, &e)
 		}
 		if r.IsLeader() && v.Me() != nil {
 			vt.tendOnce(ctx, r, shunned)
-			if time.Since(raised) >= vt.Liveness.Every*9/10 {
+			if time.Since(raised) >= vt.Liveness.Interval*9/10 {
 				raised = time.Now()
 				vt.raiseLevel(ctx, r)
 			}
@@ -74,7 +74,7 @@ func (vt *Voter) tendOnce(ctx context.Context, r *consensus.Replica, shunned map
 		return
 	}
 	for i, until := range shunned {
-		s.Shunned[i] = time.Now().Before(until)
+		s.Excluded[i] = time.Now().Before(until)
 	}
 	c, ok := s.Decide()
 	if !ok {

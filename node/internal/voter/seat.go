@@ -74,8 +74,8 @@ func (vt *Voter) serverID(v *verified.View) (server string, until time.Time) {
 }
 
 // presence is how this node stands among the voters of a generation.
-func (vt *Voter) presence(v *verified.View, generation uint32) electorate.Answer {
-	a := electorate.Answer{Format: electorate.Format}
+func (vt *Voter) presence(v *verified.View, generation uint32) electorate.Response {
+	a := electorate.Response{Format: electorate.Format}
 	me := v.Me()
 	if v.Generation() != generation || me == nil {
 		return a

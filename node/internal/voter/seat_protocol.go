@@ -23,11 +23,11 @@ const (
 )
 
 // RequestSeat asks a member. A node asks itself without a network.
-func (vt *Voter) RequestSeat(ctx context.Context, to envelope.Key, q electorate.Request) (electorate.Answer, error) {
+func (vt *Voter) RequestSeat(ctx context.Context, to envelope.Key, q electorate.Request) (electorate.Response, error) {
 	q.Format = electorate.Format
 	request := canonical.Encode(q)
 	data, err := vt.RPC.CallAny(ctx, to, seatProtocol, request, maxSeatBytes)
-	var a electorate.Answer
+	var a electorate.Response
 	if err == nil {
 		err = canonical.DecodeFormat(data, maxSeatBytes, "seat answer", electorate.Format, &a)
 	}
@@ -35,7 +35,7 @@ func (vt *Voter) RequestSeat(ctx context.Context, to envelope.Key, q electorate.
 }
 
 // Probe sends a member the cheapest request that every build responds to.
-func (vt *Voter) Probe(ctx context.Context, to envelope.Key) (electorate.Answer, error) {
+func (vt *Voter) Probe(ctx context.Context, to envelope.Key) (electorate.Response, error) {
 	return vt.RequestSeat(ctx, to, electorate.Request{Kind: electorate.Inquire, Generation: vt.Cluster.View().Generation()})
 }
 
@@ -81,13 +81,13 @@ func (vt *Voter) probeVoters(ctx context.Context, e *order.Electorate) {
 
 // probeVoter asks a member how it stands, and notes the answer. It takes half of the
 // usual time, for others wait for this voter meanwhile.
-func (vt *Voter) probeVoter(ctx context.Context, k envelope.Key) (electorate.Answer, error) {
+func (vt *Voter) probeVoter(ctx context.Context, k envelope.Key) (electorate.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2)
 	defer cancel()
 	a, err := vt.Probe(ctx, k)
 	if err != nil {
-		a = electorate.Answer{}
+		a = electorate.Response{}
 	}
-	vt.Liveness.Note(k, a, time.Now())
+	vt.Liveness.Record(k, a, time.Now())
 	return a, err
 }

@@ -97,7 +97,7 @@ type Voter struct {
 // New returns a Voter without a replica.
 func New(cfg Config) *Voter {
 	vt := &Voter{
-		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.AskShare),
+		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.ProbesPerTimeout),
 		accusations: &accusations{Cluster: cfg.Cluster, History: cfg.History, Log: cfg.Log},
 		reports:     make(chan rollout.Reported, 256), news: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
 	}
@@ -204,7 +204,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v),
 		Streams: streams, Checker: vt.check, Push: vt.pushSignature, Heartbeat: vt.Cluster.Timing.Heartbeat, Log: vt.Log,
 		Applied: func(index uint64, decision []byte) {
-			vt.Audit.Applied(v.Generation(), index, decision)
+			vt.Audit.RecordApplied(v.Generation(), index, decision)
 			select {
 			case applied <- decision:
 			default:
@@ -219,7 +219,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	vt.Liveness.Reset()
 	vt.Serving.Store(&server)
 	vt.news.Wake()
-	vt.Log.Info("runs a voter's replica", "generation", v.Generation(), "server", server, "votes", v.Votes())
+	vt.Log.Info("runs a voter's replica", "generation", v.Generation(), "server", server, "votes", v.IsVoter())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)

@@ -82,7 +82,7 @@ func Key(n byte) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(bytes.Repeat
 func State(t *testing.T, v *verified.View) *cluster.State {
 	c := cluster.New(statedir.Dir(t.TempDir()), "lan", cluster.Profiles["lan"])
 	c.PrivateKey, c.Keeper = Key(200), &verified.Keeper{}
-	c.Keeper.Show(*v)
+	c.Keeper.SetView(*v)
 	return c
 }
 
