@@ -7,7 +7,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// ReportRecipients are the voters, and the operators that gossip holds alive or suspect.
+// ReportRecipients returns the other voters, and the other operators that are alive or suspect in
+// gossip.
 func (cl *State) ReportRecipients() []envelope.Key {
 	v := cl.View()
 	var out []envelope.Key
@@ -30,7 +31,7 @@ func (cl *State) ReportRecipients() []envelope.Key {
 	return out
 }
 
-// MayBeOnline reports whether gossip holds a member alive or suspect.
+// MayBeOnline reports whether a member is alive or suspect in gossip.
 func (cl *State) MayBeOnline(peer envelope.Key) bool {
 	m := cl.View().Member(peer)
 	if m == nil {
@@ -40,8 +41,8 @@ func (cl *State) MayBeOnline(peer envelope.Key) bool {
 	return known && g.State <= gossip.Suspect
 }
 
-// MissesMembers reports whether this node hears nobody, or, if any will do, whether it does not
-// hear somebody of the roster.
+// MissesMembers reports whether all other members of the roster are offline. If any is true, one
+// offline member is enough.
 func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 	alive := 0
 	for _, m := range cl.Gossip.Members() {
@@ -60,12 +61,13 @@ func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 	return members > 0 && (alive == 0 || (any && alive < members))
 }
 
-// Candidates lists the members that are worth asking: operators first, because they seed, then
-// the other live members, nearest first. Suspects come last. After a fade of its own link a node
-// suspects healthy members, and clearing that takes several probe intervals.
+// Candidates lists the members to send a request to: operators first, because they seed, then the
+// other live members, nearest first. Suspect members come last. They are included because a node
+// suspects healthy members after an outage of its own link, and clearing that takes several probe
+// intervals.
 func (cl *State) Candidates() []envelope.Key {
 	if !cl.IsReady() {
-		return nil // nobody is known before gossip
+		return nil // gossip has not started
 	}
 	v := cl.View()
 	operators, others := cl.membersIn(v, gossip.Alive)
@@ -74,13 +76,13 @@ func (cl *State) Candidates() []envelope.Key {
 	return append(append(all, operators...), ByRoundTrip(others)...)
 }
 
-// OnlineOperators lists the operators' nodes that are alive, but for this one.
+// OnlineOperators lists the other operator nodes that are alive.
 func (cl *State) OnlineOperators(v *verified.View) []envelope.Key {
 	operators, _ := cl.membersIn(v, gossip.Alive)
 	return operators
 }
 
-// membersIn lists the other members that gossip holds in a state.
+// membersIn lists the other members that have the given gossip state.
 func (cl *State) membersIn(v *verified.View, state gossip.State) (operators []envelope.Key, others []Distance) {
 	for _, m := range cl.Gossip.Members() {
 		if m.State != state || m.Index == v.Self {
@@ -97,7 +99,7 @@ func (cl *State) membersIn(v *verified.View, state gossip.State) (operators []en
 	return operators, others
 }
 
-// Reachable are the members that may be reached: all but those known to be gone.
+// Reachable returns the other members that are not revoked and are alive or suspect in gossip.
 func (cl *State) Reachable(v *verified.View) []envelope.Key {
 	there := cl.Members()
 	var out []envelope.Key
@@ -109,7 +111,7 @@ func (cl *State) Reachable(v *verified.View) []envelope.Key {
 	return out
 }
 
-// Members is what gossip says of the members, by index.
+// Members returns the gossip state of the members, by index.
 func (cl *State) Members() map[member.Index]gossip.Member {
 	all := cl.Gossip.Members()
 	out := make(map[member.Index]gossip.Member, len(all))

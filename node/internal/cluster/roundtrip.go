@@ -10,19 +10,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A Distance is a member and how long a packet to it and back takes; zero is unknown.
+// A Distance is a member and its round-trip time. Zero means unknown.
 type Distance struct {
 	Key       envelope.Key
 	RoundTrip time.Duration
 }
 
-// farEvery: every so many candidates one is drawn from all, however far, so that
-// pieces find their way between groups of robots that are near each other.
+// farEvery makes every nth candidate a random choice regardless of distance, so that pieces also
+// travel between distant groups of robots.
 const farEvery = 4
 
-// ByRoundTrip orders members by distance, roughly: on a mesh each hop to a source costs
-// the air of a hop, but robots that all choose alike would crowd a few. Who is not
-// known is taken to be as far as most.
+// ByRoundTrip sorts members roughly by round-trip time. Near sources are preferred because each hop
+// in a mesh costs airtime. Random jitter keeps all robots from choosing the same few sources. An
+// unknown round-trip time counts as the median. ByRoundTrip modifies all.
 func ByRoundTrip(all []Distance) []envelope.Key {
 	known := make([]time.Duration, 0, len(all))
 	for _, m := range all {

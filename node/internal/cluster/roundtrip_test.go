@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Of sources one hop away and five hops away, most that are asked first are near, but
-// not all, and everybody comes in the end.
+// With sources at one hop and at five hops, most but not all of the first candidates are near, and
+// every source is listed.
 func TestNearFirst(t *testing.T) {
 	const each, asked, rounds = 10, 8, 200
 	oneHop := 0
@@ -36,7 +36,7 @@ func TestNearFirst(t *testing.T) {
 	require.Empty(t, ByRoundTrip(nil))
 }
 
-// With nothing known the order is chance.
+// Without round-trip times the order is random.
 func TestNearFirstWithoutKnowledge(t *testing.T) {
 	first := map[byte]int{}
 	for range 400 {

@@ -25,7 +25,7 @@ type State struct {
 	Profile      string // the name of Timing
 	Timing       Timing
 	OperatorNode bool      // the node has an operator's key
-	Started      time.Time // counters that live in memory start here
+	Started      time.Time // the start time of in-memory counters
 	Leaving      atomic.Bool
 
 	// Tests lower these limits.
@@ -82,7 +82,7 @@ func (cl *State) View() *verified.View { return cl.Keeper.View() }
 // that caused the delay.
 func (cl *State) IsEager(v *verified.View) bool { return cl.Timing.eager && !cl.IsLarge(v) }
 
-// PeerName is a member's name, or the beginning of a stranger's key.
+// PeerName returns a member's name, or the short form of a key that is not in the roster.
 func (cl *State) PeerName(k envelope.Key) string {
 	if cl.IsReady() {
 		if m := cl.View().Member(k); m != nil {
@@ -92,28 +92,29 @@ func (cl *State) PeerName(k envelope.Key) string {
 	return k.Short()
 }
 
-// IsLarge reports whether robots tell one voter only.
+// IsLarge reports whether the swarm is so large that each robot reports to only one voter.
 func (cl *State) IsLarge(v *verified.View) bool {
 	return cl.LargeFrom > 0 && v.Roster != nil && len(v.Roster.Members) >= cl.LargeFrom
 }
 
-// Level is the newest feature level that this build reads.
+// Level returns the highest feature level that this build supports.
 func (cl *State) Level() uint { return cmp.Or(cl.MaxLevel, order.Level) }
 
-// Founder is the member that Found made. Of several operators' nodes only its own starts
-// the first generation unasked: two that were on and did not hear each other yet would
-// each write a genesis, and the swarm would hold still over the two truths.
+// Founder is the index of the member that created the swarm. It is the only operator node that
+// bootstraps the first generation automatically. Otherwise two operator nodes that had not yet
+// found each other would each write a genesis, and the fork would stop the swarm.
 const Founder member.Index = 0
 
-// MayVote reports whether a member may sit among the founding voters.
+// MayVote reports whether a member may be one of the initial voters.
 func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
 
-// SpareLabel marks an operator's node that waits in a backup. Nobody waits for its word.
+// SpareLabel marks a spare operator node that is kept in a backup. The swarm never waits for its
+// reports.
 const SpareLabel = "spare"
 
 func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
 
-// ID is this node's name in the roster.
+// ID returns this node's name in the roster, or "" if it has none yet.
 func (cl *State) ID() member.ID {
 	if v := cl.ReadyView(); v != nil {
 		return v.ID
@@ -124,16 +125,16 @@ func (cl *State) ID() member.ID {
 	return ""
 }
 
-// IsOperator reports whether the roster gives a key that role.
+// IsOperator reports whether k belongs to an operator in the roster.
 func (cl *State) IsOperator(k envelope.Key) bool {
 	m := cl.View().Member(k)
 	return m != nil && m.Role == member.Operator
 }
 
-// Key is the node's identity.
+// Key returns the node's public key.
 func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
 
-// ReadyView is what the node has verified of its swarm; nil before it has joined.
+// ReadyView returns the newest verified metadata, or nil until the node is ready.
 func (cl *State) ReadyView() *verified.View {
 	select {
 	case <-cl.ready:
@@ -143,7 +144,7 @@ func (cl *State) ReadyView() *verified.View {
 	}
 }
 
-// IsReady reports whether the node takes part, so that its fields may be read.
+// IsReady reports whether the node takes part in the swarm, so that all fields may be read.
 func (cl *State) IsReady() bool {
 	select {
 	case <-cl.ready:
@@ -153,10 +154,11 @@ func (cl *State) IsReady() bool {
 	}
 }
 
-// IsMember reports members of the roster, for the hosts' limits.
+// IsMember reports whether k is in the roster. The hosts use it for their connection limits.
 func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
 
-// LoadedView is what this node has verified, also before it takes part; nil while it has not looked.
+// LoadedView returns the newest verified metadata, even before the node is ready. It returns nil
+// until the stored metadata is loaded.
 func (cl *State) LoadedView() *verified.View {
 	select {
 	case <-cl.loaded:

@@ -10,31 +10,34 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 )
 
-// Timing is how often a node does what it does again and again.
+// Timing holds a node's intervals and timeouts.
 type Timing struct {
 	Gossip        gossip.Profile
-	Pull          time.Duration // pull what was missed from somebody, ± 50 %
-	Report        time.Duration // report health though nothing changed
-	IdleReport    time.Duration // the same while nothing goes on; 0 is as ever
-	Retry         time.Duration // try again what a peer could not do
-	FetchRetry    time.Duration // the same for images; a seed is asked for what it did not offer after twice as long
-	Heartbeat     time.Duration // of raft
-	Call          time.Duration // one request and its answer
-	Dial          time.Duration // a member that is silent for so long when something is asked of it is out of reach
-	SaveAddresses time.Duration // write down where members were heard
-	VoterDead     time.Duration // a voter not heard for so long may lose its seat
-	VoterUp       time.Duration // a member must be there for so long to get one
-	FounderUp     time.Duration // and so long to be a founder; see founding
-	eager         bool          // packets are cheap enough to spend on saving time; see Node.eager
-	idle          time.Duration // connections of which nobody has need are kept for so long; see idleOf
-	Direct        bool          // images have connections of their own: each costs 4 KB and two round trips
+	Pull          time.Duration // interval between metadata pulls, ± 50 %
+	Report        time.Duration // interval between unchanged health reports
+	IdleReport    time.Duration // replaces Report while the swarm is idle; 0 keeps Report
+	Retry         time.Duration // delay before a failed request is retried
+	FetchRetry    time.Duration // Retry for images; after twice this, a seed is sent requests for pieces it did not offer
+	Heartbeat     time.Duration // Raft heartbeat timeout
+	Call          time.Duration // timeout of one request and its response
+	Dial          time.Duration // dial timeout, after which a member counts as unreachable
+	SaveAddresses time.Duration // interval between saves of the address book
+	VoterDead     time.Duration // a voter that is offline for this long may be replaced
+	VoterUp       time.Duration // a member must be online for this long to become a voter
+	FounderUp     time.Duration // a member must be online for this long to be an initial voter
+	eager         bool          // packets are cheap enough to spend on saving time; see State.IsEager
+	idle          time.Duration // how long unused connections stay open; see IdleTimeout
+	Direct        bool          // images use dedicated connections, each of which costs 4 KB and two round trips
 }
 
-// Profiles are the profiles of the configuration. On a lan a lost leader is
-// noticed within seconds; on a mesh control traffic is kept low; narrow is for radios of
-// some 100 kbit/s that all share, where the pace of a mesh fills the air of ten nodes, a
-// handshake for each report is most of what is sent, and a seed that is asked too soon
-// sends everything to everybody (netsim run narrow-radio, narrow-dozen); local is for many nodes on one machine.
+// Profiles holds the timing profiles that the configuration can select:
+//
+//   - "lan" detects a lost leader within seconds.
+//   - "mesh" keeps control traffic low.
+//   - "narrow" is for a shared radio channel of about 100 kbit/s. On such a channel, ten nodes with
+//     mesh timing use all the airtime, a handshake per report makes up most of the traffic, and early
+//     requests make a seed send everything to every robot (netsim run narrow-radio, narrow-dozen).
+//   - "local" is for many nodes on one machine.
 var Profiles = map[string]Timing{
 	"lan": {
 		Gossip: gossip.LAN, Pull: 30 * time.Second, Report: 5 * time.Second, IdleReport: time.Minute, Retry: 2 * time.Second, FetchRetry: 2 * time.Second,
@@ -58,7 +61,7 @@ var Profiles = map[string]Timing{
 	},
 }
 
-// DefaultProfile is the profile of a node that names none.
+// DefaultProfile is the profile of a node whose configuration selects none.
 const DefaultProfile = "lan"
 
 func TimingOf(profile string) (Timing, error) {
@@ -69,8 +72,9 @@ func TimingOf(profile string) (Timing, error) {
 	return t, nil
 }
 
-// IdleTimeout is how long connections of a class are kept without need. Those for control outlast a robot's turn
-// through all voters, or every second report of a large swarm would cost a handshake while a rollout is open.
+// IdleTimeout returns how long unused connections of a class stay open. Control connections outlast
+// a robot's rotation through all voters. Otherwise every second report in a large swarm would cost
+// a handshake during a rollout.
 func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	if class != pace.Control {
 		return t.idle
@@ -79,17 +83,18 @@ func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 }
 
 const (
-	// LargeSwarm is how many members a swarm has before its robots tell one voter only. A
-	// host keeps some hundred connections, see maxPeers.
+	// LargeSwarm is the number of members from which each robot reports to only one voter. A host
+	// keeps only a few hundred connections; see MaxPeers.
 	LargeSwarm = 64
-	// RecipientRounds is after how many rounds of reports a robot tells another voter, and
-	// RolloutRecipientRounds the same while a rollout is open: two voters of seven in the wrong hands
-	// keep it silent for four rounds, minutes on the slowest links. Its connections to
-	// the others stand meanwhile: see idleOf.
+	// RecipientRounds is the number of report rounds after which a robot switches to another voter.
+	// RolloutRecipientRounds replaces it while a rollout is open. Two compromised voters out of
+	// seven can then suppress a robot's reports for four rounds, which is minutes on the slowest
+	// links. The connections to the other voters stay open meanwhile; see Timing.IdleTimeout.
 	RecipientRounds        = 16
 	RolloutRecipientRounds = 2
-	// MaxPeers is how many connections each of the two hosts holds: one voter of four
-	// hears a quarter of the largest swarm, and those that told it before.
+	// MaxPeers limits the connections of each of the two hosts. One of four voters receives reports
+	// from a quarter of the largest swarm, and is still connected to the robots that reported to it
+	// before.
 	MaxPeers = 512
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// Audit returns a page of what a member has recorded. An operator's node may ask any member, others only
-// themselves. Nothing in it is verified.
+// Audit returns a page of a member's audit records. An operator node may query any member, and
+// other nodes only themselves. The records are not verified.
 func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 	if !rd.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -51,7 +51,8 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 	return p, nil
 }
 
-// answerAudit answers an operator's node.
+// answerAudit responds with a page of audit records, or with a refusal if the peer is not an
+// operator.
 func (rd *Records) answerAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if !rd.Cluster.IsOperator(peer) {
 		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may ask another machine for its audit"}), nil

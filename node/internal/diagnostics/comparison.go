@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// comparisonProtocol asks a voter for the newest comparison of a rollout: orders have room for one
-	// sentence of it.
+	// comparisonProtocol requests the newest metric comparison of a rollout from a voter. An order
+	// carries only one sentence of it.
 	comparisonProtocol = "/starling/comparison/1"
 	comparisonFormat   = 1
 	maxComparisonBytes = 16 << 10
-	// comparisonTime is how long a person waits for it.
+	// comparisonTime limits the request, because a user is waiting for it.
 	comparisonTime = 5 * time.Second
 )
 
-// comparisonMessage is the question, and with Comparison, if there is one, the answer.
+// A comparisonMessage is both the request and the response. The response sets Comparison if there
+// is one.
 type comparisonMessage struct {
 	Format     uint                `cbor:"0,keyasint"`
 	Rollout    uint64              `cbor:"1,keyasint"`
 	Comparison *rollout.Comparison `cbor:"2,keyasint"`
 }
 
-// answerComparison answers by this voter's state.
+// answerComparison responds with the comparison from this voter's replicated state.
 func (ro *Rollouts) answerComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var m comparisonMessage
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", comparisonFormat, &m); err != nil {
@@ -44,9 +45,9 @@ func (ro *Rollouts) answerComparison(_ context.Context, _ envelope.Key, request 
 	return canonical.Encode(m), nil
 }
 
-// ExplainMetrics says in sentences what the newest comparison of the last rollout has found, and how
-// much that shows; nothing if its plan watches no metrics. It asks a deciding robot, and says so if
-// none answers.
+// ExplainMetrics describes the result and the significance of the last rollout's newest metric
+// comparison. It returns nil if the plan monitors no metrics. It requests the comparison from a
+// voter, and returns a note if no voter responds.
 func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	v := ro.Cluster.ReadyView()
 	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < rollout.MetricsLevel {

@@ -42,26 +42,29 @@ func (ro *Rollouts) Protocols() []rpc.Protocol {
 }
 
 const (
-	// courseProtocol asks a voter for the course of a rollout: orders tell only of the stage that is open.
+	// courseProtocol requests all stages of a rollout from a voter. An order describes only the
+	// open stage.
 	courseProtocol = "/starling/course/1"
 	courseFormat   = 1
 	maxCourseBytes = 16 << 10
-	// maxFindingBytes bounds the sentence on one metric.
+	// maxFindingBytes limits the length of the finding for one metric.
 	maxFindingBytes = 600
-	// courseTime is how long a person waits for it.
+	// courseTime limits the request, because a user is waiting for it.
 	courseTime = 5 * time.Second
 )
 
-// courseMessage is the question, and with Course, if the voter has one, the answer.
+// A courseMessage is both the request and the response. The response sets Course if the voter has
+// it.
 type courseMessage struct {
 	Format  uint            `cbor:"0,keyasint"`
 	Rollout uint64          `cbor:"1,keyasint"`
 	Course  *rollout.Course `cbor:"2,keyasint"`
 }
 
-// Course is the way of a rollout through its stages. A voter has it without the network; others ask one.
-// Voters keep the newest rollout, over or not, and those that are unfinished. Errors wrap ErrNotReady,
-// ErrNoRollout, ErrNotSpoken or ErrNoAnswer.
+// Course returns the stages of a rollout. A voter reads them from its own state, and other nodes
+// request them from a voter. Voters keep the newest rollout, even after it has ended, and all
+// unfinished ones. Errors wrap model.ErrNotReady, model.ErrNoRollout, model.ErrNotSpoken or
+// model.ErrNoAnswer.
 func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	v := ro.Cluster.ReadyView()
 	if v == nil {
@@ -93,7 +96,8 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	return viewCourse(v, member.ID(ro.Cluster.PeerName(from)), id, c), nil
 }
 
-// askCourse takes the first good answer of another voter: one that lags or talks nonsense is passed by.
+// askCourse returns the first valid response from another voter. It skips voters that lag behind or
+// send invalid data.
 func (ro *Rollouts) askCourse(ctx context.Context, v *verified.View, id uint64) (c *rollout.Course, from envelope.Key, err error) {
 	ctx, cancel := context.WithTimeout(ctx, courseTime)
 	defer cancel()
@@ -129,7 +133,7 @@ func parseCourse(data []byte, id uint64) (*rollout.Course, error) {
 	return m.Course, m.Course.Check()
 }
 
-// answerCourse answers by this voter's state.
+// answerCourse responds with the stages from this voter's replicated state.
 func (ro *Rollouts) answerCourse(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var m courseMessage
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", courseFormat, &m); err != nil {

@@ -9,17 +9,17 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// FactsSchema is that of Facts.
+// FactsSchema is the schema of Facts.
 const FactsSchema = "starling.facts/v1"
 
-// Facts are what robots say of their systems: see MetricsView.
+// Facts holds the system information that each robot reports. See MetricsView.
 type Facts struct {
 	Schema string                          `json:"schema"`
 	Robots map[member.ID]map[string]string `json:"robots"`
 }
 
-// Facts asks all robots that are there. Who does not answer within a few seconds, runs a build that does not
-// know the question, or has no facts, is left out.
+// Facts requests the system information of all online robots. It omits robots that do not respond
+// within a few seconds, do not support the request, or have no facts.
 func (ip *Inspector) Facts(ctx context.Context) (*Facts, error) {
 	v := ip.Cluster.ReadyView()
 	if v == nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// linksTimeout bounds the wait for another member's measurements: a person is waiting for them.
+// linksTimeout limits the request for another member's measurements, because a user is waiting for
+// them.
 const linksTimeout = 5 * time.Second
 
 // Links holds the measurements of one member's network links.
@@ -119,7 +120,7 @@ func viewLink(by, peer member.ID, m own.Measurement) Link {
 
 // A linkMeter combines the measurements that the parts of a node make of each peer.
 type linkMeter struct {
-	tcp   []func(envelope.Key) (p2p.Link, bool) // by host; the first that knows a round trip provides it
+	tcp   []func(envelope.Key) (p2p.Link, bool) // one per host; the first known round-trip time is used
 	probe func(member.Index) time.Duration      // gossip's round trip, for peers without a TCP connection
 	rates []artifacts.Rate
 }
@@ -146,7 +147,7 @@ func (lm linkMeter) measure(peer member.Index, key envelope.Key) own.Measurement
 	return m
 }
 
-// measureAll covers the members of which anything is known.
+// measureAll returns the measurements of all members for which there are any.
 func (lm linkMeter) measureAll(v *verified.View) *own.Measurements {
 	all := &own.Measurements{}
 	if v != nil && v.Roster != nil {

@@ -54,28 +54,31 @@ func (rd *Records) Protocols() []rpc.Protocol {
 func (rd *Records) Close() { rd.spools.Close() }
 
 const (
-	// LogsProtocol, on the bulk host, asks a member for a page of its logs; the answer is packed.
+	// LogsProtocol, on the bulk host, requests a page of a member's logs. The response is
+	// compressed.
 	LogsProtocol        = "/starling/logs/1"
 	maxLogsRequestBytes = logs.MaxRequestBytes
-	// LogsSchema is that of Logs.
+	// LogsSchema is the schema of Logs.
 	LogsSchema = "starling.logs/v1"
-	// OperatorsOnly is what a member tells others who ask for its logs.
+	// OperatorsOnly is the refusal that a member sends when a node other than an operator requests
+	// its logs.
 	OperatorsOnly = "logs may hold secrets, and only an operator's node may ask another machine for them"
 )
 
 type (
-	// LogsRequest asks a machine for its last lines, or for those after cursors.
+	// LogsRequest requests a machine's last log lines, or the lines after the given cursors.
 	LogsRequest = logs.Request
-	// Logs are a page of each log that was asked for.
+	// Logs holds one page of each requested log.
 	Logs = logs.Answer
-	// LogPage is a page of one program's, or of the daemon's.
+	// LogPage is a page of the log of one program or of the daemon.
 	LogPage = logs.Log
-	// LogLine is one line, harmless in a terminal.
+	// LogLine is one log line, sanitised for display in a terminal.
 	LogLine = logs.Line
 )
 
-// Logs returns a page of what programs and daemon have printed: here, also before the node has joined, or
-// on an operator's node at any member. The daemon's lines are there if Config.Log is daemon.Logger's.
+// Logs returns a page of the output of the programs and the daemon. Local logs are available even
+// before the node has joined. An operator node may also query any member. The daemon's log is
+// available only if the node logs through daemon.Logger.
 func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 	if err := q.Check(); err != nil {
 		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
@@ -106,7 +109,8 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 	return a, nil
 }
 
-// unpackLogs reads a member's answer, which need not have been cleaned there.
+// unpackLogs decodes and sanitises a member's response. The member is not trusted to have sanitised
+// it.
 func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
 	data, err := packer.Unpack(answer, logs.MaxResponseBytes)
 	if err != nil {
@@ -115,7 +119,8 @@ func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
 	return errors.Join(canonical.DecodeFormat(data, logs.MaxResponseBytes, "logs", logs.Format, a), a.Tidy())
 }
 
-// confidant is the member with this name, if this node may ask it for secrets; nil is this node itself.
+// confidant returns the member with the given name, or an error if this node may not request
+// sensitive data from it. It returns nil for this node itself.
 func (rd *Records) confidant(name string) (*member.Member, error) {
 	if name == "" || name == string(rd.Cluster.ID()) {
 		return nil, nil
@@ -141,7 +146,7 @@ func (rd *Records) confidant(name string) (*member.Member, error) {
 	return m, nil
 }
 
-// answerLogs answers an operator's node.
+// answerLogs responds with a page of logs, or with a refusal if the peer is not an operator.
 func (rd *Records) answerLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
 	if rd.Cluster.IsOperator(peer) {
@@ -154,7 +159,8 @@ func (rd *Records) answerLogs(ctx context.Context, peer envelope.Key, request []
 	return rd.RPC.Packer.Pack(canonical.Encode(a))
 }
 
-// readLogs reads this machine's. A command that hangs leaves time to say so.
+// readLogs reads this machine's logs. Its timeout is shorter than the request's, so that a hanging
+// log command can still be reported.
 func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 	ctx, cancel := context.WithTimeout(ctx, rd.Cluster.Timing.Call*2/3)
 	defer cancel()
@@ -188,7 +194,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 	return logs.Read(ctx, q, streams)
 }
 
-// outputElsewhere is what is said of a component whose driver names no log.
+// outputElsewhere returns the explanation for a component whose driver provides no log.
 func outputElsewhere(output string) string {
 	if output != "" {
 		return "its output is not read from here; on the machine: " + output

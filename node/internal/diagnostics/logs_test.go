@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// The member that responds may not have cleaned its lines.
+// The responding member may not have sanitised its lines.
 func TestReceivedLogsAreCleaned(t *testing.T) {
 	var packer join.Packer
 	data, err := packer.Pack(canonical.Encode(Logs{Format: 1, Logs: []LogPage{{Name: "app", Lines: []LogLine{{Text: "\x1b[2J\u202e"}}}}}))

@@ -39,7 +39,7 @@ type Metrics struct {
 	MetricsConfig
 	Board    measure.Collector
 	Series   *series.Store
-	switched chan struct{} // a component runs another release; capacity 1
+	switched chan struct{} // signals that a component has switched releases; capacity 1
 }
 
 // OpenMetrics reads the stored values. Run and the components' programs start the measurements.
@@ -71,16 +71,18 @@ func (mt *Metrics) Runs(component string, release manifest.Digest) {
 // Exited counts an unexpected exit of a component's program.
 func (mt *Metrics) Exited(component string) { mt.Board.Exited(time.Now(), component) }
 
-// Measure says what a machine measures beside what its releases name and what Record is told. Its zero value
-// measures nothing.
+// Measure configures what a machine measures, in addition to the metrics that its releases define
+// and those passed to Record. The zero value measures nothing.
 type Measure struct {
-	// Root is where proc, sys and etc lie, "/" on a robot: the machine then measures itself, and has facts.
+	// Root is the directory that contains proc, sys and etc, which is "/" on a robot. If it is set,
+	// the machine collects its built-in metrics and system facts.
 	Root string
-	// Measures are its sources and thresholds: see install.MachineMeasures.
+	// Measures lists the machine's metric sources and thresholds. See install.MachineMeasures.
 	install.Measures
 }
 
-// openBoard readies what measures and judges; Run and the components' programs start it.
+// openBoard configures the collector, which measures and checks thresholds. Run and the components'
+// programs start it.
 func (mt *Metrics) openBoard() {
 	mt.Board.Open(measure.Config{
 		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,
@@ -103,12 +105,13 @@ func (mt *Metrics) Run(ctx context.Context) error {
 	return mt.Board.Run(ctx, names)
 }
 
-// saveSeries is how often what was measured is written down, and so what a power cut costs of it.
+// saveSeries is how often the metrics are saved, and thus how much of them a power loss can
+// destroy.
 const saveSeries = 10 * time.Minute
 
-// Record keeps values of this machine's metrics, by name, as measured now: rollouts compare them, and
-// people look at them. It may be called at any time after New. Those that are good are kept; the
-// error, which wraps ErrRequest, names the others.
+// Record stores current values of this machine's metrics, by name, for rollouts to compare and for
+// users to view. It may be called at any time after OpenMetrics. Valid values are stored even if
+// others are invalid. The error wraps model.ErrRequest and names the invalid ones.
 func (mt *Metrics) Record(values map[string]float64) error {
 	var errs []error
 	now := time.Now()
@@ -121,7 +124,8 @@ func (mt *Metrics) Record(values map[string]float64) error {
 	return nil
 }
 
-// SavePeriodically writes them down now and then, and when a component runs another release.
+// SavePeriodically saves the metrics at regular intervals, when a component switches releases, and
+// when ctx ends.
 func (mt *Metrics) SavePeriodically(ctx context.Context) error {
 	tick := time.NewTicker(saveSeries)
 	defer tick.Stop()

@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// MetricsSchema is that of a MetricsView.
+// MetricsSchema is the schema of MetricsView.
 const MetricsSchema = "starling.metrics/v1"
 
 var (
@@ -30,48 +30,53 @@ var (
 	ErrMetricsUnheard = errors.New("it does not answer")
 )
 
-// MetricsView is how a machine fares, as it says itself. Times are by the clock of who has asked.
+// MetricsView holds the metrics that a machine reports about itself. Times use the requester's
+// clock.
 //
-// What a daemon measures by itself is called cpu_percent, memory_percent, disk_percent, disk_free_bytes,
-// temperature_celsius, battery_percent and program_restarts; a machine that cannot tell one lacks it.
+// The daemon's built-in metrics are cpu_percent, memory_percent, disk_percent, disk_free_bytes,
+// temperature_celsius, battery_percent and program_restarts. A metric is absent if the machine
+// cannot measure it.
 type MetricsView struct {
 	Schema  string       `json:"schema"`
 	Node    member.ID    `json:"node"`
 	Time    time.Time    `json:"time"`
-	Metrics []MetricView `json:"metrics"` // by name
-	// Facts are what changes seldom: "system", "kernel", "drivers", "firmware", "hardware".
+	Metrics []MetricView `json:"metrics"` // sorted by name
+	// Facts holds system information that rarely changes: "system", "kernel", "drivers",
+	// "firmware", "hardware".
 	Facts map[string]string `json:"facts"`
-	// Breached are the thresholds that are breached now, Failing the sources that give no values.
+	// Breached lists the thresholds that are currently breached, and Failing the sources that
+	// produce no values.
 	Breached []MetricTrouble `json:"breached"`
 	Failing  []MetricTrouble `json:"failing"`
 }
 
-// MetricView is one metric: its newest value, however old that is.
+// MetricView holds the newest value of one metric, regardless of its age.
 type MetricView struct {
 	Name       string     `json:"name"`
 	Value      float64    `json:"value"`
 	AgeSeconds int64      `json:"age_seconds"`
-	Day        *MetricDay `json:"day,omitempty"` // if it was asked for, and has values
+	Day        *MetricDay `json:"day,omitempty"` // present if it was requested and there are values
 }
 
-// MetricDay is the last 24 hours of a metric, to seven digits.
+// MetricDay summarises the last 24 hours of a metric, to seven significant digits.
 type MetricDay struct {
-	Count  int64   `json:"count"` // of values
+	Count  int64   `json:"count"` // the number of values
 	Min    float32 `json:"min"`
 	Median float32 `json:"median"`
 	Max    float32 `json:"max"`
-	// Hours has the median of each, oldest first; nil where there was no value.
+	// Hours holds the median of each hour, oldest first. An hour without values is nil.
 	Hours []*float32 `json:"hours"`
 }
 
-// MetricTrouble is a threshold that is breached, or a source that fails. Name stays the same while it lasts.
+// MetricTrouble is a breached threshold or a failing source. Name stays the same while the problem
+// lasts.
 type MetricTrouble struct {
 	Name  string    `json:"name"`
 	Words string    `json:"words"`
 	Since time.Time `json:"since"`
 }
 
-// Metric finds one by its name.
+// Metric returns the metric with the given name.
 func (v *MetricsView) Metric(name string) (MetricView, bool) {
 	for _, m := range v.Metrics {
 		if m.Name == name {
@@ -81,9 +86,9 @@ func (v *MetricsView) Metric(name string) (MetricView, bool) {
 	return MetricView{}, false
 }
 
-// View asks a member how it fares; the empty id is this machine, which answers at any time after New.
-// Without day the answer has a few hundred bytes. Errors wrap ErrNotReady, ErrNoMember, ErrNoMetrics or
-// ErrMetricsUnheard.
+// View returns a member's metrics. An empty id selects this machine, which works at any time after
+// OpenMetrics. Without day, the response is a few hundred bytes. Errors wrap model.ErrNotReady,
+// model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
 func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
 	detail := measure.Now
 	if day {
@@ -127,7 +132,8 @@ func (mt *Metrics) askMetrics(ctx context.Context, to envelope.Key, d measure.De
 	return measure.ParseReport(data)
 }
 
-// handleQuery answers each member once at a time.
+// handleQuery responds with this machine's metrics. It handles one request at a time from each
+// member.
 func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	d, err := measure.ParseRequest(request)
 	if err != nil {
@@ -165,7 +171,7 @@ func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
 	return out
 }
 
-// handleSample says how this robot's metrics stand, of those that the operator's plan names.
+// handleSample responds with a signed sample of the metrics that a rollout's plan names.
 func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var q voter.SampleRequest
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", rollout.SampleFormat, &q); err != nil {
@@ -177,7 +183,7 @@ func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []b
 		return nil, err
 	}
 	m := rollout.Sample{Format: rollout.SampleFormat, Robot: v.Self, Question: q.Question, Measures: make([]rollout.Measure, len(p.Metrics))}
-	if r, err := mt.Programs.Find(p.Component); err == nil { // else it is no measure of any release
+	if r, err := mt.Programs.Find(p.Component); err == nil { // without the component, the sample stays empty
 		now := time.Now()
 		since := mt.Series.RunningSince(now, p.Component)
 		m.Running, m.RanSeconds = r.Status().Running.Digest, uint32(min(max(0, now.Sub(since).Seconds()), math.MaxUint32))

@@ -48,10 +48,11 @@ func (ip *Inspector) Protocols() []rpc.Protocol {
 	}
 }
 
-// Own asks a member for what only it knows. The empty id is this machine, which answers at any time after
-// New, without the network, and changes nothing by it. Why a probe fails may hold secrets, as logs do: other
-// members tell it to an operator's node alone. The disk is told by a machine that measures itself (Measure.Root).
-// Errors wrap ErrNotReady, ErrNoMember, ErrNotSpoken or ErrNoAnswer.
+// Own returns the details that only a member itself knows. An empty id selects this machine, which
+// works before the node is ready, uses no network and has no side effects. The reason for a failed
+// probe may contain secrets, so other members send it only to an operator node. Disk usage is
+// included only if the machine sets Measure.Root. Errors wrap model.ErrNotReady, model.ErrNoMember,
+// model.ErrNotSpoken or model.ErrNoAnswer.
 func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	v := ip.Cluster.ReadyView()
 	if id == "" || id == ip.Cluster.ID() {
@@ -75,7 +76,8 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	return viewOwn(v, id, o), nil
 }
 
-// answerOwn answers each member once at a time.
+// answerOwn responds with this machine's details. It handles one request at a time from each
+// member.
 func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if err := own.CheckRequest(request); err != nil {
 		return nil, err
@@ -88,7 +90,8 @@ func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request [
 	return ip.own(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
 }
 
-// own is this machine's view; v is nil before it takes part. why adds the words of probes that fail.
+// own collects this machine's details. v is nil until the node is ready. If why is true, the result
+// includes the reasons for failed probes.
 func (ip *Inspector) own(v *verified.View, why bool) *own.View {
 	o := &own.View{}
 	if v != nil {
@@ -115,7 +118,7 @@ func (ip *Inspector) own(v *verified.View, why bool) *own.View {
 	return o
 }
 
-// versionWords is what people call a release; empty is none.
+// versionWords returns a release's version for display, or "" for the zero Ref.
 func versionWords(r manifest.Ref) string {
 	if r.IsZero() {
 		return ""
@@ -123,7 +126,7 @@ func versionWords(r manifest.Ref) string {
 	return model.ReleaseByRef("", r).String()
 }
 
-// ownLinks adds the members that are alive and have answered a ping or traded pieces.
+// ownLinks adds the live members that have responded to a ping or exchanged pieces with this node.
 func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
 	for _, m := range ip.Cluster.Gossip.Members() {
 		key := v.KeyOf(m.Index)
@@ -139,7 +142,8 @@ func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
 	}
 }
 
-// viewOwn leaves out links to members that the roster here does not have.
+// viewOwn converts a member's details to an OwnView. It omits links to members that are not in this
+// node's roster.
 func viewOwn(v *verified.View, id member.ID, o *own.View) *OwnView {
 	out := &OwnView{
 		Schema: OwnSchema, Node: id, Time: time.Now().UTC(), Hears: int(o.Reachable), FreeBytes: int64(o.Free), DiskBytes: int64(o.Disk),

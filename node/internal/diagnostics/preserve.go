@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// PreserveProtocol, on the bulk host, asks a member for a piece of its evidence.
+	// PreserveProtocol, on the bulk host, requests a piece of a member's evidence.
 	PreserveProtocol        = "/starling/preserve/1"
 	maxPreserveRequestBytes = 256
 	maxPreserveAnswerBytes  = spool.MaxPieceBytes + 4<<10
-	// EvidenceSchema is that of an EvidencePiece.
+	// EvidenceSchema is the schema of EvidencePiece.
 	EvidenceSchema = "starling.evidence/v1"
 )
 
 type (
-	// EvidenceRequest asks a machine for a piece of all that it knows of itself.
+	// EvidenceRequest requests a piece of a machine's evidence.
 	EvidenceRequest = spool.Request
 	// EvidencePiece is a part of the stream that package evidence reads.
 	EvidencePiece = spool.Piece
 )
 
-// Evidence returns a piece of what a machine knows of itself, signed by it: documents, history, metrics and
-// whole logs, as they were at the first request. An operator's node may ask any member, others only themselves.
+// Evidence returns a piece of a machine's signed evidence: its documents, history, metrics and
+// complete logs at the time of the first request. An operator node may query any member, and other
+// nodes only themselves.
 func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidencePiece, error) {
 	if !rd.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -68,7 +69,8 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 	return p, nil
 }
 
-// answerPreserve answers an operator's node.
+// answerPreserve responds with a piece of evidence, or with a refusal if the peer is not an
+// operator.
 func (rd *Records) answerPreserve(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if !rd.Cluster.IsOperator(peer) {
 		return canonical.Encode(EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}), nil

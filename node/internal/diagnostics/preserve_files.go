@@ -22,18 +22,20 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// releasesGiven bounds the releases whose documents are evidence: those that run, and then the newest of the history.
+// releasesGiven limits the releases whose documents the evidence includes. Running releases come
+// first, and the newest ones in the history last.
 const releasesGiven = 32
 
-// A witness writes down what a node knows. cmd/starling/logs.md lists the files. What is small and tells
-// most comes first, for the link may not last.
+// A witness writes a node's evidence files, which cmd/starling/logs.md lists. Small and informative
+// files come first, because the link may fail during the transfer.
 type witness struct {
 	*evidence.Writer
 	records *Records
 	v       *verified.View
 }
 
-// testify gives this node's own files, or with of what it knows of another member.
+// testify writes this node's own files or, if of names another member, this node's records of that
+// member.
 func (w witness) testify(ctx context.Context, request, of string) {
 	self := string(w.v.ID)
 	of = cmp.Or(of, self)
@@ -43,7 +45,7 @@ func (w witness) testify(ctx context.Context, request, of string) {
 	var runs, others []*model.ReleaseName
 	var robot model.NodeView
 	for _, m := range w.records.Nodes().Nodes {
-		if m.ID == member.ID(of) && (robot.ID == "" || robot.Revoked) { // a revoked one may have had the name before
+		if m.ID == member.ID(of) && (robot.ID == "" || robot.Revoked) { // a revoked member may have had the same name
 			robot = m
 		}
 	}
@@ -65,7 +67,7 @@ func (w witness) testify(ctx context.Context, request, of string) {
 		path := w.records.Cluster.Dir.Path("history")
 		return errors.Join(copyIfThere(to, path+".1"), copyIfThere(to, path), w.records.History.WriteError())
 	})
-	if w.records.History.WriteError() != nil { // the newest are in memory alone
+	if w.records.History.WriteError() != nil { // the newest events are only in memory
 		w.json("history-in-memory.json", w.records.History.Since(0))
 	}
 	if of == self {
@@ -89,7 +91,7 @@ func (w witness) json(name string, v any) {
 	})
 }
 
-// decisions are who may sign, who belongs, and what the swarm has decided, each with its proof.
+// decisions writes the trust metadata, the roster and the swarm's decisions, each with its proof.
 func (w witness) decisions(ctx context.Context) {
 	some := func(name string, data []byte) {
 		if len(data) > 0 {
@@ -110,7 +112,7 @@ func (w witness) decisions(ctx context.Context) {
 		some("order", p.Order.Encode())
 		some("order.certificate", p.Certificate.Encode())
 	}
-	if o := w.v.Order; o != nil && o.Rollout != nil { // a robot that does not decide may never have needed it
+	if o := w.v.Order; o != nil && o.Rollout != nil { // a robot that is not a voter may never have fetched the plan
 		ctx, cancel := context.WithTimeout(ctx, w.records.Cluster.Timing.Dial)
 		defer cancel()
 		if _, err := w.records.Documents.Get(ctx, join.PlanDocument, o.Rollout.Plan); err != nil {
@@ -137,11 +139,12 @@ func (w witness) document(k join.DocumentKind, d manifest.Digest) {
 	}
 }
 
-// releases gives their documents and who has built them, and of those that run the digest of each file.
+// releases writes the documents and the provenance of releases. For running releases it adds the
+// manifest, which has the digest of each file.
 func (w witness) releases(runs, others []*model.ReleaseName, robot map[string]string) {
 	var given []manifest.Digest
 	give := func(d manifest.Digest, running bool) {
-		rel := w.records.Cluster.Releases.Get(d) // none for a program that was there before Starling; the summary tells
+		rel := w.records.Cluster.Releases.Get(d) // nil for a program that predates Starling, as the summary explains
 		if rel == nil || slices.Contains(given, d) || len(given) == releasesGiven {
 			return
 		}
@@ -192,7 +195,7 @@ func (w witness) metrics(to io.Writer) error {
 	return err
 }
 
-// logs gives all that the daemon and the programs have printed, as it is.
+// logs writes the complete, unmodified output of the daemon and the programs.
 func (w witness) logs(ctx context.Context) {
 	keep := func(folder string, s logs.Source) {
 		s.Export(ctx, func(name string, fill func(io.Writer) error) { w.File(folder+"/"+name, fill) })

@@ -14,47 +14,47 @@ import (
 )
 
 const (
-	// roomProtocol asks a robot whether it has room for an image. Those that do not speak it
-	// say nothing about theirs.
+	// roomProtocol queries whether a robot has enough disk space for an image. The space of a robot
+	// that does not support it remains unknown.
 	roomProtocol = "/starling/room/1"
 	roomFormat   = 1
-	// maxRoomBytes bounds the question and the answer.
+	// maxRoomBytes limits the size of the request and the response.
 	maxRoomBytes = 256
 )
 
 type roomRequest struct {
 	Format    uint            `cbor:"0,keyasint"`
 	Component string          `cbor:"1,keyasint"`
-	Image     manifest.Digest `cbor:"2,keyasint"` // the robot may have some of it
-	Bytes     uint64          `cbor:"3,keyasint"` // its length
+	Image     manifest.Digest `cbor:"2,keyasint"` // the robot may already have part of the image
+	Bytes     uint64          `cbor:"3,keyasint"` // the size of the image
 }
 
 type roomAnswer struct {
 	Format  uint   `cbor:"0,keyasint"`
-	Lack    uint64 `cbor:"1,keyasint"` // bytes that must be freed first; 0 is room enough
-	Reserve uint64 `cbor:"2,keyasint"` // bytes that the robot keeps free of images
+	Lack    uint64 `cbor:"1,keyasint"` // bytes that must be freed first; 0 if there is enough space
+	Reserve uint64 `cbor:"2,keyasint"` // bytes that images may not use
 }
 
-// Room is which robots have room for a release, as they say themselves.
+// Room shows which robots report enough disk space for a release.
 type Room struct {
 	Schema    string      `json:"schema"`
 	Component string      `json:"component"`
 	Version   string      `json:"version"`
-	Robots    []RobotRoom `json:"robots"` // that have answered, in the roster's order
+	Robots    []RobotRoom `json:"robots"` // the robots that responded, in roster order
 }
 
-// RobotRoom is what one robot says.
+// RobotRoom is one robot's report of its disk space for a release.
 type RobotRoom struct {
 	ID member.ID `json:"id"`
-	// LackBytes must be freed before the robot can fetch the release; 0 is room enough.
-	// ReserveBytes is what it keeps free of images.
+	// LackBytes must be freed before the robot can download the release, and is 0 if there is
+	// enough space. ReserveBytes is the space that images may not use.
 	LackBytes    int64 `json:"lack_bytes"`
 	ReserveBytes int64 `json:"reserve_bytes"`
 }
 
-// Room asks all robots that are there, and for which a release has a variant, whether they have room
-// for it. It need not be signed yet. Who does not answer within a few seconds, or runs a build
-// that does not know the question, is left out.
+// Room checks the disk space of all online robots for which a release has a variant. The release
+// need not be signed yet. Room omits robots that do not respond within a few seconds or do not
+// support the request.
 func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
 	if !ip.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -65,7 +65,7 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 		return out, nil
 	}
 	robots := slices.DeleteFunc(v.Roster.Robots(), func(m member.Member) bool { return rel.For(m.Labels) == nil })
-	answers := make([]*roomAnswer, len(v.Roster.Members)) // by index; nil is none
+	answers := make([]*roomAnswer, len(v.Roster.Members)) // by member index; nil if there was no response
 	err := ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
 		w := rel.For(m.Labels)
 		a, err := ip.askRoom(ctx, m.Key, roomRequest{roomFormat, rel.Component, w.Manifest, w.Bytes})
@@ -100,11 +100,11 @@ func (ip *Inspector) askRoom(ctx context.Context, to envelope.Key, q roomRequest
 	return &a, nil
 }
 
-// mostBytes is more than any disk has, and little enough to count with.
+// mostBytes is larger than any disk, and small enough to add without overflow.
 const mostBytes = 1 << 61
 
-// answerRoom answers a member as this robot would judge if it fetched the image now. It looks through
-// the files that would give way, for each member once at a time.
+// answerRoom runs the disk space check that a download of the image would run now. The check scans
+// the files that would be replaced, so it handles one request at a time from each member.
 func (ip *Inspector) answerRoom(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var q roomRequest
 	if err := canonical.DecodeFormat(request, maxRoomBytes, "room", roomFormat, &q); err != nil {

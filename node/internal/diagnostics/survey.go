@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// surveyTime is how long a person waits for all responses together.
+	// surveyTime limits a whole survey, because a user is waiting for it.
 	surveyTime = 4 * time.Second
 	// minSurveyGrace is the least time that the slower half of the robots gets to show that it is
 	// reachable. It covers one lost packet, also on a new connection.
@@ -26,17 +26,18 @@ const (
 
 // A survey sends one request to many robots, as a plan does before a rollout starts.
 //
-// Gossip holds a robot alive for seconds after its link has gone, and such a robot must not delay
-// the start for all of surveyTime. But a reachable robot may be slow too, for example because its
-// disk is full, and its response matters most. A probe tells the two apart.
+// Gossip considers a robot alive for seconds after its link has failed, and such a robot must not
+// delay the start for all of surveyTimeout. But a reachable robot may also be slow, for example
+// because its disk is full, and its response matters most. A probe distinguishes the two cases.
 type survey struct {
 	// probe reports whether a robot responds at all. Nil waits for every robot.
 	probe func(context.Context, envelope.Key) bool
-	// ask sends the request to a robot and keeps the response.
+	// ask sends the request to a robot and stores the response.
 	ask func(context.Context, *member.Member)
 }
 
-// surveyRobots runs ask for those of the robots that gossip holds alive. Its error is ctx's.
+// surveyRobots calls request for each of the robots that is alive in gossip. The only error is
+// ctx.Err().
 func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, ask func(context.Context, *member.Member)) error {
 	var online []*member.Member
 	for i, m := range robots {
@@ -48,13 +49,13 @@ func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots 
 	if ip.Cluster.IsEager(v) {
 		s.probe = func(ctx context.Context, k envelope.Key) bool {
 			_, err := ip.Probe(ctx, k)
-			return err == nil || errors.Is(err, rpc.ErrRateLimited) // a rate limit says nothing about the robot
+			return err == nil || errors.Is(err, rpc.ErrRateLimited) // a local rate limit does not make the robot unreachable
 		}
 	}
 	return s.run(ctx, online)
 }
 
-// run returns when every robot has responded or has been given up. Its error is ctx's.
+// run returns when every robot has responded or timed out. The only error is ctx.Err().
 func (s survey) run(ctx context.Context, robots []*member.Member) error {
 	within, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()

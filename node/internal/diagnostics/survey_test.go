@@ -15,7 +15,7 @@ import (
 
 func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
 	const ms, never = time.Millisecond, time.Hour
-	type robot struct{ responds, probed time.Duration } // after how long
+	type robot struct{ responds, probed time.Duration } // response times
 	fast := robot{10 * ms, 10 * ms}
 	for name, c := range map[string]struct {
 		robots    []robot

@@ -14,35 +14,36 @@ import (
 )
 
 const (
-	// silentDays is how long somebody must be away for nobody to wait for its word any more,
-	// and silentLooks on how many different days it was missed: this node may have been away
-	// itself, or its clock may have been wrong for a day.
+	// silentDays is how many days a member must be offline before the swarm stops waiting for its
+	// reports. longOfflineObservations is the number of different days on which it must have been
+	// observed offline, because this node may have been offline itself, or its clock may have been
+	// wrong for a day.
 	silentDays  = 30
 	silentLooks = 3
-	// awayAfter is how long a member is off before that is written down: many are off for
-	// minutes, and each change is a write on a small card.
+	// awayAfter is how long a member must be offline before its absence is recorded. Many members
+	// are offline for only minutes, and each change costs a write to flash storage.
 	awayAfter = time.Hour
 )
 
-// An absence is that of one member. Days count since 1970.
+// An absence records that one member is offline. Days are counted from the Unix epoch.
 type absence struct {
 	Member member.Index `json:"member"`
-	Joined uint64       `json:"joined"` // its JoinedAt: the place may be another's by now
-	Since  int64        `json:"since"`  // the first day on which it was missed
-	Last   int64        `json:"last"`   // the last one that was counted
-	Looks  int          `json:"looks"`  // on how many days, silentLooks at most
+	Joined uint64       `json:"joined"` // the member's JoinedAt, because its index may be reused
+	Since  int64        `json:"since"`  // the first day on which it was observed offline
+	Last   int64        `json:"last"`   // the last day that was counted
+	Looks  int          `json:"looks"`  // days on which it was observed offline, at most longOfflineObservations
 }
 
-// Absences remembers over restarts which members are away, and since when.
+// Absences records which members are offline and since when. It persists across restarts.
 type Absences struct {
-	path string // empty is in memory only
+	path string // if empty, nothing is saved
 
-	mu    sync.Mutex // guards what is below; never held across I/O
+	mu    sync.Mutex // guards the fields below; never held across I/O
 	of    map[member.Index]absence
 	dirty bool
 }
 
-// Open reads what an earlier run has written.
+// Open loads the absences that an earlier run saved at path.
 func (a *Absences) Open(path string) error {
 	list, _, err := statedir.Load[[]absence](path)
 	a.path, a.of = path, map[member.Index]absence{}
@@ -52,8 +53,9 @@ func (a *Absences) Open(path string) error {
 	return err
 }
 
-// Observe notes who is away on the day of now. there is what gossip has heard since this node
-// began: one that it has not heard is away since then. Who hears nobody learns nothing.
+// Observe records which members are offline on the day of now. there is the gossip state, and began
+// is the start time of this node. A member that is unknown to gossip counts as offline since began.
+// Observe does nothing if no other member is alive.
 func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[member.Index]gossip.Member) {
 	if v.Roster == nil || !anyAlive(v, there) {
 		return
@@ -64,7 +66,7 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
 		one, known := a.of[m.Index]
-		if known && (one.Joined != m.JoinedAt || day < one.Since) { // another's, or of a wrong clock
+		if known && (one.Joined != m.JoinedAt || day < one.Since) { // the index was reused, or the clock was wrong
 			delete(a.of, m.Index)
 			known, a.dirty = false, true
 		}
@@ -90,7 +92,7 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 	}
 }
 
-// note needs the mutex.
+// note stores an absence. The caller must hold a.mu.
 func (a *Absences) note(one absence) {
 	if a.of == nil {
 		a.of = map[member.Index]absence{}
@@ -98,7 +100,7 @@ func (a *Absences) note(one absence) {
 	a.of[one.Member], a.dirty = one, true
 }
 
-// LongOffline are the members that were not heard of for silentDays.
+// LongOffline returns the members that have been offline for at least longOfflineDays.
 func (a *Absences) LongOffline(now time.Time) (out member.Set) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -110,7 +112,7 @@ func (a *Absences) LongOffline(now time.Time) (out member.Set) {
 	return out
 }
 
-// Save writes the absences down if they changed.
+// Save writes the absences to disk if they have changed.
 func (a *Absences) Save() error {
 	a.mu.Lock()
 	dirty := a.dirty

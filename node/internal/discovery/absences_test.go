@@ -13,13 +13,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A machine's memory of who is away outlives its restarts, and what its clock and its own
-// absence would say wrongly does not count.
+// Absences persist across restarts. A wrong clock, or the node's own time offline, does not make
+// another member count as long offline.
 func TestWhoWasNotHeardOfForAMonth(t *testing.T) {
 	const day = 24 * time.Hour
 	type look struct {
-		days  int    // after the look before
-		there string // who is alive, by index
+		days  int    // since the previous observation
+		there string // the indexes of the live members
 	}
 	several := func(n int, l look) (out []look) {
 		for range n {
@@ -77,8 +77,8 @@ func TestWhoWasNotHeardOfForAMonth(t *testing.T) {
 	}
 }
 
-// Who is off for minutes is not written down, nor is somebody else's absence that of a member
-// which has the place now.
+// A short absence is not recorded, and a member does not inherit the absence of the previous owner
+// of its index.
 func TestAnAbsenceIsThatOfOneMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &verified.View{Roster: &member.Roster{Members: []member.Member{{Index: 0}, {Index: 1, JoinedAt: 1}, {Index: 2}}}}

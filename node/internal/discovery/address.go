@@ -15,16 +15,16 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// loopbackHost is where a machine without a network reaches itself: what is installed runs,
-// and people on it are answered.
+// loopbackHost is the address of a machine without a network. Such a machine still runs its
+// installed programs and serves local users.
 const loopbackHost = "127.0.0.1"
 
-// addressDebounce is how long a change of addresses may take: a renewed lease takes the
-// old address away before the same one comes back.
+// addressDebounce is how long to wait for address changes to settle. A DHCP renewal can remove an
+// address before it adds the same one again.
 const addressDebounce = time.Second
 
-// Self is this node's own address; ok is false while the machine has none that others
-// could reach.
+// Self returns this node's own address. ok is false while the machine has no address that other
+// members could reach.
 func (ds *Service) Self(v *verified.View) (a join.Address, ok bool) {
 	a = join.Address{
 		Member: v.Self, Host: loopbackHost, Gossip: uint16(network.PortOf(ds.Ports.Streams.Addr())),
@@ -37,7 +37,7 @@ func (ds *Service) Self(v *verified.View) (a join.Address, ok bool) {
 	return a, false
 }
 
-// fixedHost is the address that the configuration names, or empty.
+// fixedHost returns the address that the configuration sets, or "".
 func (ds *Service) fixedHost() string {
 	if ds.Advertise != "" {
 		return ds.Advertise
@@ -50,14 +50,14 @@ func (ds *Service) fixedHost() string {
 	return ""
 }
 
-// locate finds the address that others reach this node at, and reports whether it is
-// another one than before.
+// locate selects the address at which other members reach this node, and reports whether it has
+// changed.
 func (ds *Service) locate() bool {
 	host := ds.fixedHost()
 	if host == "" {
 		old, _ := netip.ParseAddr(ds.Host())
 		own, seen := ds.ownAddresses(), ds.seenAt()
-		if seen[old] > 0 && slices.Contains(own, old) { // routes need not be asked, a socket for each
+		if seen[old] > 0 && slices.Contains(own, old) { // skip the route lookups, which cost a socket each
 			return false
 		}
 		if at := chooseAddress(old, own, seen, ds.routedBy()); at.IsValid() {
@@ -65,7 +65,7 @@ func (ds *Service) locate() bool {
 		}
 	}
 	if host == "" || host == ds.Host() {
-		return false // without any the last one stays: it may come back
+		return false // without an address, keep the last one: it may return
 	}
 	ds.host.Store(&host)
 	return true
@@ -78,13 +78,13 @@ func (ds *Service) Host() string {
 	return ""
 }
 
-// chooseAddress picks one of this machine's own addresses, which come likeliest first.
-// That counts at which members are connected (seen), and else that by which the way
-// leads to those whose address is known (routed); the old one stays where others are not
-// better. It returns the zero Addr if there is none.
+// chooseAddress selects one of this machine's addresses. own lists them, most likely first. It
+// prefers the address to which most members are connected (seen), and then the source address of
+// most routes to known members (routed). It keeps the old address unless only others qualify. It
+// returns the zero Addr if there is no address.
 func chooseAddress(old netip.Addr, own []netip.Addr, seen, routed map[netip.Addr]int) netip.Addr {
 	candidates := slices.Clone(own)
-	if lo := netip.MustParseAddr(loopbackHost); seen[lo]+routed[lo] > 0 { // members on this very machine
+	if lo := netip.MustParseAddr(loopbackHost); seen[lo]+routed[lo] > 0 { // there are members on this machine
 		candidates = append(candidates, lo)
 	}
 	if i := slices.Index(candidates, old); i > 0 {
@@ -110,7 +110,7 @@ func chooseAddress(old netip.Addr, own []netip.Addr, seen, routed map[netip.Addr
 	return candidates[0]
 }
 
-// ownAddresses are this machine's, if the network tells.
+// ownAddresses returns this machine's addresses, or nil if the network cannot list them.
 func (ds *Service) ownAddresses() []netip.Addr {
 	m, ok := ds.Network.(network.MobileNetwork)
 	if !ok {
@@ -123,7 +123,7 @@ func (ds *Service) ownAddresses() []netip.Addr {
 	return own
 }
 
-// seenAt counts members by the address of this machine that they are connected to.
+// seenAt counts the connected members by the local address of their connections.
 func (ds *Service) seenAt() map[netip.Addr]int {
 	out := ds.RPC.Bulk.Ends()
 	for a, count := range ds.RPC.Control.Ends() {
@@ -132,11 +132,11 @@ func (ds *Service) seenAt() map[netip.Addr]int {
 	return out
 }
 
-// maxRoutes bounds for how many members the way is asked for.
+// maxRoutes limits the number of route lookups.
 const maxRoutes = 32
 
-// routedBy counts known members, and the places where the operator's node was, by the
-// address of this machine from which the way leads there.
+// routedBy counts the known addresses of members and of the operator node by the local source
+// address of the route to them.
 func (ds *Service) routedBy() map[netip.Addr]int {
 	to := slices.Clone(ds.Cluster.Membership.Addrs)
 	for _, a := range ds.Book.upTo(maxRoutes) {
@@ -145,7 +145,7 @@ func (ds *Service) routedBy() map[netip.Addr]int {
 	out := map[netip.Addr]int{}
 	for _, addr := range to[:min(len(to), maxRoutes)] {
 		if _, err := netip.ParseAddrPort(addr); err != nil {
-			continue // a name: to look it up may take long
+			continue // a host name, whose lookup may be slow
 		}
 		if host, err := ds.Network.Host(addr); err == nil {
 			if at, err := netip.ParseAddr(host); err == nil {
@@ -156,12 +156,12 @@ func (ds *Service) routedBy() map[netip.Addr]int {
 	return out
 }
 
-// maxInviteAddresses bounds the addresses of an invite: each that nobody answers at
-// costs a robot that joins some seconds.
+// maxInviteAddresses limits the addresses in an invite. Each unreachable address delays a joining
+// robot by a few seconds.
 const maxInviteAddresses = 6
 
-// InviteAddresses are where robots may reach this node to join: first where others do,
-// then by its other cards.
+// InviteAddresses returns the addresses at which robots can reach this node to join: the advertised
+// address first, then those of its other interfaces.
 func (ds *Service) InviteAddresses(v *verified.View) []string {
 	self, ok := ds.Self(v)
 	if !ok {
@@ -182,7 +182,7 @@ func (ds *Service) InviteAddresses(v *verified.View) []string {
 	return out
 }
 
-// WatchInterfaces wakes keepAddress when the machine's addresses change.
+// WatchInterfaces wakes AnnounceAddress when the machine's addresses change.
 func (ds *Service) WatchInterfaces(ctx context.Context) error {
 	if m, ok := ds.Network.(network.MobileNetwork); ok && ds.fixedHost() == "" {
 		m.WatchAddresses(ctx, ds.RecheckAddress)
@@ -190,13 +190,13 @@ func (ds *Service) WatchInterfaces(ctx context.Context) error {
 	return nil
 }
 
-// RecheckAddress has keepAddress look whether others reach this node elsewhere.
+// RecheckAddress makes AnnounceAddress check whether this node's address has changed.
 func (ds *Service) RecheckAddress() { async.Signal(ds.recheck) }
 
-// AnnounceAddress tells the others when they reach this node at another address, and closes
-// connections that ended at one which has gone.
+// AnnounceAddress announces each change of this node's address in gossip, and closes the
+// connections of addresses that the machine has lost.
 func (ds *Service) AnnounceAddress(ctx context.Context) error {
-	tick := time.NewTicker(ds.Cluster.Timing.Pull) // who comes by another way than was thought shows it
+	tick := time.NewTicker(ds.Cluster.Timing.Pull) // incoming connections may reveal a better address
 	defer tick.Stop()
 	for {
 		select {
@@ -224,8 +224,8 @@ func (ds *Service) AnnounceAddress(ctx context.Context) error {
 	}
 }
 
-// closeStaleConnections closes connections that end at an address which this machine no longer has.
-// Without any address they are left alone: the link may come back with the same one.
+// closeStaleConnections closes the connections whose local address this machine has lost. It keeps
+// them if the machine has no address at all, because the link may return with the same one.
 func (ds *Service) closeStaleConnections() {
 	own := ds.ownAddresses()
 	if len(own) == 0 {

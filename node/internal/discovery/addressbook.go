@@ -19,17 +19,18 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// AddressBook remembers where members were last heard. It is a hint: a peer that answers
-// at an address must still prove its key.
+// AddressBook stores the last known address of each member. An address is only a hint: the peer at
+// that address must still prove its key.
 type AddressBook struct {
 	path string
 
-	mu    sync.Mutex     // guards what is below; never held across I/O
+	mu    sync.Mutex     // guards the fields below; never held across I/O
 	addrs []join.Address // ordered by member
 	dirty bool
 }
 
-// OpenAddressBook returns a book also with an error: then it is empty.
+// OpenAddressBook loads the address book at path. After an error it still returns a usable, empty
+// book.
 func OpenAddressBook(path string) (*AddressBook, error) {
 	list, _, err := statedir.Load[[]join.Address](path)
 	b := &AddressBook{path: path}
@@ -39,13 +40,13 @@ func OpenAddressBook(path string) (*AddressBook, error) {
 	return b, err
 }
 
-// Learn records an address. first keeps one that is known already.
+// Learn records an address. If first is true, it does not replace a known address.
 func (b *AddressBook) Learn(a join.Address, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at, known := b.find(a.Member)
 	if known && !first && b.addrs[at] == a {
-		b.addrs[at] = a // now the very string that gossip has, which compares without being read
+		b.addrs[at] = a // share gossip's string, so that later comparisons only compare pointers
 		return
 	}
 	if known && first || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
@@ -55,7 +56,8 @@ func (b *AddressBook) Learn(a join.Address, first bool) {
 	b.dirty = true
 }
 
-// find returns where a member's address is, or belongs. It needs mu, and so does put.
+// find returns the position of a member's address, or the position at which to insert it. Callers
+// of find and put must hold b.mu.
 func (b *AddressBook) find(i member.Index) (at int, known bool) {
 	return sort.Find(len(b.addrs), func(k int) int { return int(i) - int(b.addrs[k].Member) })
 }
@@ -78,17 +80,17 @@ func (b *AddressBook) Lookup(i member.Index) (join.Address, bool) {
 	return join.Address{}, false
 }
 
-// All lists the addresses by member.
+// All returns a copy of the addresses, sorted by member.
 func (b *AddressBook) All() []join.Address { return b.upTo(member.MaxMembers) }
 
-// upTo lists the first n of all.
+// upTo returns a copy of the first n addresses.
 func (b *AddressBook) upTo(n int) []join.Address {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]join.Address{}, b.addrs[:min(n, len(b.addrs))]...)
 }
 
-// Save writes the book down if it changed.
+// Save writes the book to disk if it has changed.
 func (b *AddressBook) Save() error {
 	b.mu.Lock()
 	dirty := b.dirty
@@ -100,14 +102,15 @@ func (b *AddressBook) Save() error {
 	return statedir.Save(b.path, b.All())
 }
 
-// largeSwarmScanInterval is the least time between two looks at who is there, in a large swarm.
+// largeSwarmScanInterval is the minimum time between two scans of the gossip members in a large
+// swarm.
 const largeSwarmScanInterval = time.Second
 
-// TrackMembers is the goroutine that fills the book from gossip and writes it down, and who is away.
+// TrackMembers updates the address book and the absences from gossip, and saves them periodically.
 func (ds *Service) TrackMembers(ctx context.Context) error {
 	tick := time.NewTicker(ds.Cluster.Timing.SaveAddresses)
 	defer tick.Stop()
-	var seen []gossip.Member // most are as they were: a swarm changes one by one
+	var seen []gossip.Member // the previous scan; most members are unchanged
 	for {
 		select {
 		case <-ctx.Done():
@@ -124,7 +127,7 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 			}
 			seen = members
 			ds.History.NotifyChange()
-			if len(members) > cluster.LargeSwarm { // they come by the dozen, and each look is at all
+			if len(members) > cluster.LargeSwarm { // changes come in bursts, and each scan covers all members
 				select {
 				case <-time.After(largeSwarmScanInterval):
 				case <-ctx.Done():
@@ -143,9 +146,9 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 	}
 }
 
-// Resolve finds the bulk or control addresses of a member by key: the one that it tells, and
-// those from which it is connected. A member with two cards tells one, and the way there may
-// be cut while the other serves.
+// Resolve returns a member's bulk or control addresses: the one that it advertises, and those from
+// which it is connected. A member with two interfaces advertises only one, which may be unreachable
+// while the other works.
 func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 	k := ds.Cluster.Keeper
 	if k == nil {

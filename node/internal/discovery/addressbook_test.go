@@ -20,7 +20,7 @@ func TestAddressBookHasEachMemberOnceAndInOrder(t *testing.T) {
 	}
 	b.Learn(at(2, there), false)
 	b.Learn(at(7, there), true)
-	clear(b.All()) // it is the caller's
+	clear(b.All()) // All returns a copy
 	require.NoError(t, b.Save())
 
 	b, err = OpenAddressBook(b.path)

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// cloneFor is how long two machines under one name stay a warning after they were
-// last found; gossip finds them again and again.
+// cloneFor is how long the warning about a cloned member lasts after the last conflict. Gossip
+// reports a lasting conflict repeatedly.
 const cloneFor = 10 * time.Minute
 
-// maxClones bounds the conflicts remembered; the oldest go first.
+// maxClones limits the stored conflicts. At the limit, the oldest is dropped.
 const maxClones = 16
 
-// Clones remembers members that run twice.
+// Clones records members whose identity is in use on two machines.
 type Clones struct {
 	mu  sync.Mutex // guards all; never held across I/O
 	all []clone
@@ -29,7 +29,7 @@ type clone struct {
 	at time.Time
 }
 
-// add remembers a conflict and reports whether it was not known.
+// add stores a conflict and reports whether it is new.
 func (c *Clones) add(x gossip.Conflict) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,7 +43,7 @@ func (c *Clones) add(x gossip.Conflict) bool {
 	return news
 }
 
-// Recent are the conflicts found lately.
+// Recent returns the conflicts of the last cloneWarningTime.
 func (c *Clones) Recent() []gossip.Conflict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +55,7 @@ func (c *Clones) Recent() []gossip.Conflict {
 	return out
 }
 
-// WatchClones notes members that run twice.
+// WatchClones records and logs the identity conflicts that gossip detects.
 func (ds *Service) WatchClones(ctx context.Context) error {
 	for {
 		select {

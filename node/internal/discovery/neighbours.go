@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/node/internal/network"
 )
 
-// nearEvery: every so many rounds of rejoining, a node that is not alone looks for those
-// it misses near it, too: two halves of a swarm may have moved to another network.
+// nearEvery makes every nth rejoin round search the local network for missing members, even if this
+// node has peers. Two halves of a swarm may have moved to another network.
 const nearEvery = 8
 
-// local is the network if others can be found on it; nil for one that is this machine
-// alone, where a question would disturb everybody else.
+// local returns the network if it supports local discovery, or nil. It also returns nil for a node
+// that is bound to loopback, whose queries would only disturb other machines.
 func (ds *Service) local() network.LocalNetwork {
 	l, ok := ds.Network.(network.LocalNetwork)
 	if ip := net.ParseIP(ds.fixedHost()); !ok || (ip != nil && ip.IsLoopback()) {
@@ -26,7 +26,8 @@ func (ds *Service) local() network.LocalNetwork {
 	return l
 }
 
-// Neighbours are who near this machine shows itself as of the swarm.
+// Neighbours returns a sample of the machines on the local network that advertise themselves as
+// members of swarm.
 func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neighbour {
 	l := ds.local()
 	if l == nil {
@@ -39,11 +40,12 @@ func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neigh
 	return someOf(found)
 }
 
-// maxNear is how many of those near this machine are asked at a time: where a thousand stand in a
-// hall and each asked all others, nobody would get an answer.
+// maxNear limits how many neighbours are contacted at a time. If a thousand robots in a hall each
+// contacted all the others, none would get a response.
 const maxNear = 8
 
-// someOf are the node that founded the swarm, which lets robots in, and others by chance.
+// someOf returns at most maxNeighbours neighbours: the founder first, because it admits robots, and
+// then random others.
 func someOf(near []network.Neighbour) []network.Neighbour {
 	near = slices.Clone(near)
 	rand.Shuffle(len(near), func(i, j int) { near[i], near[j] = near[j], near[i] })
@@ -53,7 +55,7 @@ func someOf(near []network.Neighbour) []network.Neighbour {
 	return near[:min(len(near), maxNear)]
 }
 
-// AdvertiseNearby lets those near this machine find it.
+// AdvertiseNearby advertises this node on the local network.
 func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 	if l := ds.local(); l != nil {
 		v := ds.Cluster.View()
@@ -63,14 +65,15 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 	return nil
 }
 
-// gossipSeeds are where members were last heard, where the invite says that the operator's node
-// is, and, for who is alone or now and then, who is found nearby.
+// gossipSeeds returns the addresses that gossip tries in order to rejoin: those in the address
+// book, and the operator node's addresses from the invite. If members are missing, it adds
+// neighbours on the local network: always when this node is alone, and otherwise occasionally.
 func (ds *Service) gossipSeeds(ctx context.Context) []string {
 	var out []string
 	v := ds.Cluster.View()
 	operator := v.Member(ds.Cluster.Membership.Operator)
 	for _, a := range ds.Book.All() {
-		if m, ok := ds.Cluster.Gossip.Lookup(a.Member); !ok || m.Host != a.Host || m.Port != a.Gossip { // else gossip has it
+		if m, ok := ds.Cluster.Gossip.Lookup(a.Member); !ok || m.Host != a.Host || m.Port != a.Gossip { // otherwise gossip knows it
 			out = append(out, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Gossip))))
 		}
 		if operator == nil || a.Member != operator.Index {

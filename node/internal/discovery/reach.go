@@ -14,19 +14,20 @@ import (
 	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
-// gossipPort is where members listen for gossip unless told otherwise.
+// gossipPort is the default gossip port.
 const gossipPort = 7946
 
-// Reached is what came of asking at an address.
+// Reached is the result of contacting a member at a given address.
 type Reached struct {
 	Schema  string `json:"schema"`
 	Address string `json:"address"`
-	Alive   int    `json:"alive"` // members within reach now, this one included
+	Alive   int    `json:"alive"` // the number of reachable members, including this one
 	Text    string `json:"text"`
 }
 
-// Reach asks the member at a host, or host:port of its gossip, who is there. One is enough
-// to find everybody. Errors wrap ErrNotReady, ErrRequest or ErrNobodyThere.
+// Reach joins the gossip through the member at address, which is a host, or a host and its gossip
+// port. One member is enough to find all others. Errors wrap model.ErrNotReady, model.ErrRequest or
+// model.ErrNobodyThere.
 func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) {
 	if !ds.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -35,7 +36,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
 	}
-	met := make(chan error, 1) // gossip has a limit of its own and takes no context
+	met := make(chan error, 1) // Meet has its own timeout and takes no context
 	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
 	select {
 	case err = <-met:
@@ -48,13 +49,13 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if err != nil {
 		return nil, err
 	}
-	ds.RecheckAddress() // the way there may leave from another address
+	ds.RecheckAddress() // the route to that member may use another source address
 	r := &Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
 	r.Text = fmt.Sprintf("%s answers; %d members are within reach now", at, r.Alive)
 	return r, nil
 }
 
-// lookUp reads what a person typed: a name or an address, with or without a port.
+// lookUp resolves a host name or an IP address, with an optional port.
 func lookUp(ctx context.Context, address string) (netip.AddrPort, error) {
 	host, port := strings.Trim(address, "[]"), uint16(gossipPort)
 	if h, p, err := net.SplitHostPort(address); err == nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Want asks members for a document in the background, so that a check that lacks it
-// passes the next time. Several wants for one document are one. It is false if too many
-// are on the list.
+// Want requests a document in the background, so that a check that needs it can pass the next time.
+// Repeated requests for a document fetch it once. Want reports false if it has not queued the
+// request, for example because the queue is full.
 func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
 	if onlooker.Looks() {
 		return false
@@ -21,7 +21,7 @@ func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
 	select {
 	case df.wants <- wantedDocument{k, d}:
 		return true
-	default: // asked again at the next check
+	default: // the next check requests it again
 		return false
 	}
 }
@@ -31,7 +31,7 @@ type wantedDocument struct {
 	digest manifest.Digest
 }
 
-// FetchWanted fetches wanted documents, one after the other.
+// FetchWanted fetches the documents that Want has queued, one at a time.
 func (df *Fetcher) FetchWanted(ctx context.Context) error {
 	for {
 		select {
@@ -72,9 +72,9 @@ func (df *Fetcher) ExpectImage(from envelope.Key, image manifest.Digest) {
 	}
 }
 
-// PrefetchManifests follows the hints of expectImage. It asks only the sender of a hint, because
-// the release may not have been imported anywhere yet. A manifest is stored under its digest and
-// has no effect until a signed release names it.
+// PrefetchManifests follows the hints of ExpectImage. It requests a manifest only from the sender
+// of the hint, because the release may not have been imported anywhere else yet. A manifest is
+// stored under its digest and has no effect until a signed release names it.
 func (df *Fetcher) PrefetchManifests(ctx context.Context) error {
 	for {
 		select {

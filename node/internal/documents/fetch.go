@@ -55,15 +55,17 @@ func (df *Fetcher) Protocols() []rpc.Protocol {
 }
 
 const (
-	// askMost is how many members are asked at all before the caller must try again,
-	// which then asks others: their order is partly chance.
+	// askMost limits the members that one fetch tries. Their order is partly random, so a retry
+	// reaches other members.
 	askMost = 32
-	// prefetchShare of the time for a call is waited for a manifest that is already on its way.
+	// prefetchShare sets how long Get waits for a manifest that is being prefetched: Timing.Call
+	// divided by this value.
 	prefetchShare = 4
 )
 
-// handleDocument hands a member one document. A voter that is getting it waits for it, but not for
-// another voter, who might be waiting for this one.
+// handleDocument responds with one document. In a large swarm, a voter that is still fetching the
+// document waits for it first. It does not wait if the requester is a voter, because the two might
+// be waiting for each other.
 func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeDocumentRequest(request)
 	if err != nil {
@@ -74,12 +76,12 @@ func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, reques
 	}
 	data, err := df.Cluster.Docs.Get(q.Kind, q.Digest)
 	if errors.Is(err, verified.ErrNoDocument) {
-		return nil, nil // an empty answer: not here
+		return nil, nil // an empty response means "not found"
 	}
 	return data, err
 }
 
-// handlePacked is answerDocument, packed.
+// handlePacked is like handleDocument, but compresses the response.
 func (df *Fetcher) handlePacked(ctx context.Context, from envelope.Key, request []byte) ([]byte, error) {
 	data, err := df.handleDocument(ctx, from, request)
 	if err != nil {
@@ -88,8 +90,9 @@ func (df *Fetcher) handlePacked(ctx context.Context, from envelope.Key, request 
 	return df.RPC.Packer.Pack(data)
 }
 
-// Query asks a member for a document of at most limit bytes; nothing is that it
-// has none. One that does not know how to pack is asked for it as it is.
+// Query requests a document of at most limit bytes from a member. An empty result means that the
+// member does not have it. Query falls back to the uncompressed protocol if the member does not
+// support compression.
 func (df *Fetcher) Query(ctx context.Context, to envelope.Key, request []byte, limit int) ([]byte, error) {
 	answer, err := df.RPC.Bulk.Query(ctx, to, join.PackedDocumentProtocol, request, join.MaxPackedBytes(limit))
 	if errors.Is(err, p2p.ErrRefused) {
@@ -101,8 +104,8 @@ func (df *Fetcher) Query(ctx context.Context, to envelope.Key, request []byte, l
 	return df.RPC.Packer.Unpack(answer, limit)
 }
 
-// Get returns a document from here, or from the first member that has it. It
-// is what the digest names, but not otherwise verified.
+// Get returns a document from local storage, or from the first member that has it. The document
+// matches the digest, but is not otherwise verified.
 func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
 	if data, err := df.Cluster.Docs.Get(k, d); err == nil {
 		return data, nil
@@ -129,7 +132,7 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 	return nil, fmt.Errorf("%w: %s %s, and %d members asked did not have it: %w", verified.ErrNoDocument, k, d.Short(), len(from), err)
 }
 
-// Manifest returns the manifest with this digest, from here or from others.
+// Manifest returns the manifest with digest d, and fetches it if necessary.
 func (df *Fetcher) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
 	data, err := df.Get(ctx, join.ManifestDocument, d)
 	if err != nil {
@@ -138,9 +141,9 @@ func (df *Fetcher) Manifest(ctx context.Context, d manifest.Digest) (*manifest.M
 	return manifest.Decode(data)
 }
 
-// Sources lists whom to ask for a document. In a large swarm the voters come before the
-// operators, robot by robot another one: they have it or are getting it, and
-// the operator's node alone would be asked by all at once.
+// Sources lists the members to request a document from. In a large swarm the voters come before the
+// operators, and each robot starts at a different voter. The voters have the document or are
+// fetching it, and the operator node would otherwise receive all requests at once.
 func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 	all := df.Cluster.Candidates()
 	if !df.Cluster.IsLarge(v) || v.Electorate == nil || v.IsVoter() {
@@ -149,7 +152,7 @@ func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 	var first []envelope.Key
 	voters := v.Electorate.Voters
 	for i := range voters {
-		if to := voters[(int(v.Self)+i)%len(voters)]; slices.Contains(all, to.Key) { // it is there
+		if to := voters[(int(v.Self)+i)%len(voters)]; slices.Contains(all, to.Key) { // the voter may be online
 			first = append(first, to.Key)
 		}
 	}
@@ -198,7 +201,8 @@ func (df *Fetcher) StoreRolloutDocuments(v *verified.View, release, plan []byte)
 	return err
 }
 
-// Release returns a release that the owner has signed, from here or from others.
+// Release returns a release, verified against the trust metadata. It fetches the release if
+// necessary.
 func (df *Fetcher) Release(ctx context.Context, v *verified.View, ref manifest.Ref) (*manifest.Release, error) {
 	doc, err := df.Get(ctx, join.ReleaseDocument, ref.Digest)
 	if err != nil {
@@ -214,6 +218,6 @@ func (df *Fetcher) Plan(ctx context.Context, v *verified.View, d manifest.Digest
 		return nil, err
 	}
 	p, _, err := rollout.OpenPlan(doc, v.Swarm, v.Roles().Plan)
-	df.OnPlan() // it may have come just now
+	df.OnPlan() // the plan may have just arrived
 	return p, err
 }

@@ -30,7 +30,7 @@ func TestDocumentThatIsComingIsWaitedFor(t *testing.T) {
 		}
 		end := c.begin(manifest.Digest{1})
 		require.Zero(t, waited(manifest.Digest{2}))
-		c.begin(manifest.Digest{1})() // somebody else here has given up
+		c.begin(manifest.Digest{1})() // a second fetch of the same document ends
 		require.Equal(t, 3*time.Second, waited(manifest.Digest{1}))
 		time.AfterFunc(time.Second, end)
 		require.Equal(t, time.Second, waited(manifest.Digest{1}))
@@ -38,12 +38,12 @@ func TestDocumentThatIsComingIsWaitedFor(t *testing.T) {
 	})
 }
 
-// A member that answers with another document than was asked for, or with more than any
-// can have, is named, and the answer is not kept. This test uses a real socket.
+// A member that responds with a wrong or oversized document is reported, and its response is
+// discarded. This test uses a real socket.
 func TestAWrongDocumentIsBlamed(t *testing.T) {
 	most := join.ReleaseDocument.Limit()
 	for protocol, answers := range map[string][][]byte{
-		join.DocumentProtocol: { // of a member that cannot pack
+		join.DocumentProtocol: { // a member without compression
 			[]byte("not what was asked for"), make([]byte, most+1),
 		},
 		join.PackedDocumentProtocol: {
@@ -54,7 +54,8 @@ func TestAWrongDocumentIsBlamed(t *testing.T) {
 	}
 }
 
-// blamed has a member answer with nothing and then with these, over a protocol.
+// blamed runs a member that sends an empty response and then each wrong response, and checks the
+// recorded faults.
 func blamed(t *testing.T, protocol string, wrong [][]byte) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -75,7 +76,7 @@ func blamed(t *testing.T, protocol string, wrong [][]byte) {
 	}
 	defer func() { stop(); wg.Wait() }()
 	want := []string{"", "sent something else than the release", "answered with more than a release may have", "sent a release that does not unpack"}
-	for i, answer := range slices.Insert(wrong, 0, nil) { // at first it has none
+	for i, answer := range slices.Insert(wrong, 0, nil) { // first, the member does not have the document
 		answers <- answer
 		_, err := n.Request(ctx, liar.Key(), join.ReleaseDocument, manifest.Sum([]byte("1.0")), []byte("q"))
 		require.Error(t, err)

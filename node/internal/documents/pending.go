@@ -8,15 +8,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// pendingDocuments are those that this node is asking others for. All robots want a release's manifest
-// in the same moment, the voters among them: a voter that said "not here" would send its share
-// of the swarm to the operator's node. The zero value is ready, and safe for concurrent use.
+// pendingDocuments tracks the documents that this node is fetching. All robots, including the
+// voters, need a release's manifest at the same moment. A voter that responded "not found" would
+// send its share of the swarm to the operator node. The zero value is ready to use, and it is safe
+// for concurrent use.
 type pendingDocuments struct {
 	mu   sync.Mutex
-	over map[manifest.Digest]chan struct{} // closed when the first who asks for it has returned
+	over map[manifest.Digest]chan struct{} // closed when the first fetch of the document returns
 }
 
-// begin notes that a document is asked for, until end is called.
+// begin marks a document as being fetched until end is called.
 func (c *pendingDocuments) begin(d manifest.Digest) (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -36,7 +37,7 @@ func (c *pendingDocuments) begin(d manifest.Digest) (end func()) {
 	}
 }
 
-// await returns when a document is no longer asked for, and after most at the latest.
+// await waits until a document is not being fetched, but for no longer than most.
 func (c *pendingDocuments) await(ctx context.Context, d manifest.Digest, most time.Duration) {
 	c.mu.Lock()
 	over := c.over[d]

@@ -20,14 +20,14 @@ import (
 // AnnounceViews passes each new view on to gossip, and requests the documents that it names.
 func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 	var announced order.Pointer
-	var genesis manifest.Digest // of announced
+	var genesis manifest.Digest // the genesis of the announced order
 	var ring [][]byte
 	again := time.NewTicker(sy.Cluster.Timing.Pull) // a named document may not have been found
 	defer again.Stop()
 	for {
 		v := sy.Cluster.View()
 		if at := v.Pointer(); v.Order != nil && (announced.Before(at) || genesis != v.GenesisRef) {
-			if !announced.Before(at) { // a start by a key that was taken out is given up
+			if !announced.Before(at) { // abandon a generation that was bootstrapped with a revoked key
 				sy.Cluster.Gossip.Retract()
 			}
 			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Order.Digest()})
@@ -79,7 +79,7 @@ func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 }
 
 // pullPointer pulls an announced order unless this node has it. Gossip repeats a member's
-// announcement only after a long time, so a pull that meets a fade is retried here.
+// announcement only after a long time, so a pull that fails during a link outage is retried here.
 func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	v := sy.Cluster.View()
 	since, key := v.Pointer(), v.KeyOf(h.From)
@@ -96,11 +96,11 @@ func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	}
 }
 
-// PullPeriodically pulls from some member now and then, in case an announcement was missed.
+// PullPeriodically pulls from a member at regular intervals, in case an announcement was missed.
 func (sy *Syncer) PullPeriodically(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	newcomer := sy.newcomer // nil while the timer is set for one
+	newcomer := sy.newcomer // nil while a pull for a newcomer is scheduled
 	for {
 		select {
 		case <-ctx.Done():

@@ -34,25 +34,27 @@ func (fz *Freezes) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{{Name: haltProtocol, Urgent: true, MaxRequest: envelope.MaxBytes(envelope.Halt), Handler: fz.handleToken}}
 }
 
-// haltFanOut is how many members each member passes a new halt token on to. With 8,
-// all but one of 3,000 have it after some rounds, and meta brings it to that one.
+// haltFanOut is the number of members to which each member forwards a new freeze token. With 8, all
+// but about one in 3,000 members have it after a few rounds. The rest get it with their next
+// metadata pull.
 const haltFanOut = 8
 
-// A Halting is what giving out a halt token did.
+// A Halting is the result of distributing a freeze token.
 type Halting struct {
 	Schema  string   `json:"schema"`
 	Halted  bool     `json:"halted"`
 	Counter uint64   `json:"counter"`
-	Told    []string `json:"told"`    // members that have it now
-	Unheard []string `json:"unheard"` // members that did not answer; others pass it on
-	// Apart are those of Told whose freeze service has answered; only daemon.Halt asks these.
+	Told    []string `json:"told"`    // members that have received the token
+	Unheard []string `json:"unheard"` // members that did not respond; other members forward it
+	// Apart lists the members in Told whose separate freeze service has responded. Only daemon.Halt
+	// contacts these services.
 	Apart []string `json:"apart,omitempty"`
 }
 
-// Halt takes a sealed halt token, one that halts or one that ends a halt, keeps it
-// and tells every member within reach, and returns who has it. Errors are those of
-// halt.Open, and halt.ErrOld if this node or a member that was told knows a newer token:
-// then a higher counter is needed, which the text names.
+// Halt stores a signed token that starts or ends a freeze, sends it to every reachable member, and
+// returns which members received it. It returns the errors of halt.Open, or halt.ErrOld if this
+// node or a recipient has a newer token. In that case the error states the counter that a new token
+// must exceed.
 func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	if !fz.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -95,9 +97,9 @@ func outdated(t *halt.Token, known uint64) error {
 	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
 }
 
-// newestHalt is the highest counter that this node knows after it has asked some of the
-// members that took a token. A member that knows a newer one takes the older without a word,
-// and this node may have come back to the others just now.
+// newestHalt pulls from a few recipients of a token and returns the highest freeze counter that
+// this node then knows. This is needed because a member with a newer token silently ignores an
+// older one, and this node may have only just reconnected to the swarm.
 func (fz *Freezes) newestHalt(ctx context.Context, told []envelope.Key) uint64 {
 	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
 	var g errgroup.Group
@@ -110,7 +112,7 @@ func (fz *Freezes) newestHalt(ctx context.Context, told []envelope.Key) uint64 {
 	return fz.Cluster.View().HaltCounter
 }
 
-// sendToken hands a token to peers and returns what came of each.
+// sendToken sends a token to peers and returns one result per peer.
 func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []byte) []error {
 	results := make([]error, len(peers))
 	var g errgroup.Group
@@ -127,7 +129,7 @@ func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []
 	return results
 }
 
-// Forward passes a token on that this node has just accepted, however it came.
+// Forward sends each token that this node accepts, from any source, to a few random members.
 func (fz *Freezes) Forward(ctx context.Context) error {
 	v := fz.Cluster.View()
 	known := v.HaltCounter
@@ -150,7 +152,7 @@ func (fz *Freezes) Forward(ctx context.Context) error {
 	}
 }
 
-// handleToken takes a halt token.
+// handleToken receives a freeze token.
 func (fz *Freezes) handleToken(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	return nil, fz.Cluster.Keeper.Offer(ctx, &join.MetaReply{Halt: request})
 }

@@ -11,16 +11,17 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// servicePollInterval is how often the node reads what the freeze service has heard.
+// servicePollInterval is how often the node reads the token that the freeze service has stored.
 const servicePollInterval = time.Second
 
-// serviceToken is the token of the freeze service, unless v has it; nil is none.
+// serviceToken returns the token that the freeze service has stored, or nil if there is none or v
+// already has it.
 func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
-	if v.Halted && v.HaltCounter == 0 { // its own is lost, and an older one would let any later clear count
+	if v.Halted && v.HaltCounter == 0 { // the node's token is lost; an older one would let any later unfreeze token count
 		return nil
 	}
 	sealed, err := freeze.StoredToken(fz.Cluster.Dir)
-	if err != nil { // the service says so, and asks others
+	if err != nil { // the service logs this itself and requests the token from other members
 		fz.Log.Debug("the freeze service's file is not read", "err", err)
 	}
 	if sealed == nil || bytes.Equal(sealed, v.SealedHalt) {
@@ -29,7 +30,7 @@ func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
 	return &join.MetaReply{Halt: sealed}
 }
 
-// SyncWithService takes that token, and returns the view after it.
+// SyncWithService adopts the freeze service's token and returns the resulting view.
 func (fz *Freezes) SyncWithService(ctx context.Context) *verified.View {
 	if r := fz.serviceToken(fz.Cluster.View()); r != nil {
 		if err := fz.Cluster.Keeper.Offer(ctx, r); err != nil {
@@ -39,7 +40,7 @@ func (fz *Freezes) SyncWithService(ctx context.Context) *verified.View {
 	return fz.Cluster.View()
 }
 
-// WatchService does so again and again.
+// WatchService calls SyncWithService periodically.
 func (fz *Freezes) WatchService(ctx context.Context) error {
 	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
@@ -53,7 +54,8 @@ func (fz *Freezes) WatchService(ctx context.Context) error {
 	}
 }
 
-// RunHooks runs a component's hooks for each halt, where no freeze service does.
+// RunHooks runs a component's hooks for each freeze, unless a freeze service is running and does
+// so.
 func (fz *Freezes) RunHooks(ctx context.Context, component string, hooks install.Hooks) error {
 	var last uint64
 	for {

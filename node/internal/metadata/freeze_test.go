@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// What a service has left long ago says nothing of the halt that the disk has lost.
+// An old token of the freeze service must not replace a freeze token that the node's disk has lost.
 func TestALostHaltIsNotReplacedByAnOldToken(t *testing.T) {
 	n := &Freezes{Cluster: clustertest.State(t, &verified.View{}), Log: clustertest.Log}
 	body := make([]byte, 4096-32)

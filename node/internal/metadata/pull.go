@@ -39,7 +39,7 @@ type Config struct {
 type Syncer struct {
 	Config
 	Refusals Refusals
-	newcomer chan struct{} // gossip has named a member that the roster lacks; capacity 1
+	newcomer chan struct{} // signals that gossip has seen a member that is not in the roster; capacity 1
 }
 
 // NewSyncer returns a Syncer. The node runs its loops when it is ready.
@@ -53,10 +53,10 @@ func (sy *Syncer) Protocols() []rpc.Protocol {
 	}
 }
 
-// fewAddresses is how many addresses a member gets that has missed nothing.
+// fewAddresses is the number of addresses in a reply to a member that is up to date.
 const fewAddresses = 4
 
-// handlePull hands a member what it missed.
+// handlePull responds with the metadata that the requester lacks.
 func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeMetaRequest(request)
 	if err != nil {
@@ -80,7 +80,7 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 		r.GossipKeys, r.GossipKey = v.KeysFor(q.Gossip), v.GossipKey
 	}
 	most := join.MaxAddresses
-	if r.Roster == nil && r.Order == nil { // who keeps up hears of moves by gossip
+	if r.Roster == nil && r.Order == nil { // an up-to-date member learns address changes from gossip
 		most = fewAddresses
 	}
 	r.Addresses = sy.addresses(v, most)
@@ -106,7 +106,7 @@ func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
 	}
 }
 
-// addresses is where members are, so many at most, this node first.
+// addresses returns at most most member addresses: this node's first, then random others.
 func (sy *Syncer) addresses(v *verified.View, most int) []join.Address {
 	out := []join.Address{}
 	if self, ok := sy.Discovery.Self(v); ok {
@@ -123,14 +123,14 @@ func (sy *Syncer) addresses(v *verified.View, most int) []join.Address {
 	return out
 }
 
-// Pull asks one member what was missed, and keeps what proves itself. addr is
-// where to ask, or empty to look it up.
+// Pull requests missing metadata from one member and stores the parts that verify. If addr is
+// empty, the member's address is looked up.
 func (sy *Syncer) Pull(ctx context.Context, from envelope.Key, addr string) error {
 	return sy.pullSince(ctx, from, addr, sy.Cluster.View().Pointer())
 }
 
-// pullSince is pull for orders after the one at since: an earlier one than is known
-// asks for proof of what is known already.
+// pullSince is like Pull, but requests the orders after since. A pointer before the current one
+// requests proof of an order that this node already has.
 func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string, since order.Pointer) error {
 	v := sy.Cluster.View()
 	q := join.MetaRequest{Format: join.MetaFormat, Roster: v.RosterRef.Digest, Genesis: v.GenesisRef, Order: since, Halt: v.HaltCounter, Gossip: v.GossipKey}
@@ -156,8 +156,8 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 	err = sy.Cluster.Keeper.Offer(ctx, r)
 	for _, a := range r.Addresses {
 		if a.Member != v.Self {
-			// A member knows its own address best; what it says of others
-			// counts only if we know nothing.
+			// A member is the authority on its own address. Its addresses of other members only
+			// fill gaps.
 			m := sy.Cluster.View().Member(from)
 			sy.Discovery.Book.Learn(a, m == nil || a.Member != m.Index)
 		}
@@ -165,7 +165,8 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 	return err
 }
 
-// wantNamed asks for what the order names and this node does not have.
+// wantNamed requests the trust metadata and the roster that the order names, if this node lacks
+// them.
 func (sy *Syncer) wantNamed(v *verified.View) {
 	if v.Order == nil {
 		return
@@ -178,8 +179,8 @@ func (sy *Syncer) wantNamed(v *verified.View) {
 	}
 }
 
-// catchUp pulls from one member: one that gossip holds alive, or else one from
-// memory or from the invite.
+// catchUp pulls from one member. It prefers members that are online in gossip, and falls back to
+// the address book and then to the addresses from the invite.
 func (sy *Syncer) catchUp(ctx context.Context) {
 	v := sy.Cluster.View()
 	if v.Roster != nil && v.Roster.GossipKey > v.GossipKey && sy.findGossipKey(ctx, v) {
@@ -190,7 +191,7 @@ func (sy *Syncer) catchUp(ctx context.Context) {
 		return
 	}
 	for i, key := range slices.DeleteFunc(sy.Sources(v), func(k envelope.Key) bool { return k == usual }) {
-		if i == 2 || i == 1 && !usual.IsZero() { // two in all
+		if i == 2 || i == 1 && !usual.IsZero() { // at most two attempts in total
 			return
 		}
 		if sy.Pull(ctx, key, "") == nil || ctx.Err() != nil {
@@ -211,13 +212,14 @@ func (sy *Syncer) catchUp(ctx context.Context) {
 	}
 }
 
-// otherEvery: every so many times a robot of a large swarm asks another member what it missed,
-// or two that are wrong together would ask each other for ever.
+// otherEvery makes one in n pulls in a large swarm skip the usual source. Otherwise two outdated
+// robots could pull from each other forever.
 const otherEvery = 5
 
-// Sources lists whom to ask what was missed. A small swarm asks its operators first,
-// who have it first; so does a large swarm before the first order, which has all from them.
-// Later that would take all their air: each robot asks somebody near.
+// Sources lists the members to pull from. In a small swarm the operators come first, because they
+// have new metadata first. The same holds in a large swarm before the first order, when all
+// metadata comes from them. After that, the pulls would saturate the operators' links, so each
+// robot pulls from a nearby member.
 func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 	all := sy.Cluster.Candidates()
 	if !sy.Cluster.IsLarge(v) || v.Order == nil {
@@ -227,14 +229,14 @@ func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 		m := v.Member(k)
 		return m != nil && m.Role == member.Operator
 	}
-	for len(all) > 1 && isOperator(all[0]) { // they come first
+	for len(all) > 1 && isOperator(all[0]) { // Candidates lists operators first
 		all = all[1:]
 	}
 	return all
 }
 
-// UsualSource is whom a robot of a large swarm mostly asks before those: a near robot to which a connection
-// stands. The zero key is nobody.
+// UsualSource returns the member that a robot in a large swarm usually tries before Sources: a
+// nearby robot to which it is already connected. It returns the zero key if there is none.
 func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 	if !sy.Cluster.IsLarge(v) || v.Order == nil || rand.IntN(otherEvery) == 0 {
 		return envelope.Key{}
@@ -255,14 +257,17 @@ func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 	return cluster.ByRoundTrip(connected)[0]
 }
 
-// missingTries is how many missing members a node asks at once that misses most of the swarm.
+// missingTries is the number of offline members that a node tries per round when most of the swarm
+// appears offline.
 const missingTries = 3
 
-// pullFromMissing pulls from a member that gossip does not hold alive. It may be there all the
-// same: robots that were away together while the gossip key changed hear each other and nobody
-// else, and none of them knows better. Who misses most of the swarm is more likely away itself,
-// and always asks. Others do as often as members are missing: so a whole swarm asks its few
-// that are off once in a while, however large it is.
+// pullFromMissing pulls from a member that gossip considers offline. The member may still be
+// reachable: robots that were disconnected together during a gossip key rotation can gossip only
+// with each other, and none of them has the new key.
+//
+// A node to which most of the swarm appears offline is probably the isolated one, so it always
+// pulls. Other nodes pull with a probability equal to the share of offline members. Each offline
+// member thus gets only occasional requests, regardless of the swarm's size.
 func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	v, all := sy.Cluster.View(), sy.Discovery.Book.All()
 	var missing []envelope.Key
@@ -289,8 +294,8 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	}
 }
 
-// findGossipKey pulls from everybody whose address is known, operators first, until the
-// gossip key of the roster is here: those who have it look dead to gossip without it.
+// findGossipKey pulls from every member in the address book, operators first, until this node has a
+// newer gossip key. Without that key, the members that use it appear dead in gossip.
 func (sy *Syncer) findGossipKey(ctx context.Context, v *verified.View) bool {
 	all := sy.Discovery.Book.All()
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -311,10 +316,12 @@ func (sy *Syncer) findGossipKey(ctx context.Context, v *verified.View) bool {
 	return false
 }
 
-// AdmitGossip lets members of the roster into the gossip.
+// AdmitGossip reports whether gossip should accept a member, which requires that it is in the
+// roster.
 func (sy *Syncer) AdmitGossip(i member.Index, _ string) bool {
 	v := sy.Cluster.View()
-	// Before the first order nothing else tells of a newer roster. A large swarm's would be fetched too often.
+	// Before the first order, an unknown member is the only sign of a newer roster. Large swarms
+	// are excluded, because their roster would be fetched too often.
 	if v.Roster != nil && int(i) >= len(v.Roster.Members) && v.Order == nil && int(i) < sy.Cluster.LargeFrom {
 		async.Signal(sy.newcomer)
 	}

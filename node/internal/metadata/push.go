@@ -28,7 +28,7 @@ const (
 	maxOrderPushBytes = 64 << 10
 )
 
-// An OrderPush is the request of orderProtocol; the response is empty. The receiver verifies every
+// An OrderPush is the request of PushProtocol. The response is empty. The receiver verifies every
 // part as if it had pulled it.
 type OrderPush struct {
 	Format  uint         `cbor:"0,keyasint"`
@@ -40,10 +40,10 @@ type OrderPush struct {
 	Plan    []byte       `cbor:"6,keyasint"`
 }
 
-// PushOrders pushes what this node originates to all members that may be online.
+// PushOrders pushes the orders that this node originates to all members that may be online.
 func (sy *Syncer) PushOrders(ctx context.Context) error {
 	var pushes errgroup.Group
-	pushes.SetLimit(cluster.LargeSwarm) // beyond it, members follow the gossip
+	pushes.SetLimit(cluster.LargeSwarm) // members beyond the limit rely on gossip
 	for v := sy.Cluster.View(); ; {
 		select {
 		case <-ctx.Done():
@@ -76,7 +76,7 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 	}
 }
 
-// encodePush returns the push that this node owes for the step from before to v, or nil.
+// encodePush returns the push that this node must send for the change from before to v, or nil.
 func (sy *Syncer) encodePush(before, v *verified.View) (request []byte, err error) {
 	p := OrderPush{Format: PushFormat}
 	switch {
@@ -105,7 +105,7 @@ func (sy *Syncer) encodePush(before, v *verified.View) (request []byte, err erro
 	return request, nil
 }
 
-// opensBatch reports whether next lets robots update that before did not.
+// opensBatch reports whether next allows more robots to update than before.
 func opensBatch(before, next *order.Rollout) bool {
 	return before != nil && before.ID == next.ID && next.Opened.Count() > before.Opened.Count()
 }

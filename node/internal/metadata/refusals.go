@@ -9,14 +9,15 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Members tell nothing to whom they have revoked, not even that. But each build answers every member
-// that asks what it has missed: who proves its key and refuses takes this node for a stranger. That is
-// its word and no proof, so it makes a warning and changes nothing else.
-
-// Refusals remembers who has refused this node since anybody has answered it. Its zero value is ready.
+// Refusals records the members that have refused this node's pulls since the last successful pull.
+// The zero value is ready to use.
+//
+// Members send nothing to a revoked node, not even its revocation. But every build responds to the
+// pulls of every member, so an authenticated peer that refuses a pull does not consider this node a
+// member. That is no proof of a revocation, so it only causes a warning.
 type Refusals struct {
 	mu sync.Mutex
-	by []refuser // one for each member at most
+	by []refuser // at most one entry per member
 }
 
 type refuser struct {
@@ -24,7 +25,7 @@ type refuser struct {
 	first, last time.Time
 }
 
-// note takes how a member has answered.
+// note records the result of a pull from a member.
 func (t *Refusals) note(now time.Time, i member.Index, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,7 +42,8 @@ func (t *Refusals) note(now time.Time, i member.Index, err error) {
 	}
 }
 
-// Persistent are those who have kept refusing for so long: a node that starts refuses everybody for a moment.
+// Persistent returns the members that have kept refusing for at least d. Short refusals are normal,
+// because a starting node refuses all requests.
 func (t *Refusals) Persistent(d time.Duration) (out []member.Index) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -22,8 +22,8 @@ func TestARobotTellsOnceOfItsWatchTimeAndOnceOfItsHours(t *testing.T) {
 	require.Equal(t, []uint32{62, 202}, told)
 }
 
-// The limits of a plan count while it says where its rollout goes: not when that is over,
-// and not for what goes back.
+// A plan's limits apply while its rollout is running or held, but not after it has ended or during
+// a rollback.
 func TestWhenAPlanCounts(t *testing.T) {
 	for status, want := range map[order.Status]bool{
 		order.Running: true, order.Held: true, order.RollingOff: false, order.Finished: false, order.Reverted: false, order.Expired: false, order.Aborted: false,

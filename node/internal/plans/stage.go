@@ -7,14 +7,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// InOpenBatch reports whether the open batch lets this robot switch to a release.
+// InOpenBatch reports whether the open batch allows this robot to switch to a release.
 func InOpenBatch(v *verified.View, release manifest.Ref) bool {
 	r := v.Order.Rollout
 	return r != nil && r.Release.Digest == release.Digest && r.Open.Has(int(v.Self))
 }
 
-// CompletesSoak reports whether the healthy seconds after from, up to to, end the watch time of a gate, which
-// may be nil, or the share of its robot-hours that falls to one of so many robots.
+// CompletesSoak reports whether a robot whose healthy seconds rise from from to to thereby
+// completes the soak time of a gate, or its equal share of the gate's robot-hours. g may be nil.
 func CompletesSoak(g *rollout.Gate, robots int, from, to uint32) bool {
 	if g == nil {
 		return false
@@ -23,7 +23,7 @@ func CompletesSoak(g *rollout.Gate, robots int, from, to uint32) bool {
 	return passes(uint64(g.SoakSeconds)) || passes((g.ExposureSeconds+uint64(robots)-1)/uint64(robots))
 }
 
-// GateOf is the gate of the open stage, nil if that has none.
+// GateOf returns the gate of a stage, or nil if the stage has none.
 func GateOf(p *rollout.Plan, stage order.Stage) *rollout.Gate {
 	switch stage {
 	case order.Canary:

@@ -37,8 +37,8 @@ func (pt *Tracker) OpenPlans() (out []*rollout.Plan) {
 	return out
 }
 
-// OpenRollout is the rollout whose plan narrows transfers now, nil if none does. One that
-// takes itself back is none: what a robot needs to go back is never held up.
+// OpenRollout returns the rollout whose plan currently limits transfers, or nil. A rollout that is
+// rolling back does not count, so that the downloads for a rollback are never delayed.
 func OpenRollout(v *verified.View) *order.Rollout {
 	if v == nil || v.Order == nil || v.Order.Rollout == nil {
 		return nil
@@ -49,10 +49,10 @@ func OpenRollout(v *verified.View) *order.Rollout {
 	return nil
 }
 
-// RolloutFor is the open rollout that brings a release, nil if none does.
+// RolloutFor returns the open rollout of a release, or nil.
 func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
 	if r := OpenRollout(pt.Cluster.View()); r != nil && r.Release.Digest == release {
-		return r // it may be newer than what is remembered
+		return r // it may be newer than the tracked one
 	}
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
@@ -64,8 +64,9 @@ func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
 	return nil
 }
 
-// track keeps the rollouts that may be open: the one that the order shows, and those that earlier
-// ones showed, unless their releases are active, blocked or replaced since.
+// track updates the set of rollouts that may be open. It keeps the rollout of o, and those of
+// earlier orders whose releases have not become active, blocked or replaced. The caller must hold
+// pt.mu.
 func (pt *Tracker) track(o *order.Order) {
 	if o == nil {
 		return
@@ -86,7 +87,8 @@ func (pt *Tracker) track(o *order.Order) {
 	}
 }
 
-// ConcurrentViews are v as it would be if the order showed each of these rollouts.
+// ConcurrentViews returns a copy of v for each other open rollout, as if the order named that
+// rollout.
 func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	if v.Order == nil || v.Order.Rollout == nil {
 		return nil
@@ -104,14 +106,14 @@ func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	var out []*verified.View
 	for _, r := range open {
 		was, o, w := *r, *v.Order, *v
-		was.Open, o.Rollout, w.Order = nil, &was, &o // what it last was; nobody switches for it now
+		was.Open, o.Rollout, w.Order = nil, &was, &o // its last known state, but without an open batch
 		out = append(out, &w)
 	}
 	return out
 }
 
-// Plan is the plan of a rollout if it is here and signed as it should be, else nil:
-// explaining fetches nothing.
+// Plan returns the plan of a rollout, or nil if it is not stored locally or its signature is
+// invalid. Plan never fetches, so status queries can use it.
 func (pt *Tracker) Plan(v *verified.View, r *order.Rollout) *rollout.Plan {
 	if p := pt.Cache.Get(r.Plan); p != nil {
 		return p

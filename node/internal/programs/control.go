@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A ProgramRequest is a person's word on a component's program. A program that is a systemd
-// unit can be stopped and started with systemctl as well.
+// A ProgramRequest stops or starts a component's program. A program that is a systemd unit can also
+// be stopped and started with systemctl.
 type ProgramRequest struct {
-	Component string `json:"component"` // empty is the only one
+	Component string `json:"component"` // may be empty if there is only one component
 	Action    string `json:"action"`    // "stop" or "start"
 }
 
-// SetProgram stops a component's program, or starts it again. It returns when nothing of the
-// program runs, or when it is being started. A program that was stopped stays so, over
-// restarts of this process, until it is started or the machine is booted.
+// SetProgram stops or starts a component's program. It returns when all of the program's processes
+// have exited, or when the program is starting. A stopped program stays stopped across restarts of
+// this process, until it is started or the machine reboots.
 func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {
@@ -50,7 +50,8 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 	return ps.viewOf(r)
 }
 
-// Gate is how the interlock of a component stands; an empty name is the only one.
+// Gate returns the state of a component's update lock. The name may be empty if there is only one
+// component.
 func (ps *Set) Gate(component string) (*model.GateView, error) {
 	r, err := ps.Find(component)
 	if err != nil {
@@ -61,17 +62,17 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 	return &g, nil
 }
 
-// A GateRequest is an application's word on its gate.
+// A GateRequest is an application's request to change its update lock.
 type GateRequest struct {
 	Component string  `json:"component"`
 	Action    string  `json:"action"` // "permit", "hold" or "release"
 	Owner     string  `json:"owner"`
-	Seconds   float64 `json:"seconds"` // how long a permit or hold counts
+	Seconds   float64 `json:"seconds"` // how long a permit or hold is valid
 	Reason    string  `json:"reason"`
 }
 
-// SetGate carries it out and returns how the gate stands. Errors wrap
-// install.ErrGateMode, install.ErrLease or ErrRequest.
+// SetGate changes a component's update lock and returns its new state. Errors wrap
+// install.ErrGateMode, install.ErrLease or model.ErrRequest.
 func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {
@@ -94,9 +95,10 @@ func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 	return ps.Gate(q.Component)
 }
 
-// Rollback sends this robot's component back one step, by hand: it needs no key, no swarm
-// and no network. It returns how the component stands when the machine has heard it, or
-// ErrNotReady while the robot belongs to no swarm: then nothing is installed.
+// Rollback manually rolls a component of this robot back to its previous release. It needs no key,
+// no other member and no network. It returns the component's status once the state machine has
+// accepted the request. It returns model.ErrNotReady while the robot belongs to no swarm, because
+// nothing is installed then.
 func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
 	r, err := ps.Find(component)
 	if err != nil {

@@ -35,7 +35,8 @@ type Set struct {
 	stop  context.CancelFunc
 }
 
-// Find finds one by name; empty is the only one.
+// Find returns the component with the given name. The name may be empty if there is only one
+// component.
 func (ps *Set) Find(name string) (*component.Runner, error) {
 	if name == "" && len(ps.Components) == 1 {
 		return ps.Components[0], nil
@@ -56,7 +57,7 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 	return nil, fmt.Errorf("%w: component %q: this node has %v", model.ErrRequest, name, names)
 }
 
-// All are the components, and the agent.
+// All returns the components and the agent.
 func (ps *Set) All() []*component.Runner {
 	if ps.Agent == nil {
 		return ps.Components
@@ -64,7 +65,7 @@ func (ps *Set) All() []*component.Runner {
 	return append(slices.Clip(ps.Components), ps.Agent)
 }
 
-// Visible are those of them that people and the swarm hear of.
+// Visible returns the components that appear in status output and health reports. See Set.Agent.
 func (ps *Set) Visible() []*component.Runner {
 	if ps.Agent == nil || ps.Agent.Status().Committed != update.Packaged {
 		return ps.All()
@@ -87,18 +88,18 @@ func (ps *Set) Ping(ctx context.Context) error {
 }
 
 const (
-	// startTimeout is how long New waits at most until the components' programs are being started.
+	// startTimeout limits how long WaitStarted waits.
 	startTimeout = 10 * time.Second
-	// StatusInterval is how often KeepPrograms says how the components stand.
+	// StatusInterval is how often KeepPrograms reports the status of the components.
 	StatusInterval = time.Second
 )
 
-// Start has each component run what it has committed; it does nothing the second time.
+// Start makes each component run its committed release. Further calls do nothing.
 func (ps *Set) Start() {
 	if ps.group != nil {
 		return
 	}
-	ctx, stop := context.WithCancel(context.Background()) // they may begin before Run, and end when that is told to
+	ctx, stop := context.WithCancel(context.Background()) // components may start before Run, and stop when Run's context ends
 	g, ctx := errgroup.WithContext(ctx)
 	ps.group, ps.stop = g, stop
 	for _, r := range ps.All() {
@@ -106,7 +107,8 @@ func (ps *Set) Start() {
 	}
 }
 
-// WaitStarted returns when each component's program runs or cannot be started now, or has none.
+// WaitStarted waits until each component's program is running, cannot be started yet, or does not
+// exist. It gives up after startTimeout.
 func (ps *Set) WaitStarted() {
 	limit := time.NewTimer(startTimeout)
 	defer limit.Stop()
@@ -120,13 +122,13 @@ func (ps *Set) WaitStarted() {
 	}
 }
 
-// Run waits for them, until ctx ends them. What runs goes on.
+// Run waits for the component runners, and stops them when ctx ends. Their programs keep running.
 func (ps *Set) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, ps.stop)()
 	return ps.group.Wait()
 }
 
-// Stop ends them if Run has not. Whoever called that knows of errors.
+// Stop stops the component runners if Run has not. It ignores their errors, which Run returns.
 func (ps *Set) Stop() {
 	if ps.group != nil {
 		ps.stop()
@@ -134,7 +136,7 @@ func (ps *Set) Stop() {
 	}
 }
 
-// Named is a component of this machine, nil if it has none of that name.
+// Named returns the component or agent with the given name, or nil.
 func (ps *Set) Named(name string) *component.Runner {
 	for _, r := range ps.All() {
 		if r.Name() == name {

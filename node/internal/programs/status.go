@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// ClosedGate is why a component's gate is closed, empty if all are open.
+// ClosedGate returns why a component's update lock is closed, or "" if all are open.
 func (ps *Set) ClosedGate() string {
 	for _, r := range ps.Components {
 		if g := r.Gate().State(); !g.Open {
@@ -23,13 +23,15 @@ func (ps *Set) ClosedGate() string {
 	return ""
 }
 
-// MaySwitchWhileFrozen reports whether a component of this robot may switch though a halt lies over it.
+// MaySwitchWhileFrozen reports whether a component of this robot may switch releases despite a
+// freeze.
 func (ps *Set) MaySwitchWhileFrozen(v *verified.View, component string) bool {
 	r, err := ps.Find(component)
 	return err == nil && r.MustRollBack(v)
 }
 
-// FailedWith reports whether a component came back from a release on this robot, and tries nothing since.
+// FailedWith reports whether a component has rolled back from a failed release on this robot and
+// has not tried another since.
 func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
 	for _, r := range ps.All() {
 		if s := r.Status(); r.Name() == component {
@@ -39,7 +41,7 @@ func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
 	return false
 }
 
-// Views is how this robot's components stand.
+// Views returns the status of this robot's visible components.
 func (ps *Set) Views() []model.ComponentView {
 	out := []model.ComponentView{}
 	for _, r := range ps.Visible() {
@@ -68,8 +70,9 @@ func viewGate(g install.GateState) model.GateView {
 	return out
 }
 
-// UnmetNeed says which other components keep this robot from switching to a release, as they
-// have been committed here; empty if none does. never says that it has no such component.
+// UnmetNeed returns which dependencies of a release the committed releases on this robot do not
+// satisfy, or "" if all are satisfied. never is true if the robot lacks a required component
+// altogether.
 func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, never bool) {
 	var waits []string
 	for _, need := range rel.Needs {
@@ -87,7 +90,7 @@ func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, n
 	return text.Clip(model.NeedWaits+strings.Join(waits, "; "), member.MaxReason), false
 }
 
-// describeNeed names what a release needs: "models 2.1", by the owner's list.
+// describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.
 func describeNeed(v *verified.View, need manifest.Need) string {
 	if v.Trust != nil {
 		for _, l := range v.Trust.Releases() {

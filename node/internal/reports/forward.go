@@ -12,18 +12,19 @@ import (
 	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
-// In a small swarm each robot tells all voters and operators itself how it is: that is
-// quickest. In a large swarm each of them would need a connection with everybody, or a new
-// one for each report, whose handshake is twenty times as long as the report. There a
-// robot tells one voter, and the voter passes on what many have told it in one message.
+// In a small swarm each robot sends its reports directly to all voters and operators, which is
+// fastest. In a large swarm each recipient would need a connection to every robot, or a new
+// connection per report, whose handshake is twenty times the size of the report. So each robot
+// reports to one voter, which forwards the reports of many robots in one message.
 //
-// A voter in the wrong hands may keep reports to itself. Then robots seem silent, which
-// lets nobody advance; after a while they tell another voter: soon while a rollout is
-// open, for who is silent for long then counts as failed. A failure is told to all, also
-// in a large swarm.
+// A compromised voter can withhold reports. The robots then appear silent, which never lets a
+// rollout advance. Robots switch to another voter after a while, and sooner during a rollout, where
+// a long silence counts as a failure. A failure report always goes to all recipients, even in a
+// large swarm.
 
-// handleReports takes reports. What comes from the robot itself is passed on. One of
-// many may be of a robot that this node does not know yet: the others count.
+// handleReports receives a batch of reports, and queues those that come directly from their robot
+// for forwarding. A batch may include a robot that this node does not know yet, so one invalid
+// report does not reject the others.
 func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	r, err := DecodeMessage(request)
 	if err != nil {
@@ -37,8 +38,8 @@ func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request [
 			errs = append(errs, err)
 			continue
 		}
-		// What is no news is not passed on: old reports, however often they are said
-		// again, and components beyond those that a robot can have.
+		// Only reports that the table accepts are forwarded. That excludes replayed old reports,
+		// and components beyond the limit per robot.
 		own := v.KeyOf(h.Robot) == peer
 		routine := own && rs.routine(v, h)
 		if rs.accept(h, sealed, false) && own {
@@ -51,7 +52,7 @@ func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request [
 	return nil, nil
 }
 
-// Forward passes on what robots have told this voter.
+// Forward sends the reports that this voter has queued to the other voters and the operators.
 func (rs *Service) Forward(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rpc.MaxPushes)
@@ -75,14 +76,14 @@ func (rs *Service) Forward(ctx context.Context) error {
 	}
 }
 
-// relayTo gives reports to another voter or an operator. What does not arrive is said
-// again by the robots.
+// relayTo sends reports to another voter or an operator. It does not retry, because the robots
+// repeat their reports.
 func (rs *Service) relayTo(ctx context.Context, to envelope.Key, r *Message) error {
 	_, err := rs.RPC.Call(ctx, to, BatchProtocol, r.Encode(), 16)
 	if !errors.Is(err, p2p.ErrRefused) {
 		return err
 	}
-	for _, sealed := range r.Sealed { // an older build
+	for _, sealed := range r.Sealed { // an older build without BatchProtocol
 		if _, err := rs.RPC.Call(ctx, to, reportProtocol, sealed, 16); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// GossipMeta is what this node says of itself in gossip.
+// GossipMeta returns the metadata that this node advertises in gossip.
 func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
 	self, _ := rs.Discovery.Self(v)
 	m := gossip.Meta{Bulk: self.Bulk, Control: self.Control, Level: uint8(rs.Cluster.Level())}
@@ -26,8 +26,8 @@ func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
 	for _, r := range rs.Programs.Components {
 		s := r.Status()
 		set(s.Held, gossip.FlagHeld)
-		// Not its progress: a hundred robots that say so all along a download fill
-		// what gossip can carry. Health reports say it to those who ask.
+		// Download progress is left out, because updates from a hundred robots would use all of
+		// gossip's capacity. Health reports carry it.
 		m.Phase, m.Release = s.Phase, uint8(s.Running.Counter)
 		switch s.Result {
 		case member.Good:

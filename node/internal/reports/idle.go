@@ -9,24 +9,28 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// reportRepeats is how often a robot says again what has changed before it rests: a report may be lost.
+// reportRepeats is how often a robot resends a changed report before it slows down, in case one is
+// lost.
 const reportRepeats = 3
 
-// restRelayShare of the time between two reports at rest a voter waits for more to pass on.
+// restRelayShare sets how long a voter collects reports while the swarm is idle: Timing.IdleReport
+// divided by this value.
 const restRelayShare = 6
 
 const (
-	// relayShare sets how long a voter collects urgent reports: the report interval divided by this.
+	// relayShare sets how long a voter collects urgent reports: Timing.Report divided by this
+	// value.
 	relayShare = 16
-	// routineRelayShare of the time between two reports a voter waits while it has only routine ones to pass on.
+	// routineRelayShare sets how long a voter collects routine reports: Timing.Report divided by
+	// this value.
 	routineRelayShare = 2
-	// patientRounds of reports must fit into a plan's silence deadline for any to be routine.
+	// patientRounds is the number of report intervals that must fit into a plan's silence deadline
+	// for any report of an updated robot to be routine.
 	patientRounds = 16
 )
 
-// idle reports whether nothing goes on: no rollout is open, as far as this node has heard, and
-// its own components have what they should. Then reports only say that all is as it was, and come
-// less often. What changes is told at once all the same.
+// idle reports whether this node knows of no open rollout and none of its components is updating.
+// Unchanged reports are then sent less often. Changes are still sent immediately.
 func (rs *Service) idle(v *verified.View) bool {
 	if rs.Cluster.Timing.IdleReport == 0 || v.Order == nil || v.Order.Rollout != nil && !v.Order.Rollout.Status.Final() || len(rs.Plans.ConcurrentViews(v)) > 0 {
 		return false
@@ -39,8 +43,8 @@ func (rs *Service) idle(v *verified.View) bool {
 	return true
 }
 
-// gatherReports waits until it is time to pass on what robots have told this voter: together it
-// takes fewer messages.
+// gatherReports waits until the queued reports are due for forwarding. Batching them saves
+// messages.
 func (rs *Service) gatherReports(ctx context.Context) {
 	enough := time.NewTimer(rs.Cluster.Timing.IdleReport / restRelayShare)
 	defer enough.Stop()
@@ -64,8 +68,8 @@ func (rs *Service) gatherReports(ctx context.Context) {
 	}
 }
 
-// routine reports whether h, which is not in the table yet, may wait. Where robots have unequal shares
-// of a gate's robot-hours, the gate may then pass that much later.
+// routine reports whether the forwarding of h may be delayed. h must not be in the table yet. If
+// robots contribute unequal shares of a gate's robot-hours, the gate may pass later by that delay.
 func (rs *Service) routine(v *verified.View, h *member.Health) bool {
 	before, _, heard := rs.Health.Newest(h.Robot, h.Component)
 	if !heard || v.Order == nil || !Repeats(before.Health, *h) || len(rs.Plans.ConcurrentViews(v)) > 0 {

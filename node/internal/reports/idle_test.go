@@ -54,8 +54,8 @@ func TestAVoterHoldsBackOnlyWhatNobodyWaitsFor(t *testing.T) {
 	}
 }
 
-// While a rollout is open, silence counts: no robot stays with a voter that keeps what it
-// says to itself.
+// During a rollout, silence counts as a failure, so a robot must soon leave a voter that withholds
+// its reports.
 func TestTurnAfter(t *testing.T) {
 	require.Equal(t, cluster.RecipientRounds, roundsPerRecipient(nil))
 	require.Equal(t, cluster.RecipientRounds, roundsPerRecipient(&order.Order{}))

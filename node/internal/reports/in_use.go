@@ -10,20 +10,21 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// hoursInUse are, by component, the seconds in which the robot was healthy and in use. Only the
-// goroutine that reports has them.
+// hoursInUse counts, by component, the seconds in which the robot was both healthy and in use. Only
+// the goroutine of Send accesses it.
 type hoursInUse map[string]*secondsInUse
 
 type secondsInUse struct {
-	release manifest.Digest // that runs
-	healthy uint32          // seconds of the last report, as the component made it
-	inUse   uint32          // of these
+	release manifest.Digest // the running release
+	healthy uint32          // the component's healthy seconds in the last report
+	inUse   uint32          // the part of healthy in which the robot was in use
 }
 
-// add counts what has passed since the component's last report.
+// add accounts for the time since the component's last report, and returns the total seconds in
+// use.
 func (u hoursInUse) add(h *member.Health, inUse bool) (seconds uint32) {
 	s := u[h.Component]
-	if s == nil || s.release != h.Running || h.Healthy < s.healthy { // it begins anew, as the component does
+	if s == nil || s.release != h.Running || h.Healthy < s.healthy { // reset together with the component's counter
 		s = &secondsInUse{release: h.Running}
 		u[h.Component] = s
 	}
@@ -34,10 +35,11 @@ func (u hoursInUse) add(h *member.Health, inUse bool) (seconds uint32) {
 	return s.inUse
 }
 
-// countInUse has a report say only the healthy seconds in which the robot was in use, if the plan of
-// the rollout that brought what runs asks for that: on its charger a program proves little.
+// countInUse reduces a report's healthy seconds to those in which the robot was in use, if the plan
+// of the running release's rollout requires that. A program proves little while the robot is on its
+// charger.
 func (rs *Service) countInUse(v *verified.View, h *member.Health) {
-	if h.Component == "" { // of the node alone
+	if h.Component == "" { // a report about the node itself
 		return
 	}
 	seconds := rs.inUse.add(h, rs.isInUse(h.Component, time.Now()))
@@ -50,8 +52,9 @@ func (rs *Service) countInUse(v *verified.View, h *member.Health) {
 	}
 }
 
-// isInUse reports whether the robot works now, as its program says: its update lock is closed; or, if
-// the component has none, it does not charge. Without either word it always does.
+// isInUse reports whether the robot is working. That is the case if the component's update lock is
+// closed or, for a component without a lock, if the robot is not charging. A robot that reports
+// neither is always in use.
 func (rs *Service) isInUse(name string, now time.Time) bool {
 	if r := rs.Programs.Named(name); r != nil {
 		if g := r.Gate().State(); g.Mode != install.GateNone {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// handleReport takes a health report, from the robot itself or passed on.
+// handleReport receives one health report, either directly from its robot or forwarded.
 func (rs *Service) handleReport(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	v := rs.Cluster.View()
 	h, _, err := member.OpenHealth(request, v.Swarm, v.KeyOf)
@@ -22,9 +22,9 @@ func (rs *Service) handleReport(ctx context.Context, peer envelope.Key, request 
 	return nil, nil
 }
 
-// accept keeps a verified report and hands it to the leader's machine. What matters
-// for a gate is passed on to the other voters when it comes from the robot itself,
-// for it may reach only one of them. It reports whether it was news.
+// accept stores a verified report, passes it to the voter role, and reports whether it was new. A
+// voter forwards a failure that comes directly from the robot, because the robot may have reached
+// only this voter.
 func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool {
 	if !rs.Health.Merge(h, sealed) {
 		return false
@@ -37,32 +37,31 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	if firstHand && h.Result == member.Failed && rs.Voter.Replica() != nil {
 		select {
 		case rs.failures <- sealed:
-		default: // the robot says it again
+		default: // the robot repeats its report
 		}
 	}
 	return true
 }
 
-// saidProtocol tells a member which newer report of its own others have: of two reports the
-// one with the higher sequence counts, so the lower ones are not heard. That happens to the
-// first of two machines with one card when the second has spoken, and to a machine whose
-// disk was put back to an earlier day while its clock is wrong. The request is that report,
-// as the member's key signed it; the answer is empty.
+// saidProtocol notifies a member that others hold a report of it with a higher sequence number, so
+// that its current reports are being ignored. This happens to one of two machines with a cloned
+// disk, and to a machine with a wrong clock whose disk was restored from a backup. The request is
+// the newer report, signed with the member's key. The response is empty.
 const saidProtocol = "/starling/said/1"
 
-// sendNewerReport tells a member whose report is old which one is newer.
+// sendNewerReport sends the stored newer report to a member whose report h is outdated.
 func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *member.Health) {
 	r, _, ok := rs.Health.Newest(h.Robot, h.Component)
 	if !ok || r.Health.Boot == h.Boot || r.Health.Sequence < h.Sequence {
-		return // the same report, or two that passed each other
+		return // a duplicate, or two reports that arrived out of order
 	}
 	if _, err := rs.RPC.Call(ctx, to, saidProtocol, r.Sealed, 0); err != nil {
 		rs.Log.Debug("member not told that others have a newer report", "member", h.Robot, "err", err)
 	}
 }
 
-// handleNewerReport has this member's next reports be newer than one that somebody else, or an
-// earlier run, has signed with its key.
+// handleNewerReport raises this member's sequence number above that of a report that another
+// machine, or an earlier run, has signed with its key.
 func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	v := rs.Cluster.View()
 	h, _, err := member.OpenHealth(request, v.Swarm, v.KeyOf)
@@ -70,6 +69,6 @@ func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request 
 		return nil, err
 	}
 	rs.Log.Warn("others have a newer report of this member: a cloned card, or a copy of an old disk?", "sequence", h.Sequence)
-	rs.newerReport.Store(h.Sequence) // for the next regular report: of two that both run none hurries
+	rs.newerReport.Store(h.Sequence) // wait for the next regular report, so that two running clones do not race
 	return nil, nil
 }

@@ -12,24 +12,24 @@ import (
 const (
 	// MaxBytes bounds one pushed health report.
 	MaxBytes = 512
-	// MaxTogether bounds the reports in one message.
+	// MaxTogether limits the reports in one Message.
 	MaxTogether = 64
-	Format      = 1 // of a Message
+	Format      = 1 // the format version of a Message
 	// MaxMessageBytes bounds a Message.
 	MaxMessageBytes = MaxTogether*(MaxBytes+3) + 16
 )
 
-// Message is sealed health reports: one of the robot that sends it, or many that a voter
-// passes on.
+// A Message carries signed health reports: either the sender's own report, or a batch that a voter
+// forwards.
 type Message struct {
 	Format uint     `cbor:"0,keyasint"`
 	Sealed [][]byte `cbor:"1,keyasint"`
 }
 
-// Encode is its form on the wire.
+// Encode returns the wire form of r.
 func (r *Message) Encode() []byte { return canonical.Encode(r) }
 
-// DecodeMessage checks how many there are, and none of them.
+// DecodeMessage decodes a Message and checks the number of reports. It does not verify them.
 func DecodeMessage(data []byte) (*Message, error) {
 	var r Message
 	if err := canonical.DecodeFormat(data, MaxMessageBytes, "reports", Format, &r); err != nil {
@@ -41,29 +41,29 @@ func DecodeMessage(data []byte) (*Message, error) {
 	return &r, nil
 }
 
-// Relay is what a voter has to pass on: of each robot and component the last it told.
-// Only news of members gets here, so the roster and member.MaxComponents bound it.
+// A Relay queues the reports that a voter must forward: the newest of each robot and component.
+// Only new reports of members are added, so the roster and member.MaxComponents bound its size.
 type Relay struct {
-	Waiting chan struct{} // of depth 1: there is something
-	Urgent  chan struct{} // of depth 1: some of it is more than routine
+	Waiting chan struct{} // signals that reports are queued; capacity 1
+	Urgent  chan struct{} // signals that a queued report is not routine; capacity 1
 
-	mu     sync.Mutex   // guards what is below
-	sealed [][]byte     // as they came
-	at     map[part]int // where in sealed
+	mu     sync.Mutex   // guards the fields below
+	sealed [][]byte     // in order of arrival
+	at     map[part]int // index into sealed
 }
 
-// part is one component of a robot.
+// A part identifies one component of a robot.
 type part struct {
 	robot     member.Index
 	component string
 }
 
-// NewRelay has nothing to pass on.
+// NewRelay returns an empty Relay.
 func NewRelay() *Relay {
 	return &Relay{Waiting: make(chan struct{}, 1), Urgent: make(chan struct{}, 1), at: map[part]int{}}
 }
 
-// Add takes a report in the place of the one before.
+// Add queues a report. It replaces a queued report of the same robot and component.
 func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 	}
 }
 
-// Take empties p into messages.
+// Take removes all queued reports and returns them as messages.
 func (p *Relay) Take() []*Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,7 +104,8 @@ func (p *Relay) Take() []*Message {
 	return out
 }
 
-// Repeats reports whether h only says that a robot with nothing to do is as it was, for longer.
+// Repeats reports whether h comes from a robot that is not updating, and differs from before only
+// in its sequence number, its metrics and a longer healthy time.
 func Repeats(before, h member.Health) bool {
 	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy {
 		return false

@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// What waits to be passed on is the newest of each robot, in messages that a voter takes.
+// The relay keeps the newest report of each robot, and splits the reports into messages of a valid
+// size.
 func TestTheNewestOfEachRobotIsPassedOn(t *testing.T) {
 	p := NewRelay()
 	add := func(robot, sequence int) {

@@ -36,7 +36,7 @@ const (
 	BatchProtocol = "/starling/reports/1"
 )
 
-// Voter is this node's voter role, whether or not it has a seat.
+// Voter is this node's voter role. It exists whether or not the node currently votes.
 type Voter interface {
 	// Observe receives each new report.
 	Observe(h *member.Health, sealed []byte)
@@ -66,12 +66,12 @@ type Service struct {
 	Config
 	Audit     *recorder.Recorder // set before the node is ready
 	Relay     *Relay
-	Sequence  atomic.Uint64 // of this robot's last report
+	Sequence  atomic.Uint64 // the sequence number of this robot's last report
 	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
 
 	newerReport atomic.Uint64 // the next sequence must be higher; see handleNewerReport
 	inUse       hoursInUse    // used by Send only
-	failures    chan []byte   // reports of failures to forward; dropped when it is full
+	failures    chan []byte   // failure reports to forward; new ones are dropped when it is full
 	sendNow     chan struct{} // capacity 1
 	done        chan struct{}
 }
@@ -93,7 +93,7 @@ func (rs *Service) Protocols() []rpc.Protocol {
 // Done is closed when Send has returned, which it does after the last report of a node that leaves.
 func (rs *Service) Done() <-chan struct{} { return rs.done }
 
-// Send says how this robot is: at each change, and now and then.
+// Send sends this robot's health reports, after each change and periodically.
 func (rs *Service) Send(ctx context.Context) error {
 	defer close(rs.done)
 	rs.inUse = hoursInUse{}
@@ -110,7 +110,7 @@ func (rs *Service) Send(ctx context.Context) error {
 	g.SetLimit(rpc.MaxPushes)
 	say := func(health func() *member.Health) {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
-		rs.Sequence.Store(sequence) // before the report is made: see order.Armed.Sequence
+		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
 		h := health()
 		v := rs.Cluster.View()
 		h.Robot, h.Boot, h.Sequence, h.Level = v.Self, boot, sequence, rs.Cluster.Level()
@@ -148,7 +148,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		if rs.reportsLevel(rs.Cluster.View()) {
 			say(levelReport)
 		}
-		if rs.Cluster.Leaving.Load() { // the last word: it is worth waiting for
+		if rs.Cluster.Leaving.Load() { // wait until the final report is delivered
 			return g.Wait()
 		}
 	}
@@ -162,7 +162,7 @@ func randomUint64() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// deliver sends a report of this robot's to those who are to hear it.
+// deliver sends one of this robot's reports to its recipients.
 func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte, routine bool) {
 	v := rs.Cluster.View()
 	switch {
@@ -173,7 +173,7 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 		})
 	case v.IsVoter():
 		rs.Relay.Add(h, sealed, routine)
-	case v.Electorate != nil: // before that nobody decides
+	case v.Electorate != nil: // there are no voters before the genesis
 		g.TryGo(func() error {
 			rs.deliverToOne(ctx, g, v, sealed)
 			return nil
@@ -181,15 +181,17 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 	}
 }
 
-// rotateRecipient makes this robot tell another voter in some rounds. It goes by rounds, for
-// all its components turn together: else each could come upon the same voters always.
+// rotateRecipient switches to the next voter every few rounds. It counts rounds instead of reports,
+// so that all components switch together. Otherwise each component could always reach the same
+// voters.
 func (rs *Service) rotateRecipient(round int) {
 	if round%roundsPerRecipient(rs.Cluster.View().Order) == 0 {
 		rs.Recipient.Add(1)
 	}
 }
 
-// roundsPerRecipient is after how many rounds of reports a robot tells another voter.
+// roundsPerRecipient returns the number of report rounds after which a robot switches to the next
+// voter.
 func roundsPerRecipient(o *order.Order) int {
 	if o != nil && o.Rollout != nil && !o.Rollout.Status.Final() {
 		return cluster.RolloutRecipientRounds
@@ -197,7 +199,8 @@ func roundsPerRecipient(o *order.Order) int {
 	return cluster.RecipientRounds
 }
 
-// deliverToOne gives a report to one voter that answers. Robots begin at different ones.
+// deliverToOne sends a report to the first voter that responds. Each robot starts at a different
+// voter.
 func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verified.View, sealed []byte) {
 	voters := v.Electorate.Voters
 	request := (&Message{Format: Format, Sealed: [][]byte{sealed}}).Encode()
@@ -208,23 +211,23 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return
-		case errors.Is(err, p2p.ErrRefused): // an older build
+		case errors.Is(err, p2p.ErrRefused): // an older build without BatchProtocol
 			rs.RPC.Push(ctx, g, reportProtocol, sealed)
 			return
 		}
 		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
-		rs.Recipient.CompareAndSwap(turn, turn+1) // once, though several reports are on their way
+		rs.Recipient.CompareAndSwap(turn, turn+1) // advance only once if several reports fail concurrently
 	}
 }
 
-// SendNow wakes report: something changed that the swarm should hear.
+// SendNow makes Send report immediately, because something has changed.
 func (rs *Service) SendNow() {
 	async.Signal(rs.sendNow)
 	rs.History.NotifyChange()
 }
 
-// deferPinned has a report say that its robot does not take the release whose batch is open: else
-// the batch would wait for it.
+// deferPinned marks a report as deferred if its robot is in the open batch but pinned to another
+// release. Otherwise the batch would wait for the robot.
 func deferPinned(v *verified.View, h *member.Health) {
 	if v.Order == nil || v.Order.Rollout == nil {
 		return
@@ -238,8 +241,9 @@ func deferPinned(v *verified.View, h *member.Health) {
 	}
 }
 
-// reportsLevel reports whether this machine must say by a report of its own which level it
-// reads: it runs no payload, and the swarm is below. Robots say it with all else.
+// reportsLevel reports whether this node must send a separate report of its feature level. That is
+// the case if it has no components and the swarm's level is lower. Robots include the level in
+// their regular reports.
 func (rs *Service) reportsLevel(v *verified.View) bool {
 	return len(rs.Programs.Components) == 0 && v.Order != nil && v.Order.Level < rs.Cluster.Level()
 }
@@ -248,8 +252,9 @@ func levelReport() *member.Health {
 	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}
 }
 
-// deferUnable has a report say that its robot can never take the release that it should, for it
-// lacks a component: else the batch would wait for it, and nobody would know afterwards.
+// deferUnable marks a report as deferred if its robot can never install the target release, because
+// it lacks a required component. Otherwise the batch would wait for the robot, and the cause would
+// not be recorded.
 func (rs *Service) deferUnable(v *verified.View, h *member.Health) {
 	if v.Order == nil || h.Result == member.Failed {
 		return

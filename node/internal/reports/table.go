@@ -9,26 +9,26 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// How the reason in a report begins.
+// Prefixes of the reason in a health report.
 const (
 	DiskRefuses = "its disk takes nothing: "
-	NoRoom      = "store: no space" // for a release
+	NoRoom      = "store: no space" // not enough disk space for a release
 )
 
-// Table is member.Table for several goroutines.
+// A Table is a member.Table that is safe for concurrent use.
 type Table struct {
-	mu  sync.Mutex // guards all below; never held across I/O
+	mu  sync.Mutex // guards the fields below; never held across I/O
 	t   *member.Table
-	at  map[member.Index]time.Time // when each member was last heard
-	all []member.Report            // as All has returned them since the last news; a status asks a dozen times
+	at  map[member.Index]time.Time // when each member's last new report arrived
+	all []member.Report            // caches All until the next new report; one status query calls All many times
 }
 
-// NewTable has heard nobody yet.
+// NewTable returns an empty Table.
 func NewTable() *Table {
 	return &Table{t: member.NewTable(), at: map[member.Index]time.Time{}}
 }
 
-// Merge takes a report, and reports whether it was news.
+// Merge adds a report and reports whether it was new.
 func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,7 +39,7 @@ func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	return news
 }
 
-// All are the newest reports. Callers share them, and must not change them.
+// All returns the newest reports. The slice is shared, so callers must not modify it.
 func (h *Table) All() []member.Report {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -49,7 +49,8 @@ func (h *Table) All() []member.Report {
 	return h.all
 }
 
-// Newest is the newest report of a robot and component, and when that robot was last heard.
+// Newest returns the newest report of a robot and component, and the time at which the robot's last
+// new report arrived.
 func (h *Table) Newest(i member.Index, component string) (member.Report, time.Time, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -57,7 +58,7 @@ func (h *Table) Newest(i member.Index, component string) (member.Report, time.Ti
 	return r, h.at[i], ok
 }
 
-// Failure is the newest report of a robot and component that says failed.
+// Failure returns the newest failure report of a robot and component.
 func (h *Table) Failure(i member.Index, component string) (member.Report, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

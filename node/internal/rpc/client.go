@@ -43,7 +43,7 @@ type Client struct {
 	documentSlots Slots
 }
 
-// WhyUnreachable says in a few words why an address did not answer.
+// WhyUnreachable returns a short explanation for users of why a connection to an address failed.
 func WhyUnreachable(err error) string {
 	switch {
 	case errors.Is(err, p2p.ErrBusy):
@@ -67,7 +67,7 @@ func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol
 	return rc.Bulk.Query(ctx, to, protocol, request, limit)
 }
 
-// DescribeFailure says in a person's words why a question has had no answer.
+// DescribeFailure converts the error of a request to the member named who into an error for users.
 func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -81,7 +81,7 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 	return fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", who, model.ErrNoAnswer)
 }
 
-// CallBulk asks a confidant, and says in a person's words why it has not answered.
+// CallBulk sends a request to a member's bulk host. Its errors are worded for users.
 func (rc *Client) CallBulk(ctx context.Context, m *member.Member, protocol string, request []byte, limit int) ([]byte, error) {
 	within, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
 	defer cancel()

@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// faultPace is how often the same fault of the same peer is an event: a flood is
-	// counted, and must not fill the history.
+	// faultPace is the minimum time between two events for the same fault of the same peer. Repeats
+	// are only counted, so that a flood cannot fill the history.
 	faultPace = time.Minute
-	// maxFaults bounds the peers and kinds that are counted; above it the oldest goes.
+	// maxFaults limits the counted pairs of peer and kind. At the limit, the oldest is dropped.
 	maxFaults = 256
 )
 
-// Faults counts them. It is safe for concurrent use.
+// Faults counts the misbehaviour of peers and records it in the history. It is safe for concurrent
+// use.
 type Faults struct {
 	Cluster *cluster.State
 	History *history.Log
 
 	mu  sync.Mutex // guards all
-	all []fault    // in the order in which they were first seen; <= maxFaults
+	all []fault    // in order of first occurrence; at most maxFaults
 }
 
-// Add counts a fault, and reports whether it is worth an event.
+// Add counts a fault and reports whether it should be recorded as an event.
 func (pf *Faults) Add(latest model.PeerFaults) bool {
 	p := fault{PeerFaults: latest}
 	pf.mu.Lock()
@@ -63,7 +64,8 @@ func (pf *Faults) List() []model.PeerFaults {
 	return out
 }
 
-// Report counts and tells what a peer did wrong.
+// Report counts a fault of the peer named who, and records an event unless the fault is a recent
+// repeat. out means that the peer is temporarily excluded.
 func (pf *Faults) Report(who, kind, text string, out bool) {
 	if !pf.Add(model.PeerFaults{Member: who, Kind: kind, Last: time.Now().UTC(), Text: text, Out: out}) {
 		return
@@ -73,17 +75,17 @@ func (pf *Faults) Report(who, kind, text string, out bool) {
 	}
 	event := "peer-fault"
 	if kind == artifacts.Stalled.String() || kind == artifacts.Flooded.String() {
-		event = "peer-" + kind // a robot that drives away stalls too: nothing to look into
+		event = "peer-" + kind // not suspicious: a robot that drives out of range also stalls
 	}
 	pf.History.Record(model.Event{Kind: event, Member: who, Text: who + ": " + text})
 }
 
-// WrongDocument tells that a member answered with something that is not the document.
+// WrongDocument reports a member that responded with something other than the requested document.
 func (pf *Faults) WrongDocument(to envelope.Key, text string) {
 	pf.Report(pf.Cluster.PeerName(to), "wrong-bytes", text, false)
 }
 
-// LimitReached takes a limit of the hosts that was reached.
+// LimitReached reports a peer that has reached a limit of a host.
 func (pf *Faults) LimitReached(k envelope.Key, addr, why string) {
 	who := addr
 	if !k.IsZero() {
@@ -94,5 +96,5 @@ func (pf *Faults) LimitReached(k envelope.Key, addr, why string) {
 
 type fault struct {
 	model.PeerFaults
-	noted time.Time // when it last became an event
+	noted time.Time // when the fault was last recorded as an event
 }

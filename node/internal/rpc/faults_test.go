@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// The same fault of the same peer is told once a minute, and counted each time; what is
-// kept is bounded.
+// A repeated fault of a peer is counted each time but becomes an event only once a minute. The
+// table is bounded.
 func TestFaultsAreCounted(t *testing.T) {
 	var f Faults
 	at := time.Unix(1000, 0)

@@ -9,20 +9,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
-// Of what leaves a node beside images and documents only requests wait for their turn, in
-// ask. An answer is counted: it is short, what was asked for is done, and whoever does not
-// get it asks again.
+// Apart from images and documents, only outgoing requests wait for the rate limiter, in
+// paceRequest. Responses are only charged to it: they are short, their work is already done, and a
+// peer that gets no response sends the request again.
 
-// Charge takes control traffic out of what images and requests may use.
+// Charge deducts control traffic from the bandwidth that images and requests may use.
 func (rc *Client) Charge(bytes int) {
-	// Control never waits, so there is no error either.
+	// The Control class never waits, so Wait cannot fail.
 	_ = rc.Limiter.Wait(context.Background(), pace.Control, bytes)
 }
 
-// ErrRateLimited is what was not said, for others go first and it would have come too late.
+// ErrRateLimited means that a request was not sent, because the rate limit would have delayed it
+// past its deadline.
 var ErrRateLimited = errors.New("node: put off: what may be sent beside images is used up (transfer.max_rate.control)")
 
-// paceRequest returns when so many bytes may be asked of a member, or why they may not.
+// paceRequest waits until the rate limit allows a request of the given size.
 func (rc *Client) paceRequest(ctx context.Context, bytes int) error {
 	err := rc.Limiter.Wait(ctx, pace.Talk, bytes)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
@@ -31,8 +32,8 @@ func (rc *Client) paceRequest(ctx context.Context, bytes int) error {
 	return err
 }
 
-// paced makes an answer wait for its turn among documents, and for those before it that
-// the same member asked for: whoever asks for many keeps nobody else waiting.
+// paced applies the document rate limit to a handler's responses. It handles one request per member
+// at a time, so that a member with many requests does not delay the others.
 func (rc *Client) paced(answer Handler) Handler {
 	return func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 		done, err := rc.documentSlots.Acquire(ctx, peer)

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 )
 
-// With a limit, what a node says of itself waits for what it said before, or is put off
-// with a reason; without one it never waits.
+// With a rate limit, a request waits for earlier ones or fails with a reason. Without one, it never
+// waits.
 func TestTalkKeepsToItsRate(t *testing.T) {
 	for limit, want := range map[int64]time.Duration{0: 0, 1000: 24 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {

@@ -27,7 +27,7 @@ type Protocol struct {
 	Idempotent bool
 	// Urgent exempts the protocol from rate limits.
 	Urgent bool
-	// VotersOnly refuses peers without a seat.
+	// VotersOnly refuses peers that are not voters.
 	VotersOnly bool
 }
 
@@ -55,8 +55,9 @@ func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string,
 	return rc.Call(ctx, to, protocol, request, limit)
 }
 
-// Admit decides whether a peer may open a protocol. A stranger may only request to join, and only on
-// an operator's node. Handlers of protocols for voters check the seat again.
+// Admit decides whether a peer may open a protocol. A peer that is not in the roster may only
+// request to join, and only on an operator node. Handlers of voter-only protocols check the peer's
+// role again.
 func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	if !rc.Cluster.IsReady() {
 		return model.ErrStarting

@@ -12,16 +12,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 )
 
-// MaxPushes bounds the reports on their way at one time.
+// MaxPushes limits the number of concurrent pushes.
 const MaxPushes = 32
 
-// Push sends a report or a proof to the voters and to operators that are there. What does not
-// arrive is sent again at the next tick.
+// Push sends a report or a proof to the voters and the online operators. It does not retry, because
+// the caller sends again at its next tick.
 func (rc *Client) Push(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte) {
 	rc.PushWhile(ctx, g, protocol, sealed, func() bool { return false })
 }
 
-// PushWhile is push, but redials an unreachable listener while current reports true.
+// PushWhile is like Push, but redials an unreachable recipient while current reports true.
 func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte, current func() bool) {
 	for _, to := range rc.Cluster.ReportRecipients() {
 		g.TryGo(func() error {
@@ -37,12 +37,13 @@ func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol str
 	}
 }
 
-// RedialShare sets the least time between the starts of two attempts: timing.retry divided by this.
+// RedialShare sets the minimum time between the starts of two attempts: Timing.Retry divided by
+// RedialShare.
 const RedialShare = 4
 
-// Redial calls request, and calls it again while peer is unreachable, so that a request that meets
-// a fade goes out as soon as the link returns. It gives up after timing.call, when gossip declares
-// the peer dead, or when wanted reports false. A node that is not eager makes one attempt.
+// Redial calls request, and calls it again while peer is unreachable, so that a request goes out as
+// soon as a link outage ends. It gives up after Timing.Call, when gossip declares the peer dead, or
+// when wanted reports false. A node that is not eager makes one attempt.
 func (rc *Client) Redial(ctx context.Context, peer envelope.Key, wanted func() bool, request func() error) error {
 	for end := time.Now().Add(rc.Cluster.Timing.Call); ; {
 		pause := time.After(rc.Cluster.Timing.Retry / RedialShare)

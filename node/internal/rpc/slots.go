@@ -7,21 +7,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Slots lets each member be answered one document at a time. Its zero value is ready,
-// and it is safe for concurrent use.
+// Slots limits each member to one request at a time. The zero value is ready to use, and it is safe
+// for concurrent use.
 type Slots struct {
-	mu sync.Mutex // guards of; not held while anybody waits
+	mu sync.Mutex // guards byPeer; not held while waiting
 	of map[envelope.Key]*slot
 }
 
-// An asker is a member that is being answered.
+// A slot serialises the requests of one member.
 type slot struct {
-	turn  chan struct{} // holds one token, taken by the answer that is made
-	users int           // answers that are made or wait; at zero it is forgotten
+	turn  chan struct{} // capacity 1; full while a request is being handled
+	users int           // running and waiting requests; the slot is deleted at zero
 }
 
-// Acquire waits until the member's other answers are done, and returns what ends this one.
-// Its error is ctx's.
+// Acquire waits until the member's slot is free, and returns the function that releases it. The
+// only error is ctx.Err().
 func (a *Slots) Acquire(ctx context.Context, k envelope.Key) (done func(), err error) {
 	a.mu.Lock()
 	if a.of == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A member that asks for many documents is answered one by one; others do not wait.
+// The requests of one member are handled one at a time, and do not delay other members.
 func TestAsking(t *testing.T) {
 	var a Slots
 	greedy, other := envelope.Key{1}, envelope.Key{2}

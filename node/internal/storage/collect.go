@@ -11,17 +11,18 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A Watermark is a limit for images beside the slots: a share of the disk that all
-// together use on it, or bytes that these images take. Zero is none.
+// A Watermark is a limit for the image cache, which holds the images outside the slots. Permille
+// limits the total usage of the disk, and Bytes limits the size of the cached images. The zero
+// value means no limit.
 type Watermark struct {
 	Permille int
 	Bytes    int64
 }
 
-// IsZero reports whether w limits nothing.
+// IsZero reports whether w sets no limit.
 func (w Watermark) IsZero() bool { return w == Watermark{} }
 
-// over is how many bytes must go until the limit holds, at most zero if it does.
+// over returns the number of bytes above the limit. It is zero or negative if the limit holds.
 func (w Watermark) over(free, disk, images int64) int64 {
 	if w.Permille > 0 {
 		return disk - free - disk/1000*int64(w.Permille)
@@ -29,7 +30,7 @@ func (w Watermark) over(free, disk, images int64) int64 {
 	return images - w.Bytes
 }
 
-// A Collected is what was removed, or with DryRun would be.
+// A Collected lists the images that were removed or, with DryRun, would be removed.
 type Collected struct {
 	Schema  string        `json:"schema"`
 	DryRun  bool          `json:"dry_run"`
@@ -38,16 +39,16 @@ type Collected struct {
 	Text    string        `json:"text"`
 }
 
-// Collect removes all images beside the slots that nobody needs: not those of what the
-// swarm runs, goes to or may go back to, nor what is newer, nor intermediate releases.
-// With dryRun it only says which.
+// Collect removes all cached images that are not needed. It keeps the images of releases that the
+// swarm runs, is updating to or may roll back to, and those of newer and intermediate releases.
+// With dryRun it only lists the images.
 func (im *Images) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return im.collect(ctx, dryRun, func(_ *StoreView, s *StoredImage, _ int64) bool { return s.Needed == "" })
 }
 
-// RemoveRelease removes the images of a release from beside the slots. It stays signed,
-// and can be imported again. ErrNeeded is returned for one that the swarm runs, goes to
-// or may go back to.
+// RemoveRelease removes the images of a release from the cache. The release stays signed and can be
+// imported again. RemoveRelease returns model.ErrNeeded for a release that the swarm runs, is
+// updating to or may roll back to.
 func (im *Images) RemoveRelease(ctx context.Context, component, version string) (*Collected, error) {
 	if !im.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -76,8 +77,8 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	return out, nil
 }
 
-// collect removes the images that pick picks, oldest first; it is told how many bytes
-// went before.
+// collect removes the images that pick selects, oldest first. pick receives the number of bytes
+// removed so far.
 func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreView, s *StoredImage, gone int64) bool) (*Collected, error) {
 	done, err := im.Cache.Lock(ctx)
 	if err != nil {
@@ -100,7 +101,7 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 			if err != nil {
 				return nil, fmt.Errorf("remove image %s: %w", s.Image.Short(), err)
 			}
-			if !gone { // an export has begun since it was listed
+			if !gone { // an export has started since the image was listed
 				continue
 			}
 		}
@@ -121,7 +122,7 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 	return out, nil
 }
 
-// name is what people know an image by.
+// name returns the image's name for messages.
 func (s *StoredImage) name() string {
 	if len(s.Releases) == 0 {
 		return "image " + s.Image.Short()
@@ -129,8 +130,8 @@ func (s *StoredImage) name() string {
 	return strings.Join(s.Releases, " and ")
 }
 
-// CollectPeriodically keeps the images beside the slots between the watermarks. What is above
-// the higher one and cannot be helped is said once.
+// CollectPeriodically keeps the image cache between the watermarks. It warns once if needed images
+// keep the cache above the high watermark.
 func (im *Images) CollectPeriodically(ctx context.Context) error {
 	if im.StoreHigh.IsZero() {
 		return nil
@@ -161,8 +162,8 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 	}
 }
 
-// collectAbove removes what nobody needs if the high watermark is passed, until the low
-// one holds, and returns by how many bytes it still does not.
+// collectAbove does nothing below the high watermark. Above it, it removes unneeded images down to
+// the low watermark, and returns the number of bytes that remain above the low watermark.
 func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
 	all, err := im.Stored()
 	if err != nil || im.StoreHigh.over(all.Free, all.Disk, all.bytes()) <= 0 {

@@ -11,19 +11,20 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// An Exporting is a release on its way out of the node as a bundle. Close it.
+// An Exporting is a release that is being exported as a bundle. The caller must close it.
 type Exporting struct {
 	*bundle.Export
 	held *images.Export
 }
 
-// Export makes a bundle of a release from the images that are here, in slots or beside
-// them, with the trust metadata of this node: whoever has the file needs nothing else.
-// With packs, those that lead to the release and are here go along; a Starling from
-// before that refuses a file with any.
-// The builder's word for the release is asked of other members if it is not here.
-// Errors are ErrNoRelease, ErrNoImage if a variant's image is not here (a robot has
-// its own only), ErrNoDocument, or those of trust metadata that does not list it.
+// Export creates a bundle of a release from the images in the slots and the cache. The bundle
+// includes this node's trust metadata, so it is self-contained. If packs is true, it also includes
+// the local delta packs that lead to the release. Starling versions without support for packs
+// reject such a file. The release's provenance is fetched from other members if necessary.
+//
+// Errors wrap model.ErrNoRelease, model.ErrNoImage if a variant's image is missing (a robot has
+// only its own variant), verified.ErrNoDocument, or an error of trust metadata that does not list
+// the release.
 func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil || v.Trust == nil {
@@ -52,5 +53,5 @@ func (im *Images) Export(ctx context.Context, component, version string, packs b
 	return &Exporting{out, held}, nil
 }
 
-// Close frees the images.
+// Close releases the images.
 func (e *Exporting) Close() error { return e.held.Close() }

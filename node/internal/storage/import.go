@@ -36,15 +36,14 @@ type Images struct {
 	works works
 }
 
-// Import takes the images of a .star file and serves them to other members. If the
-// file carries trust metadata that is newer than what this node knows, it takes
-// that too. What it holds already is not read again. It works on every node: robots
-// near one that was given a file take the release from it.
+// Import stores the images of a .star file and serves them to other members. It also adopts the
+// file's trust metadata if that is newer than this node's. Data that the node already has is not
+// read again. Import works on every node, and nearby robots then download the release from that
+// node.
 //
-// Packs in the file are taken before the images, so that robots find them as soon as
-// they can fetch, unless an image might want for their room: then after them. Those that
-// nobody has signed whom this node knows get another chance once the file's metadata is in
-// force.
+// Delta packs are imported before the images, so that robots find them as soon as they can
+// download. If disk space may be too short for the images, the packs are imported afterwards. Packs
+// with an unknown signer are tried again after the file's trust metadata is adopted.
 func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	if !im.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -61,7 +60,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	rel := b.Release()
 	tell, end := im.works.begin("import", path)
 	defer end()
-	var before, total int64 // bytes of variants that are here, and of all
+	var before, total int64 // bytes of the variants imported so far, and of all variants
 	for _, v := range rel.Variants {
 		total += int64(v.Bytes)
 	}
@@ -106,7 +105,8 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	return out, b.Close()
 }
 
-// outgrown reports whether err only says that more was signed after a release, or beside it, which is listed still.
+// outgrown reports whether err only means that the bundle's trust metadata is older than this
+// node's or has forked from it, while this node's metadata still lists the release.
 func (im *Images) outgrown(err error, release []byte) bool {
 	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
 		return false
@@ -115,15 +115,15 @@ func (im *Images) outgrown(err error, release []byte) bool {
 	return err == nil
 }
 
-// An Import is what a .star file brought.
+// An Import is the result of importing a .star file.
 type Import struct {
 	Release *manifest.Release
-	Packs   int     // of the file's, that are here and served
-	Refused []error // why the others are not: chunks are fetched instead
+	Packs   int     // the number of the file's delta packs that are stored and served
+	Refused []error // why the other packs were refused; robots download chunks instead
 	Text    string
 }
 
-// addPacks says of the packs what there is to say.
+// addPacks appends a summary of the packs to i.Text.
 func (i *Import) addPacks() {
 	if i.Packs > 0 {
 		i.Text += fmt.Sprintf(", and packs that lead to it: %d", i.Packs)

@@ -11,28 +11,28 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A StoreView is what images this node keeps beside its slots, oldest first.
+// A StoreView lists the images that this node stores outside its slots, oldest first.
 type StoreView struct {
 	Schema string        `json:"schema"`
-	Free   int64         `json:"free_bytes"` // on the disk of the node's directory
+	Free   int64         `json:"free_bytes"` // on the disk of the node's state directory
 	Disk   int64         `json:"disk_bytes"`
 	Images []StoredImage `json:"images"`
 }
 
-// A StoredImage is one of them.
+// A StoredImage is an image or delta pack that a node stores outside its slots.
 type StoredImage struct {
 	Image    manifest.Digest `json:"image"`
-	Releases []string        `json:"releases"` // "app 1.2 mk1" for each variant that it is, or the two of a pack
+	Releases []string        `json:"releases"` // such as "app 1.2 mk1": each variant with this image, or the two releases of a pack
 	Pack     bool            `json:"pack"`
-	Bytes    int64           `json:"bytes"` // on the disk
+	Bytes    int64           `json:"bytes"` // size on disk
 	Since    time.Time       `json:"since"`
 	Served   bool            `json:"served"`
-	// Needed says who needs it; empty is nobody: then it may be collected.
+	// Needed explains why the image is needed. If it is empty, the image may be garbage collected.
 	Needed string `json:"needed,omitempty"`
-	must   bool   // it may not be removed by hand either
+	must   bool   // the image may not be removed manually either
 }
 
-// Stored lists the images beside the slots.
+// Stored lists the images in the cache.
 func (im *Images) Stored() (*StoreView, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil {
@@ -71,8 +71,8 @@ func (im *Images) Stored() (*StoreView, error) {
 	return out, nil
 }
 
-// releaseNamed finds a release whose document is here; of two that were never signed
-// and go by one name, the one with the higher counter.
+// releaseNamed finds a release whose document is stored locally. Of two unsigned releases with the
+// same name, it returns the one with the higher counter.
 func (im *Images) releaseNamed(component, version string) (*manifest.Release, error) {
 	found := im.Cluster.Releases.Named(im.Cluster.ReadyView(), component, version)
 	if found == nil {
@@ -81,5 +81,5 @@ func (im *Images) releaseNamed(component, version string) (*manifest.Release, er
 	return found, nil
 }
 
-// called is what people call a release: "app 1.2".
+// called returns a release's name for messages, such as "app 1.2".
 func called(r *manifest.Release) string { return r.Component + " " + r.Version }

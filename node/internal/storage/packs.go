@@ -24,38 +24,38 @@ func NewPacker(im *Images, key func() ed25519.PrivateKey) *Packer {
 	return &Packer{Images: im, key: key, jobs: make(chan packJob, maxPackJobs), busy: make(chan struct{}, 1)}
 }
 
-// Packs are the packs from one release to another, by the variants of the newer one.
+// Packs lists the delta packs from one release to another, by variant of the newer release.
 type Packs struct {
 	Schema string     `json:"schema"`
 	From   string     `json:"from"`
 	To     string     `json:"to"`
 	Packs  []PackView `json:"packs"`
-	// Making says that they are still being made, and will be served then.
+	// Making is true if the packs are still being built. They are served when they are ready.
 	Making bool `json:"making,omitempty"`
 }
 
-// A PackView says what robots of one variant save.
+// A PackView shows how much a delta pack saves the robots of one variant.
 type PackView struct {
 	Variant string `json:"variant"`
 	Image   int64  `json:"image_bytes"`
-	Missing int64  `json:"missing_bytes"` // of the image, which the older one does not have
-	Wire    int64  `json:"wire_bytes"`    // what those take on the wire as chunks
-	Fetch   int64  `json:"fetch_bytes"`   // what a robot fetches instead: the pack, and chunks that are not in it
+	Missing int64  `json:"missing_bytes"` // bytes of the image that the older image does not contain
+	Wire    int64  `json:"wire_bytes"`    // the transfer size of the missing bytes as chunks
+	Fetch   int64  `json:"fetch_bytes"`   // the transfer size with the pack, including chunks that it does not cover
 	Text    string `json:"text"`
 }
 
 const (
-	// packGrace is how long PackBeside waits: a pack for a few changes is ready by then, and
-	// helps the first robot, too.
+	// packGrace is how long PackBeside waits. A pack for a small change is ready by then, so the
+	// first robot also benefits from it.
 	packGrace = time.Second
-	// maxPackJobs is how many packs may wait to be made beside a rollout.
+	// maxPackJobs limits the queued background builds.
 	maxPackJobs = 8
 )
 
-// A packJob is packs to be made beside everything else.
+// A packJob is a request to build the packs between two releases.
 type packJob struct {
 	from, to *manifest.Release
-	done     chan packsMade // of depth 1
+	done     chan packsMade // capacity 1
 }
 
 type packsMade struct {
@@ -63,11 +63,10 @@ type packsMade struct {
 	err   error
 }
 
-// Pack makes, signs and serves the packs that take robots from one release to another.
-// Both must be served here. It takes a second or two for each 20 MB that have changed,
-// half of the processors, and some 300 MiB of memory while it runs. Packs that are here
-// already are not made again. Errors are ErrNotOperator, ErrRequest for a release that is
-// not here, ErrNoImage, or those of the disk.
+// Pack builds, signs and serves the delta packs from one release to another. This node must serve
+// both releases. A build takes a second or two per 20 MB of changes, half of the processors, and
+// about 300 MiB of memory. Existing packs are not rebuilt. Errors wrap model.ErrNotOperator,
+// model.ErrRequest for a missing release, model.ErrNoImage, or a disk error.
 func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
 	j, err := pk.packJob(from, to)
 	if err != nil {
@@ -76,9 +75,9 @@ func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, e
 	return pk.build(ctx, j)
 }
 
-// PackBeside is Pack, but returns after a second at the latest. If the packs are still being
-// made then, it says so: the node goes on with them, and robots that still fetch when they are
-// ready take them.
+// PackBeside is like Pack, but returns after at most a second. If the build has not finished by
+// then, it continues in the background and the result has Making set. Robots that are still
+// downloading use the packs once they are ready.
 func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
 	j, err := pk.packJob(from, to)
 	if err != nil {
@@ -115,7 +114,7 @@ func (pk *Packer) packJob(from, to manifest.Digest) (packJob, error) {
 	return j, nil
 }
 
-// build makes packs when it is their turn.
+// build waits for any other build to finish, and then builds the packs of j.
 func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	select {
 	case pk.busy <- struct{}{}:
@@ -125,7 +124,7 @@ func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	}
 	tell, end := pk.Images.works.begin("pack", j.from.Version+" to "+j.to.Version)
 	defer end()
-	defer debug.FreeOSMemory() // the owner works with the machine, and the next pack is far
+	defer debug.FreeOSMemory() // the machine is someone's workstation, and builds are rare
 	packs, err := pk.Images.Cache.BuildPacks(ctx, pk.Images.Cluster.View(), pk.key(), j.from, j.to, tell)
 	if err != nil {
 		return nil, err
@@ -137,7 +136,7 @@ func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	return out, nil
 }
 
-// Run makes what PackBeside was asked for, one after the other.
+// Run builds the packs that PackBeside has queued, one job at a time.
 func (pk *Packer) Run(ctx context.Context) error {
 	for {
 		select {

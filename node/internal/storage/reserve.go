@@ -40,16 +40,16 @@ func (rv *Reserve) Close() {
 }
 
 const (
-	// reserveBytes is what is held for the records of updates, the voter's log and
-	// promises, the newest order and the halt file: some hundred writes of them.
+	// reserveBytes is the space reserved for update records, the voter's log and promises, the
+	// newest order and the freeze file. It is enough for a few hundred writes.
 	reserveBytes = 1 << 20
-	// reserveRoom is how much must be free before the reserve is filled: it must not
-	// be what fills the disk.
+	// reserveRoom is the free space required before the reserve is filled, so that the reserve
+	// itself does not fill the disk.
 	reserveRoom = 4 * reserveBytes
 )
 
-// Open takes up the reserve, and fills it if there is room. Without one the
-// node goes on: a full disk is when it is needed, and when it cannot be made.
+// Open opens the reserve, and fills it if there is enough free space. A failure is only logged: on
+// a full disk the reserve cannot be created, and the node must still start.
 func (rv *Reserve) Open() {
 	r, err := durable.Keep(string(rv.Cluster.Dir), reserveBytes)
 	if err != nil {
@@ -60,7 +60,7 @@ func (rv *Reserve) Open() {
 	rv.fill()
 }
 
-// fill makes the reserve whole again after it was used.
+// fill restores the reserve to its full size if there is enough free space.
 func (rv *Reserve) fill() {
 	if rv.file.Left() == reserveBytes {
 		return
@@ -78,8 +78,8 @@ func (rv *Reserve) fill() {
 	}
 }
 
-// Run fills the reserve once there is room again, and finds out whether a disk that took
-// nothing does.
+// Run periodically refills the reserve, and checks whether a disk that refused writes accepts them
+// again.
 func (rv *Reserve) Run(ctx context.Context) error {
 	tick := time.NewTicker(rv.Cluster.Timing.Pull)
 	defer tick.Stop()

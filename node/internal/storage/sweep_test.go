@@ -11,11 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// A power cut leaves files half written anywhere. The next start removes them, and nothing
-// that the application or a person put there.
+// A power loss can leave partly written files in any directory. Sweep removes them, but keeps the
+// files of applications and users.
 func TestANodeSweepsWhatAPowerCutLeft(t *testing.T) {
 	dir := statedir.Dir(t.TempDir())
-	Sweep(dir, clustertest.Log) // of a machine that has just been made
+	Sweep(dir, clustertest.Log) // an empty state directory
 	stays := []string{"orders", "docs/plan/ab", "state/app/record", "state/app/record.tmp", "slots/app/data/.map.17", ".bashrc", "invites/1.json"}
 	goes := []string{".orders.17", ".peers.4294967295", "docs/plan/.ab.18446744073709551615", "state/app/.journal-a.3", "images/.ab.journal.5", "raft/.probe.9", "invites/.1.json.4", "slots/app/.gate.4"}
 	for _, name := range append(goes, stays...) {

@@ -12,11 +12,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A StoreCheck is what reading all images of this node has found.
+// A StoreCheck is the result of verifying all images of this node.
 type StoreCheck struct {
 	Schema string         `json:"schema"`
 	OK     bool           `json:"ok"`
-	Bytes  int64          `json:"bytes"` // read
+	Bytes  int64          `json:"bytes"` // the number of bytes read
 	Images []CheckedImage `json:"images"`
 	Text   string         `json:"text"`
 }
@@ -28,20 +28,19 @@ type storeReader struct {
 	tell func(read int64)
 }
 
-// A CheckedImage is one image that was read.
+// A CheckedImage is the result of verifying one image.
 type CheckedImage struct {
 	Image    manifest.Digest `json:"image"`
-	Place    string          `json:"place"` // "images", or a slot: "app/a"
+	Place    string          `json:"place"` // "images", or a slot such as "app/a"
 	Releases []string        `json:"releases"`
 	Chunks   int             `json:"chunks"`
-	Damaged  int             `json:"damaged"` // chunks that are not what the manifest says
-	Missing  int             `json:"missing"` // chunks that were known not to be here
+	Damaged  int             `json:"damaged"` // chunks that do not match the manifest
+	Missing  int             `json:"missing"` // chunks that were already known to be missing
 	Text     string          `json:"text"`
 }
 
-// VerifyStore reads every byte of every image here, in the slots and beside them. What
-// is damaged is not served any more, and an import of its .star file mends it; in a
-// slot, the next release does.
+// VerifyStore reads and verifies every image in the slots and the cache. Damaged chunks stop being
+// served. Importing its .star file repairs a cached image, and the next release repairs a slot.
 func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil {
@@ -69,7 +68,7 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 		for _, slot := range []update.Slot{update.A, update.B} {
 			img := c.Images().At(slot)
 			if img == nil || !img.Sealed() {
-				continue // empty, or on its way: the robot reads it back itself
+				continue // empty or still downloading; the robot verifies a download itself
 			}
 			if _, err := r.read(ctx, img, c.Name()+"/"+slot.String(), "; the robot gets it anew with its next release, or after starling rollback --local"); err != nil {
 				return nil, err
@@ -84,7 +83,8 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return out, nil
 }
 
-// toRead is tell with how much there is to read: all these images, and whole ones in slots.
+// toRead adapts a progress callback by supplying the total: the size of the complete images in the
+// list and in the slots.
 func (im *Images) toRead(images []manifest.Digest, tell func(done, total int64)) func(read int64) {
 	var all []*store.Image
 	for _, d := range images {
@@ -102,8 +102,8 @@ func (im *Images) toRead(images []manifest.Digest, tell func(done, total int64))
 	return func(read int64) { tell(min(read, total), total) }
 }
 
-// checkSeed reads an image beside the slots. What is damaged is taken out of its
-// journal, so that an import writes it again.
+// checkSeed verifies a cached image. It removes damaged chunks from the image's journal, so that an
+// import writes them again.
 func (im *Images) checkSeed(ctx context.Context, d manifest.Digest, r storeReader) error {
 	img := im.Cache.At(d)
 	if img == nil {
@@ -131,8 +131,8 @@ func (im *Images) checkSeed(ctx context.Context, d manifest.Digest, r storeReade
 	return w.Close()
 }
 
-// read reads all chunks of an image and adds what it found; mend says what helps
-// against damage. It returns the chunks that are damaged.
+// read verifies all chunks of an image, adds the result to the check, and returns the damaged
+// chunks. mend is the repair advice to show if there is damage.
 func (c storeReader) read(ctx context.Context, img *store.Image, place, mend string) (bad []int, err error) {
 	m := img.Manifest()
 	out := CheckedImage{Image: img.Digest(), Place: place, Releases: c.uses.Names(img.Digest()), Chunks: len(m.Chunks)}
@@ -164,11 +164,11 @@ func (c storeReader) read(ctx context.Context, img *store.Image, place, mend str
 	return bad, nil
 }
 
-// Ping reads the folder of images. What the disk answers is not asked here: a node
-// that is started again does not mend it.
+// Ping checks that the image cache and its disk respond. It only logs a read error, because
+// restarting the node would not fix it.
 func (im *Images) Ping(ctx context.Context) error {
 	answered := make(chan struct{})
-	go func() { // ends when the disk answers
+	go func() { // ends when the disk responds
 		defer close(answered)
 		im.Cache.At(manifest.Digest{})
 		im.Cache.Refs.InUse(manifest.Digest{})

@@ -7,28 +7,29 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A Work is something that this node does for somebody who waits, and that takes as long as an
-// image is large.
+// A Work is a running operation that a client waits for, and whose duration depends on the size of
+// an image.
 type Work struct {
 	Kind  string `json:"kind"` // "import", "pack" or "verify"
-	Name  string `json:"name"` // the file, or the releases: "1.4.2 to 1.5.0"; empty for verify
+	Name  string `json:"name"` // the file, or the releases, as in "1.4.2 to 1.5.0"; empty for verify
 	Done  int64  `json:"done_bytes"`
-	Total int64  `json:"total_bytes"` // 0 is not known yet
+	Total int64  `json:"total_bytes"` // 0 if not yet known
 }
 
-// Works is what this node is at.
+// Works lists the long operations that are running on this node.
 type Works struct {
 	Schema string `json:"schema"`
 	Works  []Work `json:"works"`
 }
 
-// works is what a node is at. Its zero value is ready, and it is safe for concurrent use.
+// works tracks the running operations. The zero value is ready to use, and it is safe for
+// concurrent use.
 type works struct {
-	mu  sync.Mutex // guards all, and what it leads to
+	mu  sync.Mutex // guards all and its elements
 	all []*Work
 }
 
-// begin enters a work, until end is called. tell says how far it is.
+// begin lists an operation until end is called. progress updates its byte counts.
 func (l *works) begin(kind, name string) (tell func(done, total int64), end func()) {
 	w := &Work{Kind: kind, Name: name}
 	l.mu.Lock()
@@ -46,7 +47,7 @@ func (l *works) begin(kind, name string) (tell func(done, total int64), end func
 	}
 }
 
-// Works is what this node does for those who wait for it, the oldest first.
+// Works returns the running operations, oldest first.
 func (im *Images) Works() *Works {
 	im.works.mu.Lock()
 	defer im.works.mu.Unlock()

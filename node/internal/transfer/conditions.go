@@ -12,22 +12,23 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// conditions are what must hold, and what the application last said. It is safe for
-// concurrent use.
+// conditions holds the required download conditions and the values that the application last
+// reported. It is safe for concurrent use.
 type conditions struct {
 	need []model.Condition
 
-	mu   sync.Mutex // guards said
+	mu   sync.Mutex // guards reported
 	said map[model.Condition]word
 }
 
-// A word counts until it expires: an application that has died says nothing.
+// A word is a value that the application has reported. It expires, because the application may have
+// crashed.
 type word struct {
 	holds bool
 	until time.Time
 }
 
-// CheckConditions returns an error that wraps ErrConfig if a condition is unknown.
+// CheckConditions returns an error that wraps model.ErrConfig if a condition is unknown.
 func CheckConditions(need []model.Condition) error {
 	for _, c := range need {
 		if !slices.Contains(model.AllConditions, c) {
@@ -41,7 +42,7 @@ func newConditions(need []model.Condition) *conditions {
 	return &conditions{need: need, said: map[model.Condition]word{}}
 }
 
-// say takes the application's word.
+// say stores the values that the application reports.
 func (c *conditions) say(words map[model.Condition]bool, until time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +51,7 @@ func (c *conditions) say(words map[model.Condition]bool, until time.Time) {
 	}
 }
 
-// heard is the word that counts now, if there is one.
+// heard returns the reported value of a condition. ok is false if there is none or it has expired.
 func (c *conditions) heard(name model.Condition, now time.Time) (w word, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,8 +59,8 @@ func (c *conditions) heard(name model.Condition, now time.Time) (w word, ok bool
 	return w, ok && now.Before(w.until)
 }
 
-// lacks says which of the conditions in need do not hold; empty is none. closed is why a
-// gate is closed, empty if all are open.
+// lacks describes the conditions in need that do not hold, or returns "" if all hold. closed is why
+// an update lock is closed, or "" if all are open.
 func (c *conditions) lacks(need []model.Condition, now time.Time, closed string) string {
 	var out, unsaid []string
 	for _, name := range need {
@@ -74,14 +75,14 @@ func (c *conditions) lacks(need []model.Condition, now time.Time, closed string)
 			unsaid = append(unsaid, string(name))
 		}
 	}
-	if len(unsaid) > 0 { // short, for a report has room for member.MaxReason bytes
+	if len(unsaid) > 0 { // keep it short: a report's reason has at most member.MaxReason bytes
 		out = append(out, "nobody says that it is "+strings.Join(unsaid, " or "))
 	}
 	return strings.Join(out, ", ")
 }
 
-// blockedByConfig says why by the configuration no image may be fetched now; empty if one may.
-// Beside it the plan of a rollout counts: see lacksFor.
+// blockedByConfig returns why the configuration currently forbids image downloads, or "" if it
+// allows them. BlockedFor also considers the plan of a rollout.
 func (ts *Service) blockedByConfig() string {
 	var out []string
 	if why := ts.interfaces.lacks(); why != "" {
@@ -93,11 +94,11 @@ func (ts *Service) blockedByConfig() string {
 	return strings.Join(out, ", ")
 }
 
-// unmet says which of the configuration's conditions do not hold, so that the robot
-// spares itself.
+// unmet describes the configured conditions that do not hold. While there are any, the robot keeps
+// its transfers to a minimum.
 func (ts *Service) unmet() string { return ts.unmetOf(ts.conditions.need) }
 
-// unmetOf says which of the conditions do not hold.
+// unmetOf describes the conditions in need that do not hold.
 func (ts *Service) unmetOf(need []model.Condition) string {
 	if len(need) == 0 {
 		return ""
@@ -105,17 +106,18 @@ func (ts *Service) unmetOf(need []model.Condition) string {
 	return ts.conditions.lacks(need, time.Now(), ts.Programs.ClosedGate())
 }
 
-// Conditions is what this robot's fetching depends on.
+// Conditions is the state of the conditions under which this robot downloads images.
 type Conditions struct {
 	Schema string `json:"schema"`
-	// Hold says that images may be fetched now; else Text says what is missing.
+	// Hold is true if images may be downloaded now. Otherwise Text explains what is missing.
 	Hold bool            `json:"hold"`
 	Text string          `json:"text"`
 	All  []ConditionView `json:"conditions"`
 }
 
-// A ConditionView is how one condition stands. LeftSeconds is how long the
-// application's word counts, 0 if there is none.
+// A ConditionView is the state of one condition. Said is true if the application has reported a
+// value that has not expired. LeftSeconds is how long that value remains valid, or 0 if there is
+// none.
 type ConditionView struct {
 	Name        model.Condition `json:"name"`
 	Needed      bool            `json:"needed"`
@@ -124,7 +126,7 @@ type ConditionView struct {
 	LeftSeconds float64         `json:"left_seconds"`
 }
 
-// Conditions is how they stand now.
+// Conditions returns the current state of the download conditions.
 func (ts *Service) Conditions() *Conditions {
 	now, closed, lacks := time.Now(), ts.Programs.ClosedGate(), ts.blocked()
 	need := slices.Clone(ts.conditions.need)
@@ -152,13 +154,14 @@ func (ts *Service) Conditions() *Conditions {
 	return out
 }
 
-// A ConditionsRequest is the application's word on this robot's state.
+// A ConditionsRequest is the application's report of this robot's state. Words maps each condition
+// to whether it holds.
 type ConditionsRequest struct {
 	Words   map[model.Condition]bool `json:"words"`
-	Seconds float64                  `json:"seconds"` // how long it counts, at most a day
+	Seconds float64                  `json:"seconds"` // how long the values are valid, at most a day
 }
 
-// SetConditions takes the application's word. Errors wrap ErrRequest.
+// SetConditions stores the values that the application reports. Errors wrap model.ErrRequest.
 func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	if ttl <= 0 || ttl > install.MaxLease || len(q.Words) == 0 {

@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// errInterface is wrapped by the refusal of a transfer over an interface that it may not use.
+// errInterface means that a transfer was refused because it would use a forbidden interface.
 var errInterface = errors.New("node: not over this interface")
 
-// interfaceFilter are the network interfaces that image bytes may leave and enter by. It is
-// judged by addresses: those of this machine's end of a connection.
+// An interfaceFilter restricts image transfers to certain network interfaces. It identifies a
+// connection's interface by the local address.
 type interfaceFilter struct {
-	names []string // none: every way is good
-	// addrs are an interface's addresses now: they come and go with the link.
+	names []string // empty allows all interfaces
+	// addrs returns an interface's current addresses, which change with the link state.
 	addrs func(name string) ([]netip.Addr, error)
 }
 
@@ -24,7 +24,7 @@ func newInterfaceFilter(names []string) *interfaceFilter {
 	return &interfaceFilter{names, interfaceAddrs}
 }
 
-// interfaceAddrs asks the operating system.
+// interfaceAddrs returns an interface's addresses from the operating system.
 func interfaceAddrs(name string) ([]netip.Addr, error) {
 	i, err := net.InterfaceByName(name)
 	if err != nil {
@@ -43,8 +43,8 @@ func interfaceAddrs(name string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-// lacks says that none of the interfaces is there with an address; empty is that one
-// is, or that all may be used.
+// lacks returns an explanation if none of the allowed interfaces has an address. It returns "" if
+// one has, or if all interfaces are allowed.
 func (w *interfaceFilter) lacks() string {
 	for _, name := range w.names {
 		if have, err := w.addrs(name); err == nil && len(have) > 0 {
@@ -57,7 +57,7 @@ func (w *interfaceFilter) lacks() string {
 	return "no interface " + strings.Join(w.names, " or ") + " with an address is here"
 }
 
-// allow returns nil if images may use a connection whose end here is local.
+// allow returns nil if images may use a connection with the given local address.
 func (w *interfaceFilter) allow(local net.Addr) error {
 	if len(w.names) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Images use only the interfaces they are given, by the address of this machine's end.
+// Images use only the allowed interfaces, which are identified by the local address.
 func TestWays(t *testing.T) {
 	w := &interfaceFilter{[]string{"wlan0", "mesh0"}, func(name string) ([]netip.Addr, error) {
 		if name == "wlan0" {

@@ -13,12 +13,12 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ApplyLimits makes the exchange keep to the lower of the configuration's limits and the open
-// plan's. Call it when the order may be another one, or a plan has come. A node that has
-// not got the plan goes on by its configuration.
+// ApplyLimits sets the exchange's rate limits to the lowest of the configured limits and those of
+// the open plans. Call it when the order may have changed or a plan has arrived. A node that lacks
+// the plan uses its configured limits.
 func (ts *Service) ApplyLimits() {
 	v := ts.Cluster.View()
-	if r := plans.OpenRollout(v); r != nil && ts.Plans.Plan(v, r) == nil && len(ts.Programs.Components) == 0 { // robots fetch it to switch; nobody else here does
+	if r := plans.OpenRollout(v); r != nil && ts.Plans.Plan(v, r) == nil && len(ts.Programs.Components) == 0 { // robots fetch the plan anyway in order to update
 		if ts.planRequested.CompareAndSwap(false, true) && !ts.Documents.Want(join.PlanDocument, r.Plan) {
 			ts.planRequested.Store(false)
 		}
@@ -29,8 +29,9 @@ func (ts *Service) ApplyLimits() {
 	}
 }
 
-// updateLimits hands the exchange the limits of the newest order and the plan that is known, if
-// they are fresh. The lock makes the last call win that any goroutine makes.
+// updateLimits computes the limits from the newest order and the known plans, and passes them to
+// the exchange if they have changed. The lock ensures that the last of several concurrent calls
+// wins.
 func (ts *Service) updateLimits() (l artifacts.Limits, fresh bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -46,14 +47,14 @@ func (ts *Service) updateLimits() (l artifacts.Limits, fresh bool) {
 	return l, true
 }
 
-// effectiveLimits are the limits that the exchange keeps to now.
+// effectiveLimits returns the limits that the exchange currently applies.
 func (ts *Service) effectiveLimits() artifacts.Limits {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return ts.limits
 }
 
-// narrower is the lower of each limit; zero is none.
+// narrower returns the lower value of each limit. Zero means unlimited.
 func narrower(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
 	least := func(a, b int64) int64 {
 		if a == 0 || (b != 0 && b < a) {
@@ -65,7 +66,7 @@ func narrower(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
 	return l
 }
 
-// neededBy are the conditions that a plan asks for.
+// neededBy returns the download conditions that a plan requires.
 func neededBy(p *rollout.Plan) []model.Condition {
 	var out []model.Condition
 	for _, name := range p.Transfer.OnlyWhen.Names() {
@@ -74,9 +75,9 @@ func neededBy(p *rollout.Plan) []model.Condition {
 	return out
 }
 
-// BlockedFor says why no image of a release may be fetched now; empty if one may. While its
-// rollout is open the plan's conditions must hold beside the configuration's, and the
-// plan must be here.
+// BlockedFor returns why the images of a release may not be downloaded now, or "" if they may.
+// While the release's rollout is open, this node must have the plan, and the plan's conditions must
+// hold in addition to the configured ones.
 func (ts *Service) BlockedFor(release manifest.Digest) string {
 	var out []string
 	if why := ts.blockedByConfig(); why != "" {
@@ -96,8 +97,8 @@ func (ts *Service) BlockedFor(release manifest.Digest) string {
 	return strings.Join(out, ", ")
 }
 
-// blocked is lacksFor the release that this robot would fetch, if it has any payload:
-// that of the open rollout.
+// blocked returns BlockedFor for the release of the open rollout. Without an open rollout, or on a
+// node without components, only the configuration counts.
 func (ts *Service) blocked() string {
 	if r := plans.OpenRollout(ts.Cluster.ReadyView()); r != nil && len(ts.Programs.Components) > 0 {
 		return ts.BlockedFor(r.Release.Digest)
@@ -105,7 +106,7 @@ func (ts *Service) blocked() string {
 	return ts.blockedByConfig()
 }
 
-// PlanLimits is what narrows transfers now beside the configuration, nil if nothing does.
+// PlanLimits returns the transfer limits of the open rollout's plan, or nil if there are none.
 func (ts *Service) PlanLimits() *model.PlanTransfer {
 	v := ts.Cluster.ReadyView()
 	r := plans.OpenRollout(v)

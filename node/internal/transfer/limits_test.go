@@ -22,8 +22,8 @@ func TestAPlanOnlyNarrows(t *testing.T) {
 	require.Equal(t, artifacts.Limits{Up: 50, Down: 200, Peer: 7}, narrower(own, rollout.Transfer{UpBytesPerSec: 50, DownBytesPerSec: 300, PeerBytesPerSec: 7}))
 }
 
-// A robot waits for the plan of what it is to fetch, and then for its conditions beside
-// its own; another release needs only its own.
+// The release of a rollout needs the plan, and both the plan's and the configured conditions. Any
+// other release needs only the configured conditions.
 func TestWhatAPlanLacks(t *testing.T) {
 	c := clustertest.State(t, &verified.View{})
 	n := New(Config{Cluster: c, Plans: &plans.Tracker{Cluster: c}, Programs: &programs.Set{}, OnlyWhen: []model.Condition{model.Still}})

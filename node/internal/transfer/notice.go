@@ -15,21 +15,22 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// noticeAsks is how many members are asked for a notice: whoever made it comes
-// first, and those who used it have it too.
+// noticeAsks limits the members from which a notice is requested. The operator that built the pack
+// comes first, and members that have used the pack also have its notice.
 const noticeAsks = 8
 
-// newNoticeShare of the time for a call passes before it is asked for the first time whether a
-// pack is made by now.
+// newNoticeShare sets the delay before AwaitNotice first polls the operators: Timing.Call divided
+// by this value.
 const newNoticeShare = 5
 
-// nearbyRTT is the round trip below which asking further members does not delay a download noticeably.
+// nearbyRTT is the round-trip time below which requests to further members do not delay a download
+// noticeably.
 const nearbyRTT = 5 * time.Millisecond
 
-// Notice returns the verified notice of a pack between two images, from here or from
-// a few members. Unlike other documents it is asked for by what it is about, so it is
-// verified before it is kept. A download waits for this, so an eager node stops at the first
-// operator's node that has no notice, and leaves the other members to newNotice.
+// Notice returns the verified notice of the delta pack between two images, from local storage or
+// from a few members. Unlike other documents, a notice is requested by its subject instead of its
+// digest, so it is verified before it is stored. A download waits for this call, so an eager node
+// stops at the first operator node that has no notice, and leaves the other members to AwaitNotice.
 func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	v := ts.Cluster.View()
 	if x, err := ts.Cache.Notice(v, from, to); err == nil {
@@ -38,8 +39,8 @@ func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta
 	return ts.askNotice(ctx, v, ts.Cluster.Candidates(), from, to, ts.Cluster.IsEager(v))
 }
 
-// AwaitNotice returns the notice of a pack that is still being made when it is there. Only
-// operators' nodes make packs: they are asked again and again, ever more seldom.
+// AwaitNotice waits for the notice of a pack that is still being built. Only operator nodes build
+// packs, so it polls them with exponential backoff.
 func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	if v := ts.Cluster.View(); ts.Cluster.IsEager(v) { // a robot may have imported a pack that no operator has
 		if x, err := ts.askNotice(ctx, v, ts.Cluster.Candidates(), from, to, false); err == nil {
@@ -61,8 +62,9 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 	}
 }
 
-// askNotice asks a few of these members for a notice, and keeps it. With operatorDecides it ends
-// when an operator's node responds that it has none; on a fast network the others get a moment more.
+// askNotice requests a notice from the first few members in whom, and stores it. If operatorDecides
+// is true, it stops when an operator node responds that it has none. On a fast network the other
+// members then get a little more time.
 func (ts *Service) askNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, ts.Cluster.Timing.Call)
 	defer cancel()

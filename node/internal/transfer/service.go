@@ -87,7 +87,7 @@ func (ts *Service) Protocols() []rpc.Protocol {
 // Peers gives the exchange access to the other members.
 type Peers struct{ *Service }
 
-// Open opens a stream of the exchange, over an interface that images may use.
+// Open opens an exchange stream over an interface that images may use.
 func (ts Peers) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, error) {
 	var s *p2p.Stream
 	var err error
@@ -109,7 +109,7 @@ func (ts Peers) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, er
 // Candidates lists members that may hold an image.
 func (ts Peers) Candidates() []envelope.Key { return ts.Cluster.Candidates() }
 
-// serveImages answers a stream of the exchange.
+// serveImages serves an incoming exchange stream.
 func (ts *Service) serveImages(ctx context.Context, s *p2p.Stream) {
 	if err := ts.interfaces.allow(s.LocalAddr()); err != nil {
 		ts.Log.Debug("transfer refused", "peer", s.Peer().Short(), "err", err)
@@ -121,8 +121,8 @@ func (ts *Service) serveImages(ctx context.Context, s *p2p.Stream) {
 	}
 }
 
-// linkLoad is how the members fare, for the pace of images. What gossip has sent since the
-// last look is taken out of what images may use.
+// linkLoad returns the congestion signals that control the rate of image transfers. It also deducts
+// the bytes that gossip has sent since the last call from the bandwidth for images.
 func (ts *Service) linkLoad() pace.Look {
 	l := pace.Look{Floor: ts.unmet() != ""}
 	if !ts.Cluster.IsReady() {
@@ -136,7 +136,7 @@ func (ts *Service) linkLoad() pace.Look {
 	return l
 }
 
-// handleEvent notes what the exchange tells.
+// handleEvent logs and records an event of the exchange.
 func (ts *Service) handleEvent(e artifacts.Event) {
 	switch e := e.(type) {
 	case artifacts.ChunkRejected:

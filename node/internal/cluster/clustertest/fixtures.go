@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// roster of op and two robots.
+// Roster returns a roster with the operator "op" and two robots.
 func Roster() *member.Roster {
 	return &member.Roster{Format: 1, Swarm: "orchard-3", Epoch: 3, Members: []member.Member{
 		{Index: 0, ID: "op", Role: member.Operator},
@@ -33,7 +33,7 @@ func Ref(version string, counter uint64) manifest.Ref {
 	return manifest.Ref{Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
 }
 
-// View is a view with the order that change makes of a quiet one.
+// View returns a view whose order has no rollout. change, if not nil, modifies the order.
 func View(index uint64, change func(*order.Order)) *verified.View {
 	o := &order.Order{
 		Format: 1, Swarm: "orchard-3", Generation: 1, Index: index, Level: 1,
@@ -62,7 +62,7 @@ func InStage(s order.Status, stage order.Stage, reason string, open ...int) func
 	}
 }
 
-// FourVoters is the view of voter self in a swarm whose members 1 to 4 vote, of 0 to 5.
+// FourVoters returns the view of member self in a swarm of members 0 to 5, of which 1 to 4 vote.
 func FourVoters(self member.Index) *verified.View {
 	o := &order.Order{Components: []order.Component{{Name: "app"}, {Name: "maps"}}, Electorate: order.Electorate{Version: 1}}
 	r := &member.Roster{}
