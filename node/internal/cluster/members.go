@@ -7,6 +7,20 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
+// Founder is the index of the member that created the swarm. It is the only operator node that
+// bootstraps the first generation automatically. Otherwise two operator nodes that had not yet
+// found each other would each write a genesis, and the fork would stop the swarm.
+const Founder member.Index = 0
+
+// SpareLabel marks a spare operator node that is kept in a backup. The swarm never waits for its
+// reports.
+const SpareLabel = "spare"
+
+// MayVote reports whether a member may be one of the initial voters.
+func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
+
+func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
+
 // ReportRecipients returns the other voters, and the other operators that are alive or suspect in
 // gossip.
 func (cl *State) ReportRecipients() []envelope.Key {

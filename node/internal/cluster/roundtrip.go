@@ -16,9 +16,9 @@ type Distance struct {
 	RoundTrip time.Duration
 }
 
-// farEvery makes every nth candidate a random choice regardless of distance, so that pieces also
-// travel between distant groups of robots.
-const farEvery = 4
+// randomCandidateInterval makes every nth candidate a random choice regardless of distance, so that
+// pieces also travel between distant groups of robots.
+const randomCandidateInterval = 4
 
 // ByRoundTrip sorts members roughly by round-trip time. Near sources are preferred because each hop
 // in a mesh costs airtime. Random jitter keeps all robots from choosing the same few sources. An
@@ -42,7 +42,7 @@ func ByRoundTrip(all []Distance) []envelope.Key {
 	sort.Slice(all, func(i, j int) bool { return all[i].RoundTrip < all[j].RoundTrip })
 	keys := make([]envelope.Key, len(all))
 	for i := range all {
-		if i%farEvery == farEvery-1 {
+		if i%randomCandidateInterval == randomCandidateInterval-1 {
 			j := i + rand.IntN(len(all)-i)
 			all[i], all[j] = all[j], all[i]
 		}

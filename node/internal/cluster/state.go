@@ -77,6 +77,60 @@ func (cl *State) MarkReady() { close(cl.ready) }
 // View returns the newest verified metadata. Keeper must be set.
 func (cl *State) View() *verified.View { return cl.Keeper.View() }
 
+// LoadedView returns the newest verified metadata, even before the node is ready. It returns nil
+// until the stored metadata is loaded.
+func (cl *State) LoadedView() *verified.View {
+	select {
+	case <-cl.loaded:
+		return cl.Keeper.View()
+	default:
+		return nil
+	}
+}
+
+// ReadyView returns the newest verified metadata, or nil until the node is ready.
+func (cl *State) ReadyView() *verified.View {
+	select {
+	case <-cl.ready:
+		return cl.Keeper.View()
+	default:
+		return nil
+	}
+}
+
+// IsReady reports whether the node takes part in the swarm, so that all fields may be read.
+func (cl *State) IsReady() bool {
+	select {
+	case <-cl.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// ID returns this node's name in the roster, or "" if it has none yet.
+func (cl *State) ID() member.ID {
+	if v := cl.ReadyView(); v != nil {
+		return v.ID
+	}
+	if id := cl.name.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// Key returns the node's public key.
+func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
+
+// IsMember reports whether k is in the roster. The hosts use it for their connection limits.
+func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
+
+// IsOperator reports whether k belongs to an operator in the roster.
+func (cl *State) IsOperator(k envelope.Key) bool {
+	m := cl.View().Member(k)
+	return m != nil && m.Role == member.Operator
+}
+
 // IsEager reports whether this node may spend extra packets to save time. That is cheap in a small
 // swarm on separate links. On a shared radio or in a large swarm it would add to the congestion
 // that caused the delay.
@@ -99,71 +153,3 @@ func (cl *State) IsLarge(v *verified.View) bool {
 
 // Level returns the highest feature level that this build supports.
 func (cl *State) Level() uint { return cmp.Or(cl.MaxLevel, order.Level) }
-
-// Founder is the index of the member that created the swarm. It is the only operator node that
-// bootstraps the first generation automatically. Otherwise two operator nodes that had not yet
-// found each other would each write a genesis, and the fork would stop the swarm.
-const Founder member.Index = 0
-
-// MayVote reports whether a member may be one of the initial voters.
-func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
-
-// SpareLabel marks a spare operator node that is kept in a backup. The swarm never waits for its
-// reports.
-const SpareLabel = "spare"
-
-func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
-
-// ID returns this node's name in the roster, or "" if it has none yet.
-func (cl *State) ID() member.ID {
-	if v := cl.ReadyView(); v != nil {
-		return v.ID
-	}
-	if id := cl.name.Load(); id != nil {
-		return *id
-	}
-	return ""
-}
-
-// IsOperator reports whether k belongs to an operator in the roster.
-func (cl *State) IsOperator(k envelope.Key) bool {
-	m := cl.View().Member(k)
-	return m != nil && m.Role == member.Operator
-}
-
-// Key returns the node's public key.
-func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
-
-// ReadyView returns the newest verified metadata, or nil until the node is ready.
-func (cl *State) ReadyView() *verified.View {
-	select {
-	case <-cl.ready:
-		return cl.Keeper.View()
-	default:
-		return nil
-	}
-}
-
-// IsReady reports whether the node takes part in the swarm, so that all fields may be read.
-func (cl *State) IsReady() bool {
-	select {
-	case <-cl.ready:
-		return true
-	default:
-		return false
-	}
-}
-
-// IsMember reports whether k is in the roster. The hosts use it for their connection limits.
-func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
-
-// LoadedView returns the newest verified metadata, even before the node is ready. It returns nil
-// until the stored metadata is loaded.
-func (cl *State) LoadedView() *verified.View {
-	select {
-	case <-cl.loaded:
-		return cl.Keeper.View()
-	default:
-		return nil
-	}
-}

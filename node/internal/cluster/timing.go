@@ -10,6 +10,25 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 )
 
+const (
+	// LargeSwarm is the number of members from which each robot reports to only one voter. A host
+	// keeps only a few hundred connections; see MaxPeers.
+	LargeSwarm = 64
+	// RecipientRounds is the number of report rounds after which a robot switches to another voter.
+	// RolloutRecipientRounds replaces it while a rollout is open. Two compromised voters out of
+	// seven can then suppress a robot's reports for four rounds, which is minutes on the slowest
+	// links. The connections to the other voters stay open meanwhile; see Timing.IdleTimeout.
+	RecipientRounds        = 16
+	RolloutRecipientRounds = 2
+	// MaxPeers limits the connections of each of the two hosts. One of four voters receives reports
+	// from a quarter of the largest swarm, and is still connected to the robots that reported to it
+	// before.
+	MaxPeers = 512
+)
+
+// DefaultProfile is the profile of a node whose configuration selects none.
+const DefaultProfile = "lan"
+
 // Timing holds a node's intervals and timeouts.
 type Timing struct {
 	Gossip        gossip.Profile
@@ -61,9 +80,6 @@ var Profiles = map[string]Timing{
 	},
 }
 
-// DefaultProfile is the profile of a node whose configuration selects none.
-const DefaultProfile = "lan"
-
 func TimingOf(profile string) (Timing, error) {
 	t, ok := Profiles[cmp.Or(profile, DefaultProfile)]
 	if !ok {
@@ -81,22 +97,6 @@ func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	}
 	return max(t.idle, (order.MaxVoters+1)*RolloutRecipientRounds*t.Report)
 }
-
-const (
-	// LargeSwarm is the number of members from which each robot reports to only one voter. A host
-	// keeps only a few hundred connections; see MaxPeers.
-	LargeSwarm = 64
-	// RecipientRounds is the number of report rounds after which a robot switches to another voter.
-	// RolloutRecipientRounds replaces it while a rollout is open. Two compromised voters out of
-	// seven can then suppress a robot's reports for four rounds, which is minutes on the slowest
-	// links. The connections to the other voters stay open meanwhile; see Timing.IdleTimeout.
-	RecipientRounds        = 16
-	RolloutRecipientRounds = 2
-	// MaxPeers limits the connections of each of the two hosts. One of four voters receives reports
-	// from a quarter of the largest swarm, and is still connected to the robots that reported to it
-	// before.
-	MaxPeers = 512
-)
 
 // HedgeDelay is how long a request waits for one member before it is also sent to the next.
 func (t Timing) HedgeDelay() time.Duration { return t.Call / 10 }

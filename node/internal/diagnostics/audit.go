@@ -25,7 +25,7 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 		}
 		return &audit.Page{Schema: audit.Schema, Signature: audit.Collected.Sign(rd.Cluster.PrivateKey, d)}, nil
 	}
-	m, err := rd.confidant(q.Node)
+	m, err := rd.authorizedTarget(q.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -34,9 +34,9 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 		p = rd.Recorder.ReadPage(ctx, q)
 	} else {
 		from = m.ID
-		ask := *q
-		ask.Format = audit.Format
-		data, err := rd.RPC.CallBulk(ctx, m, audit.Protocol, canonical.Encode(ask), audit.MaxAnswerBytes)
+		request := *q
+		request.Format = audit.Format
+		data, err := rd.RPC.CallBulk(ctx, m, audit.Protocol, canonical.Encode(request), audit.MaxAnswerBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -51,9 +51,9 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 	return p, nil
 }
 
-// answerAudit responds with a page of audit records, or with a refusal if the peer is not an
+// handleAudit responds with a page of audit records, or with a refusal if the peer is not an
 // operator.
-func (rd *Records) answerAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (rd *Records) handleAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if !rd.Cluster.IsOperator(peer) {
 		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may ask another machine for its audit"}), nil
 	}

@@ -19,8 +19,8 @@ const (
 	comparisonProtocol = "/starling/comparison/1"
 	comparisonFormat   = 1
 	maxComparisonBytes = 16 << 10
-	// comparisonTime limits the request, because a user is waiting for it.
-	comparisonTime = 5 * time.Second
+	// comparisonTimeout limits the request, because a user is waiting for it.
+	comparisonTimeout = 5 * time.Second
 )
 
 // A comparisonMessage is both the request and the response. The response sets Comparison if there
@@ -31,8 +31,8 @@ type comparisonMessage struct {
 	Comparison *rollout.Comparison `cbor:"2,keyasint"`
 }
 
-// answerComparison responds with the comparison from this voter's replicated state.
-func (ro *Rollouts) answerComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+// handleComparison responds with the comparison from this voter's replicated state.
+func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var m comparisonMessage
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", comparisonFormat, &m); err != nil {
 		return nil, err
@@ -53,14 +53,14 @@ func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < rollout.MetricsLevel {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, comparisonTime)
+	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	defer cancel()
 	r := v.Order.Rollout
 	p := ro.Plans.Plan(v, r)
 	if p == nil || len(p.Metrics) == 0 {
 		return nil
 	}
-	c, err := ro.askComparison(ctx, v, r.ID)
+	c, err := ro.requestComparison(ctx, v, r.ID)
 	switch {
 	case err != nil:
 		ro.Log.Debug("comparison not known", "err", err)
@@ -77,7 +77,7 @@ func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	return out
 }
 
-func (ro *Rollouts) askComparison(ctx context.Context, v *verified.View, id uint64) (*rollout.Comparison, error) {
+func (ro *Rollouts) requestComparison(ctx context.Context, v *verified.View, id uint64) (*rollout.Comparison, error) {
 	if r := ro.Replica(); r != nil {
 		return r.State().ComparisonOf(id), nil
 	}
@@ -86,7 +86,7 @@ func (ro *Rollouts) askComparison(ctx context.Context, v *verified.View, id uint
 		voters = append(voters, s.Key)
 	}
 	request := canonical.Encode(comparisonMessage{Format: comparisonFormat, Rollout: id})
-	data, err := async.Hedge(ctx, voters, comparisonTime/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+	data, err := async.Hedge(ctx, voters, comparisonTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		return ro.RPC.Call(ctx, to, comparisonProtocol, request, maxComparisonBytes)
 	})
 	if err != nil {

@@ -31,7 +31,7 @@ func (ip *Inspector) Facts(ctx context.Context) (*Facts, error) {
 	}
 	var mu sync.Mutex // guards out
 	err := ip.surveyRobots(ctx, v, v.Roster.Robots(), func(ctx context.Context, m *member.Member) {
-		r, err := ip.Metrics.askMetrics(ctx, m.Key, measure.Facts)
+		r, err := ip.Metrics.requestMetrics(ctx, m.Key, measure.Facts)
 		if err != nil {
 			ip.Log.Debug("facts not known", "member", m.ID, "err", err)
 			return

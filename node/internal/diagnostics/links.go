@@ -85,8 +85,8 @@ func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*own.M
 	return own.ParseMeasurements(data)
 }
 
-// answerLinks handles one request at a time from each member.
-func (ip *Inspector) answerLinks(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleLinks handles one request at a time from each member.
+func (ip *Inspector) handleLinks(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if err := own.CheckRequest(request); err != nil {
 		return nil, err
 	}

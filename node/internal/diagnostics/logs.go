@@ -4,54 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/audit"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/logs"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/recorder"
-	"github.com/starling-swarm/starling/node/internal/rpc"
-	"github.com/starling-swarm/starling/node/internal/spool"
 	"github.com/starling-swarm/starling/node/join"
 )
-
-// Records serves logs, audit records and evidence. They may contain secrets, so only an operator's
-// node gets them from another member.
-type Records struct {
-	Cluster   *cluster.State
-	RPC       *rpc.Client
-	Documents *documents.Fetcher
-	Programs  *programs.Set
-	History   *history.Log
-	Metrics   *Metrics
-	Recorder  *recorder.Recorder // set before the node is ready
-	// Status and Nodes return the node's status documents, which are part of the evidence.
-	Status func() *model.Status
-	Nodes  func() *model.Nodes
-	Log    *slog.Logger
-
-	spools spool.Store
-}
-
-// Protocols lists the protocols that Records serves.
-func (rd *Records) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{
-		{Name: LogsProtocol, Bulk: true, MaxRequest: maxLogsRequestBytes, Handler: rd.answerLogs},
-		{Name: PreserveProtocol, Bulk: true, MaxRequest: maxPreserveRequestBytes, Handler: rd.answerPreserve},
-		{Name: audit.Protocol, Bulk: true, MaxRequest: audit.MaxRequestBytes, Handler: rd.answerAudit},
-	}
-}
-
-// Close removes the evidence that is being served.
-func (rd *Records) Close() { rd.spools.Close() }
 
 const (
 	// LogsProtocol, on the bulk host, requests a page of a member's logs. The response is
@@ -83,7 +42,7 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 	if err := q.Check(); err != nil {
 		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
 	}
-	m, err := rd.confidant(q.Node)
+	m, err := rd.authorizedTarget(q.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -92,9 +51,9 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 		a = rd.readLogs(ctx, q)
 	} else {
 		from = m.ID
-		ask := *q
-		ask.Format = logs.Format
-		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(ask), join.MaxPackedBytes(logs.MaxResponseBytes))
+		request := *q
+		request.Format = logs.Format
+		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(request), join.MaxPackedBytes(logs.MaxResponseBytes))
 		if err != nil {
 			return nil, err
 		}
@@ -119,35 +78,8 @@ func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
 	return errors.Join(canonical.DecodeFormat(data, logs.MaxResponseBytes, "logs", logs.Format, a), a.Tidy())
 }
 
-// confidant returns the member with the given name, or an error if this node may not request
-// sensitive data from it. It returns nil for this node itself.
-func (rd *Records) confidant(name string) (*member.Member, error) {
-	if name == "" || name == string(rd.Cluster.ID()) {
-		return nil, nil
-	}
-	v := rd.Cluster.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(member.ID(name))
-	switch {
-	case m == nil:
-		var names []string
-		for i := range v.Roster.Members {
-			names = append(names, string(v.Roster.Members[i].ID))
-		}
-		if near := human.Nearest(name, names); near != "" && near != name {
-			return nil, fmt.Errorf("%w: %q; %s is a member", model.ErrNoMember, name, near)
-		}
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
-	case !rd.Cluster.IsOperator(rd.Cluster.Key()):
-		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, OperatorsOnly)
-	}
-	return m, nil
-}
-
-// answerLogs responds with a page of logs, or with a refusal if the peer is not an operator.
-func (rd *Records) answerLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleLogs responds with a page of logs, or with a refusal if the peer is not an operator.
+func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
 	if rd.Cluster.IsOperator(peer) {
 		var q LogsRequest

@@ -1,195 +1,143 @@
-// Package diagnostics serves the queries with which people inspect a swarm, and sends them to other
-// members. Metrics covers measurements, Inspector the state of a member, Rollouts the voters' details
-// of a rollout, and Records logs, audit records and evidence.
 package diagnostics
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
-	"math"
+	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/p2p"
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// MetricsSchema is the schema of MetricsView.
-const MetricsSchema = "starling.metrics/v1"
+// saveInterval is how often the metrics are saved, and thus how much of them a power loss can
+// destroy.
+const saveInterval = 10 * time.Minute
 
-var (
-	ErrNoMetrics      = errors.New("it runs an older Starling, which has no metrics")
-	ErrMetricsUnheard = errors.New("it does not answer")
-)
-
-// MetricsView holds the metrics that a machine reports about itself. Times use the requester's
-// clock.
-//
-// The daemon's built-in metrics are cpu_percent, memory_percent, disk_percent, disk_free_bytes,
-// temperature_celsius, battery_percent and program_restarts. A metric is absent if the machine
-// cannot measure it.
-type MetricsView struct {
-	Schema  string       `json:"schema"`
-	Node    member.ID    `json:"node"`
-	Time    time.Time    `json:"time"`
-	Metrics []MetricView `json:"metrics"` // sorted by name
-	// Facts holds system information that rarely changes: "system", "kernel", "drivers",
-	// "firmware", "hardware".
-	Facts map[string]string `json:"facts"`
-	// Breached lists the thresholds that are currently breached, and Failing the sources that
-	// produce no values.
-	Breached []MetricTrouble `json:"breached"`
-	Failing  []MetricTrouble `json:"failing"`
+// Measure configures what a machine measures, in addition to the metrics that its releases define
+// and those passed to Record. The zero value measures nothing.
+type Measure struct {
+	// Root is the directory that contains proc, sys and etc, which is "/" on a robot. If it is set,
+	// the machine collects its built-in metrics and system facts.
+	Root string
+	// Measures lists the machine's metric sources and thresholds. See install.MachineMeasures.
+	install.Measures
 }
 
-// MetricView holds the newest value of one metric, regardless of its age.
-type MetricView struct {
-	Name       string     `json:"name"`
-	Value      float64    `json:"value"`
-	AgeSeconds int64      `json:"age_seconds"`
-	Day        *MetricDay `json:"day,omitempty"` // present if it was requested and there are values
+// MetricsConfig holds the dependencies of Metrics.
+type MetricsConfig struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	History   *history.Log
+	Measure   Measure
+	Log       *slog.Logger
 }
 
-// MetricDay summarises the last 24 hours of a metric, to seven significant digits.
-type MetricDay struct {
-	Count  int64   `json:"count"` // the number of values
-	Min    float32 `json:"min"`
-	Median float32 `json:"median"`
-	Max    float32 `json:"max"`
-	// Hours holds the median of each hour, oldest first. An hour without values is nil.
-	Hours []*float32 `json:"hours"`
+// Metrics measures this machine, stores the values, and queries those of other members.
+type Metrics struct {
+	MetricsConfig
+	Board    measure.Collector
+	Series   *series.Store
+	switched chan struct{} // signals that a component has switched releases; capacity 1
 }
 
-// MetricTrouble is a breached threshold or a failing source. Name stays the same while the problem
-// lasts.
-type MetricTrouble struct {
-	Name  string    `json:"name"`
-	Words string    `json:"words"`
-	Since time.Time `json:"since"`
+// OpenMetrics reads the stored values. Run and the components' programs start the measurements.
+func OpenMetrics(cfg MetricsConfig) *Metrics {
+	mt := &Metrics{MetricsConfig: cfg, switched: make(chan struct{}, 1)}
+	var err error
+	if mt.Series, err = series.Open(cfg.Cluster.Dir.Path("metrics")); err != nil {
+		cfg.Log.Warn("metrics of the last run unreadable, starting without", "err", err)
+	}
+	mt.openCollector()
+	return mt
 }
 
-// Metric returns the metric with the given name.
-func (v *MetricsView) Metric(name string) (MetricView, bool) {
-	for _, m := range v.Metrics {
-		if m.Name == name {
-			return m, true
+// Protocols lists the protocols that Metrics serves.
+func (mt *Metrics) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxRequestBytes, Handler: mt.handleQuery},
+		{Name: voter.SampleProtocol, VotersOnly: true, MaxRequest: voter.MaxQuestionBytes, Handler: mt.handleSample},
+	}
+}
+
+// Runs records which release a component runs.
+func (mt *Metrics) Runs(component string, release manifest.Digest) {
+	if mt.Series.SetRunning(time.Now(), component, release) {
+		async.Signal(mt.switched)
+	}
+}
+
+// Exited counts an unexpected exit of a component's program.
+func (mt *Metrics) Exited(component string) { mt.Board.Exited(time.Now(), component) }
+
+// openCollector configures the collector, which measures and checks thresholds. Run and the
+// components' programs start it.
+func (mt *Metrics) openCollector() {
+	mt.Board.Open(measure.Config{
+		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,
+		OnThreshold: func(component string, over bool, words string) {
+			ev := model.Event{Kind: "threshold", Member: string(mt.Cluster.ID()), Component: component, Text: words}
+			if over {
+				ev.Kind = "threshold-over"
+			}
+			mt.Log.Info(ev.Kind, "component", component, "reason", words)
+			mt.History.Record(ev)
+		},
+	})
+}
+
+func (mt *Metrics) Run(ctx context.Context) error {
+	var names []string
+	for _, r := range mt.Programs.Components {
+		names = append(names, r.Name())
+	}
+	return mt.Board.Run(ctx, names)
+}
+
+// Record stores current values of this machine's metrics, by name, for rollouts to compare and for
+// users to view. It may be called at any time after OpenMetrics. Valid values are stored even if
+// others are invalid. The error wraps model.ErrRequest and names the invalid ones.
+func (mt *Metrics) Record(values map[string]float64) error {
+	var errs []error
+	now := time.Now()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		errs = append(errs, mt.Board.Add(now, name, values[name]))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	return nil
+}
+
+// SavePeriodically saves the metrics at regular intervals, when a component switches releases, and
+// when ctx ends.
+func (mt *Metrics) SavePeriodically(ctx context.Context) error {
+	tick := time.NewTicker(saveInterval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-mt.switched:
+		}
+		if err := mt.Series.Save(time.Now()); err != nil {
+			mt.Log.Warn("metrics not written down", "err", err)
 		}
 	}
-	return MetricView{}, false
-}
-
-// View returns a member's metrics. An empty id selects this machine, which works at any time after
-// OpenMetrics. Without day, the response is a few hundred bytes. Errors wrap model.ErrNotReady,
-// model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
-func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
-	detail := measure.Now
-	if day {
-		detail = measure.LastDay
-	}
-	if id == "" || id == mt.Cluster.ID() {
-		return viewMetrics(mt.Cluster.ID(), mt.Board.Report(time.Now(), detail)), nil
-	}
-	v := mt.Cluster.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(id)
-	if m == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
-	}
-	r, err := mt.askMetrics(ctx, m.Key, detail)
-	if err != nil {
-		return nil, fmt.Errorf("ask %s for its metrics: %w", id, err)
-	}
-	return viewMetrics(id, r), nil
-}
-
-func (mt *Metrics) askMetrics(ctx context.Context, to envelope.Key, d measure.Detail) (*measure.Report, error) {
-	if to == mt.Cluster.Key() {
-		return mt.Board.Report(time.Now(), d), nil
-	}
-	data, err := mt.RPC.Call(ctx, to, measure.Protocol, measure.EncodeRequest(d), measure.MaxReportBytes)
-	switch {
-	case errors.Is(err, p2p.ErrRefused):
-		return nil, ErrNoMetrics
-	case err != nil && ctx.Err() != nil:
-		return nil, ctx.Err()
-	case err != nil:
-		mt.Log.Debug("metrics not known", "peer", to.Short(), "err", err)
-		if errors.Is(err, rpc.ErrRateLimited) {
-			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, rpc.ErrRateLimited)
-		}
-		return nil, ErrMetricsUnheard
-	}
-	return measure.ParseReport(data)
-}
-
-// handleQuery responds with this machine's metrics. It handles one request at a time from each
-// member.
-func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	d, err := measure.ParseRequest(request)
-	if err != nil {
-		return nil, err
-	}
-	done, err := mt.RPC.Inspections.Acquire(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	return mt.Board.Report(time.Now(), d).Encode(), nil
-}
-
-func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
-	now := time.Now().UTC()
-	troubles := func(list []measure.Problem) []MetricTrouble {
-		out := []MetricTrouble{}
-		for _, t := range list {
-			out = append(out, MetricTrouble{t.Name, t.Text, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
-		}
-		return out
-	}
-	out := &MetricsView{
-		Schema: MetricsSchema, Node: id, Time: now, Metrics: []MetricView{}, Facts: map[string]string{},
-		Breached: troubles(r.Breaches), Failing: troubles(r.Faults),
-	}
-	maps.Copy(out.Facts, r.Facts)
-	for _, v := range r.Values {
-		m := MetricView{Name: v.Name, Value: v.Value, AgeSeconds: int64(v.Age)}
-		if d := v.Day; d != nil {
-			m.Day = &MetricDay{Count: int64(d.Count), Min: d.Min, Median: d.Median, Max: d.Max, Hours: d.Hours[:]}
-		}
-		out.Metrics = append(out.Metrics, m)
-	}
-	return out
-}
-
-// handleSample responds with a signed sample of the metrics that a rollout's plan names.
-func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	var q voter.SampleRequest
-	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", rollout.SampleFormat, &q); err != nil {
-		return nil, err
-	}
-	v := mt.Cluster.View()
-	p, err := mt.Documents.Plan(ctx, v, q.Question.Plan)
-	if err != nil {
-		return nil, err
-	}
-	m := rollout.Sample{Format: rollout.SampleFormat, Robot: v.Self, Question: q.Question, Measures: make([]rollout.Measure, len(p.Metrics))}
-	if r, err := mt.Programs.Find(p.Component); err == nil { // without the component, the sample stays empty
-		now := time.Now()
-		since := mt.Series.RunningSince(now, p.Component)
-		m.Running, m.RanSeconds = r.Status().Running.Digest, uint32(min(max(0, now.Sub(since).Seconds()), math.MaxUint32))
-		for i, w := range p.Metrics {
-			m.Measures[i] = mt.Series.Measure(w.Name, now, since, time.Duration(q.Question.Seconds)*time.Second, m.Running == p.Release.Digest)
-		}
-	}
-	return m.Seal(v.Swarm).Sign(mt.Cluster.PrivateKey).Encode(), nil
+	return nil
 }

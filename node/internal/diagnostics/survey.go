@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// surveyTime limits a whole survey, because a user is waiting for it.
-	surveyTime = 4 * time.Second
+	// surveyTimeout limits a whole survey, because a user is waiting for it.
+	surveyTimeout = 4 * time.Second
 	// minSurveyGrace is the least time that the slower half of the robots gets to show that it is
 	// reachable. It covers one lost packet, also on a new connection.
 	minSurveyGrace = time.Second
@@ -32,20 +32,20 @@ const (
 type survey struct {
 	// probe reports whether a robot responds at all. Nil waits for every robot.
 	probe func(context.Context, envelope.Key) bool
-	// ask sends the request to a robot and stores the response.
-	ask func(context.Context, *member.Member)
+	// request sends the request to a robot and stores the response.
+	request func(context.Context, *member.Member)
 }
 
 // surveyRobots calls request for each of the robots that is alive in gossip. The only error is
 // ctx.Err().
-func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, ask func(context.Context, *member.Member)) error {
+func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, request func(context.Context, *member.Member)) error {
 	var online []*member.Member
 	for i, m := range robots {
 		if g, known := ip.Cluster.Gossip.Lookup(m.Index); m.Index == v.Self || known && g.State == gossip.Alive {
 			online = append(online, &robots[i])
 		}
 	}
-	s := survey{ask: ask}
+	s := survey{request: request}
 	if ip.Cluster.IsEager(v) {
 		s.probe = func(ctx context.Context, k envelope.Key) bool {
 			_, err := ip.Probe(ctx, k)
@@ -57,7 +57,7 @@ func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots 
 
 // run returns when every robot has responded or timed out. The only error is ctx.Err().
 func (s survey) run(ctx context.Context, robots []*member.Member) error {
-	within, cancel := context.WithTimeout(ctx, surveyTime)
+	within, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	began, half := time.Now(), make(chan struct{})
 	var grace time.Duration // written before half is closed
@@ -77,7 +77,7 @@ func (s survey) run(ctx context.Context, robots []*member.Member) error {
 					}
 				})
 			}
-			s.ask(ctx, m)
+			s.request(ctx, m)
 			giveUp()
 			watch.Wait()
 			if int(finished.Add(1)) == (len(robots)+1)/2 {

@@ -25,7 +25,7 @@ func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
 		"all respond":     {[]robot{fast, fast, fast, fast}, 10 * ms, 4},
 		"two unreachable": {[]robot{fast, {never, never}, {never, never}, fast}, 10*ms + minSurveyGrace, 2},
 		"a slow disk":     {[]robot{fast, fast, fast, {3000 * ms, 10 * ms}}, 3000 * ms, 4},
-		"a stuck disk":    {[]robot{fast, fast, fast, {never, 10 * ms}}, surveyTime, 3},
+		"a stuck disk":    {[]robot{fast, fast, fast, {never, 10 * ms}}, surveyTimeout, 3},
 		"slow links":      {[]robot{{900 * ms, 900 * ms}, {2500 * ms, 2500 * ms}}, 2500 * ms, 2},
 		"own link fades":  {[]robot{{3000 * ms, 3000 * ms}, {3100 * ms, 3100 * ms}}, 3100 * ms, 2},
 	} {
@@ -46,7 +46,7 @@ func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
 				var responses atomic.Int32
 				s := survey{
 					probe: func(ctx context.Context, k envelope.Key) bool { return after(ctx, c.robots[k[0]].probed) },
-					ask: func(ctx context.Context, m *member.Member) {
+					request: func(ctx context.Context, m *member.Member) {
 						if after(ctx, c.robots[m.Index].responds) {
 							responses.Add(1)
 						}

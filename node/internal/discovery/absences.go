@@ -14,41 +14,41 @@ import (
 )
 
 const (
-	// silentDays is how many days a member must be offline before the swarm stops waiting for its
+	// longOfflineDays is how many days a member must be offline before the swarm stops waiting for its
 	// reports. longOfflineObservations is the number of different days on which it must have been
 	// observed offline, because this node may have been offline itself, or its clock may have been
 	// wrong for a day.
-	silentDays  = 30
-	silentLooks = 3
-	// awayAfter is how long a member must be offline before its absence is recorded. Many members
+	longOfflineDays         = 30
+	longOfflineObservations = 3
+	// minAbsence is how long a member must be offline before its absence is recorded. Many members
 	// are offline for only minutes, and each change costs a write to flash storage.
-	awayAfter = time.Hour
+	minAbsence = time.Hour
 )
 
 // An absence records that one member is offline. Days are counted from the Unix epoch.
 type absence struct {
-	Member member.Index `json:"member"`
-	Joined uint64       `json:"joined"` // the member's JoinedAt, because its index may be reused
-	Since  int64        `json:"since"`  // the first day on which it was observed offline
-	Last   int64        `json:"last"`   // the last day that was counted
-	Looks  int          `json:"looks"`  // days on which it was observed offline, at most longOfflineObservations
+	Member       member.Index `json:"member"`
+	Joined       uint64       `json:"joined"` // the member's JoinedAt, because its index may be reused
+	Since        int64        `json:"since"`  // the first day on which it was observed offline
+	Last         int64        `json:"last"`   // the last day that was counted
+	Observations int          `json:"looks"`  // days on which it was observed offline, at most longOfflineObservations
 }
 
 // Absences records which members are offline and since when. It persists across restarts.
 type Absences struct {
 	path string // if empty, nothing is saved
 
-	mu    sync.Mutex // guards the fields below; never held across I/O
-	of    map[member.Index]absence
-	dirty bool
+	mu       sync.Mutex // guards the fields below; never held across I/O
+	byMember map[member.Index]absence
+	dirty    bool
 }
 
 // Open loads the absences that an earlier run saved at path.
 func (a *Absences) Open(path string) error {
 	list, _, err := statedir.Load[[]absence](path)
-	a.path, a.of = path, map[member.Index]absence{}
+	a.path, a.byMember = path, map[member.Index]absence{}
 	for _, one := range list {
-		a.of[one.Member] = one
+		a.byMember[one.Member] = one
 	}
 	return err
 }
@@ -65,9 +65,9 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 	defer a.mu.Unlock()
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
-		one, known := a.of[m.Index]
+		one, known := a.byMember[m.Index]
 		if known && (one.Joined != m.JoinedAt || day < one.Since) { // the index was reused, or the clock was wrong
-			delete(a.of, m.Index)
+			delete(a.byMember, m.Index)
 			known, a.dirty = false, true
 		}
 		g, heard := there[m.Index]
@@ -78,34 +78,34 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 		switch {
 		case m.Index == v.Self || m.Revoked || g.State == gossip.Alive && heard:
 			if known {
-				delete(a.of, m.Index)
+				delete(a.byMember, m.Index)
 				a.dirty = true
 			}
 		case !known:
-			if time.Since(left) >= awayAfter {
-				a.note(absence{Member: m.Index, Joined: m.JoinedAt, Since: day, Last: day, Looks: 1})
+			if time.Since(left) >= minAbsence {
+				a.put(absence{Member: m.Index, Joined: m.JoinedAt, Since: day, Last: day, Observations: 1})
 			}
-		case day != one.Last && one.Looks < silentLooks:
-			one.Last, one.Looks = day, one.Looks+1
-			a.note(one)
+		case day != one.Last && one.Observations < longOfflineObservations:
+			one.Last, one.Observations = day, one.Observations+1
+			a.put(one)
 		}
 	}
 }
 
-// note stores an absence. The caller must hold a.mu.
-func (a *Absences) note(one absence) {
-	if a.of == nil {
-		a.of = map[member.Index]absence{}
+// put stores an absence. The caller must hold a.mu.
+func (a *Absences) put(one absence) {
+	if a.byMember == nil {
+		a.byMember = map[member.Index]absence{}
 	}
-	a.of[one.Member], a.dirty = one, true
+	a.byMember[one.Member], a.dirty = one, true
 }
 
 // LongOffline returns the members that have been offline for at least longOfflineDays.
 func (a *Absences) LongOffline(now time.Time) (out member.Set) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for i, one := range a.of {
-		if one.Looks >= silentLooks && dayOf(now)-one.Since >= silentDays {
+	for i, one := range a.byMember {
+		if one.Observations >= longOfflineObservations && dayOf(now)-one.Since >= longOfflineDays {
 			out = out.With(int(i))
 		}
 	}
@@ -117,7 +117,7 @@ func (a *Absences) Save() error {
 	a.mu.Lock()
 	dirty := a.dirty
 	a.dirty = false
-	list := slices.Collect(maps.Values(a.of))
+	list := slices.Collect(maps.Values(a.byMember))
 	slices.SortStableFunc(list, func(x, y absence) int { return cmp.Compare(x.Member, y.Member) })
 	a.mu.Unlock()
 	if !dirty || a.path == "" {

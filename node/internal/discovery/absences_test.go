@@ -63,7 +63,7 @@ func TestWhoWasNotHeardOfForAMonth(t *testing.T) {
 					}
 					began := time.Now()
 					a.Observe(now, began, v, there)
-					time.Sleep(awayAfter)
+					time.Sleep(minAbsence)
 					a.Observe(now, began, v, there)
 					require.NoError(t, a.Save())
 				}
@@ -83,23 +83,23 @@ func TestAnAbsenceIsThatOfOneMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &verified.View{Roster: &member.Roster{Members: []member.Member{{Index: 0}, {Index: 1, JoinedAt: 1}, {Index: 2}}}}
 		there := map[member.Index]gossip.Member{1: {State: gossip.Dead, Since: time.Now()}, 2: {State: gossip.Alive}}
-		began := time.Now().Add(-awayAfter)
+		began := time.Now().Add(-minAbsence)
 		a := &Absences{}
 		a.Observe(time.Now(), began, v, there)
-		require.Empty(t, a.of, "it has just gone")
-		time.Sleep(awayAfter)
+		require.Empty(t, a.byMember, "it has just gone")
+		time.Sleep(minAbsence)
 		a.Observe(time.Now(), began, v, there)
-		require.Len(t, a.of, 1)
+		require.Len(t, a.byMember, 1)
 
 		v.Roster.Members[1].JoinedAt = 7
 		there[1] = gossip.Member{State: gossip.Dead, Since: time.Now()}
 		a.Observe(time.Now(), began, v, there)
-		require.Empty(t, a.of, "another has its place")
-		time.Sleep(awayAfter)
+		require.Empty(t, a.byMember, "another has its place")
+		time.Sleep(minAbsence)
 		a.Observe(time.Now(), began, v, there)
-		require.Len(t, a.of, 1)
+		require.Len(t, a.byMember, 1)
 		v.Roster.Members[1].Revoked = true
 		a.Observe(time.Now(), began, v, there)
-		require.Empty(t, a.of, "nobody waits for it")
+		require.Empty(t, a.byMember, "nobody waits for it")
 	})
 }

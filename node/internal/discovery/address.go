@@ -50,17 +50,17 @@ func (ds *Service) fixedHost() string {
 	return ""
 }
 
-// locate selects the address at which other members reach this node, and reports whether it has
+// updateHost selects the address at which other members reach this node, and reports whether it has
 // changed.
-func (ds *Service) locate() bool {
+func (ds *Service) updateHost() bool {
 	host := ds.fixedHost()
 	if host == "" {
 		old, _ := netip.ParseAddr(ds.Host())
-		own, seen := ds.ownAddresses(), ds.seenAt()
+		own, seen := ds.ownAddresses(), ds.connectionsByAddress()
 		if seen[old] > 0 && slices.Contains(own, old) { // skip the route lookups, which cost a socket each
 			return false
 		}
-		if at := chooseAddress(old, own, seen, ds.routedBy()); at.IsValid() {
+		if at := chooseAddress(old, own, seen, ds.routesByAddress()); at.IsValid() {
 			host = at.String()
 		}
 	}
@@ -123,8 +123,8 @@ func (ds *Service) ownAddresses() []netip.Addr {
 	return own
 }
 
-// seenAt counts the connected members by the local address of their connections.
-func (ds *Service) seenAt() map[netip.Addr]int {
+// connectionsByAddress counts the connected members by the local address of their connections.
+func (ds *Service) connectionsByAddress() map[netip.Addr]int {
 	out := ds.RPC.Bulk.Ends()
 	for a, count := range ds.RPC.Control.Ends() {
 		out[a] += count
@@ -135,9 +135,9 @@ func (ds *Service) seenAt() map[netip.Addr]int {
 // maxRoutes limits the number of route lookups.
 const maxRoutes = 32
 
-// routedBy counts the known addresses of members and of the operator node by the local source
+// routesByAddress counts the known addresses of members and of the operator node by the local source
 // address of the route to them.
-func (ds *Service) routedBy() map[netip.Addr]int {
+func (ds *Service) routesByAddress() map[netip.Addr]int {
 	to := slices.Clone(ds.Cluster.Membership.Addrs)
 	for _, a := range ds.Book.upTo(maxRoutes) {
 		to = append(to, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk))))
@@ -211,7 +211,7 @@ func (ds *Service) AnnounceAddress(ctx context.Context) error {
 			}
 		}
 		ds.closeStaleConnections()
-		if !ds.locate() {
+		if !ds.updateHost() {
 			continue
 		}
 		self, _ := ds.Self(ds.Cluster.View())

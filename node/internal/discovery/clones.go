@@ -11,22 +11,22 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// cloneFor is how long the warning about a cloned member lasts after the last conflict. Gossip
+// cloneWarningTime is how long the warning about a cloned member lasts after the last conflict. Gossip
 // reports a lasting conflict repeatedly.
-const cloneFor = 10 * time.Minute
+const cloneWarningTime = 10 * time.Minute
 
 // maxClones limits the stored conflicts. At the limit, the oldest is dropped.
 const maxClones = 16
+
+type clone struct {
+	gossip.Conflict
+	at time.Time
+}
 
 // Clones records members whose identity is in use on two machines.
 type Clones struct {
 	mu  sync.Mutex // guards all; never held across I/O
 	all []clone
-}
-
-type clone struct {
-	gossip.Conflict
-	at time.Time
 }
 
 // add stores a conflict and reports whether it is new.
@@ -47,7 +47,7 @@ func (c *Clones) add(x gossip.Conflict) bool {
 func (c *Clones) Recent() []gossip.Conflict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.all = slices.DeleteFunc(c.all, func(y clone) bool { return time.Since(y.at) > cloneFor })
+	c.all = slices.DeleteFunc(c.all, func(y clone) bool { return time.Since(y.at) > cloneWarningTime })
 	out := make([]gossip.Conflict, len(c.all))
 	for i, y := range c.all {
 		out[i] = y.Conflict

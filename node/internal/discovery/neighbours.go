@@ -12,13 +12,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/network"
 )
 
-// nearEvery makes every nth rejoin round search the local network for missing members, even if this
-// node has peers. Two halves of a swarm may have moved to another network.
-const nearEvery = 8
+// neighbourSearchInterval makes every nth rejoin round search the local network for missing
+// members, even if this node has peers. Two halves of a swarm may have moved to another network.
+const neighbourSearchInterval = 8
 
-// local returns the network if it supports local discovery, or nil. It also returns nil for a node
-// that is bound to loopback, whose queries would only disturb other machines.
-func (ds *Service) local() network.LocalNetwork {
+// localNetwork returns the network if it supports local discovery, or nil. It also returns nil for
+// a node that is bound to loopback, whose queries would only disturb other machines.
+func (ds *Service) localNetwork() network.LocalNetwork {
 	l, ok := ds.Network.(network.LocalNetwork)
 	if ip := net.ParseIP(ds.fixedHost()); !ok || (ip != nil && ip.IsLoopback()) {
 		return nil
@@ -29,7 +29,7 @@ func (ds *Service) local() network.LocalNetwork {
 // Neighbours returns a sample of the machines on the local network that advertise themselves as
 // members of swarm.
 func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neighbour {
-	l := ds.local()
+	l := ds.localNetwork()
 	if l == nil {
 		return nil
 	}
@@ -37,27 +37,27 @@ func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neigh
 	if err != nil {
 		ds.Log.Debug("nobody found near this machine", "err", err)
 	}
-	return someOf(found)
+	return sampleNeighbours(found)
 }
 
-// maxNear limits how many neighbours are contacted at a time. If a thousand robots in a hall each
-// contacted all the others, none would get a response.
-const maxNear = 8
+// maxNeighbours limits how many neighbours are contacted at a time. If a thousand robots in a hall
+// each contacted all the others, none would get a response.
+const maxNeighbours = 8
 
-// someOf returns at most maxNeighbours neighbours: the founder first, because it admits robots, and
-// then random others.
-func someOf(near []network.Neighbour) []network.Neighbour {
+// sampleNeighbours returns at most maxNeighbours neighbours: the founder first, because it admits
+// robots, and then random others.
+func sampleNeighbours(near []network.Neighbour) []network.Neighbour {
 	near = slices.Clone(near)
 	rand.Shuffle(len(near), func(i, j int) { near[i], near[j] = near[j], near[i] })
 	if i := slices.IndexFunc(near, func(a network.Neighbour) bool { return a.Member == cluster.Founder }); i > 0 {
 		near[0], near[i] = near[i], near[0]
 	}
-	return near[:min(len(near), maxNear)]
+	return near[:min(len(near), maxNeighbours)]
 }
 
 // AdvertiseNearby advertises this node on the local network.
 func (ds *Service) AdvertiseNearby(ctx context.Context) error {
-	if l := ds.local(); l != nil {
+	if l := ds.localNetwork(); l != nil {
 		v := ds.Cluster.View()
 		self, _ := ds.Self(v)
 		l.Show(ctx, string(v.ID)+"."+v.Swarm, network.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
@@ -85,7 +85,7 @@ func (ds *Service) gossipSeeds(ctx context.Context) []string {
 			}
 		}
 	}
-	if ds.round++; ds.Cluster.MissesMembers(v, ds.round%nearEvery == 0) {
+	if ds.round++; ds.Cluster.MissesMembers(v, ds.round%neighbourSearchInterval == 0) {
 		for _, at := range ds.Neighbours(ctx, v.Swarm) {
 			out = append(out, netip.AddrPortFrom(at.Host, at.Gossip).String())
 		}

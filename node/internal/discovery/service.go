@@ -60,7 +60,7 @@ func (ds *Service) Open() {
 // StartGossip creates the gossip membership, which needs the gossip key. meta returns this node's
 // gossip metadata, and admit decides which members gossip accepts.
 func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) gossip.Meta, admit func(member.Index, string) bool) (err error) {
-	ds.locate()
+	ds.updateHost()
 	v := ds.Cluster.View()
 	self, _ := ds.Self(v)
 	ds.Cluster.Gossip, err = gossip.New(gossip.Config{

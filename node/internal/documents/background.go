@@ -11,6 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
+type wantedDocument struct {
+	kind   join.DocumentKind
+	digest manifest.Digest
+}
+
 // Want requests a document in the background, so that a check that needs it can pass the next time.
 // Repeated requests for a document fetch it once. Want reports false if it has not queued the
 // request, for example because the queue is full.
@@ -24,11 +29,6 @@ func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
 	default: // the next check requests it again
 		return false
 	}
-}
-
-type wantedDocument struct {
-	kind   join.DocumentKind
-	digest manifest.Digest
 }
 
 // FetchWanted fetches the documents that Want has queued, one at a time.

@@ -21,6 +21,15 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
+const (
+	// maxSources limits the members that one fetch tries. Their order is partly random, so a retry
+	// reaches other members.
+	maxSources = 32
+	// prefetchWaitDivisor sets how long Get waits for a manifest that is being prefetched: Timing.Call
+	// divided by this value.
+	prefetchWaitDivisor = 4
+)
+
 // Config holds the dependencies of a Fetcher.
 type Config struct {
 	Cluster *cluster.State
@@ -53,15 +62,6 @@ func (df *Fetcher) Protocols() []rpc.Protocol {
 		{Name: join.PackedDocumentProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handlePacked},
 	}
 }
-
-const (
-	// askMost limits the members that one fetch tries. Their order is partly random, so a retry
-	// reaches other members.
-	askMost = 32
-	// prefetchShare sets how long Get waits for a manifest that is being prefetched: Timing.Call
-	// divided by this value.
-	prefetchShare = 4
-)
 
 // handleDocument responds with one document. In a large swarm, a voter that is still fetching the
 // document waits for it first. It does not wait if the requester is a voter, because the two might
@@ -111,7 +111,7 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 		return data, nil
 	}
 	if k == join.ManifestDocument {
-		df.pending.await(ctx, d, df.Cluster.Timing.Call/prefetchShare)
+		df.pending.await(ctx, d, df.Cluster.Timing.Call/prefetchWaitDivisor)
 		if data, err := df.Cluster.Docs.Get(k, d); err == nil { // it was being prefetched
 			return data, nil
 		}
@@ -119,7 +119,7 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 	defer df.pending.begin(d)()
 	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
 	from := df.Sources(df.Cluster.View())
-	from = from[:min(len(from), askMost)]
+	from = from[:min(len(from), maxSources)]
 	data, err := async.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		return df.Request(ctx, to, k, d, request)
 	})

@@ -50,13 +50,13 @@ func TestAWrongDocumentIsBlamed(t *testing.T) {
 			[]byte("\x00not what was asked for"), make([]byte, join.MaxPackedBytes(most)+1), []byte("\x01not a frame"),
 		},
 	} {
-		t.Run(protocol, func(t *testing.T) { blamed(t, protocol, answers) })
+		t.Run(protocol, func(t *testing.T) { checkWrongResponses(t, protocol, answers) })
 	}
 }
 
-// blamed runs a member that sends an empty response and then each wrong response, and checks the
-// recorded faults.
-func blamed(t *testing.T, protocol string, wrong [][]byte) {
+// checkWrongResponses runs a member that sends an empty response and then each wrong response, and
+// checks the recorded faults.
+func checkWrongResponses(t *testing.T, protocol string, wrong [][]byte) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	answers := make(chan []byte, 2)

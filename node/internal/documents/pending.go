@@ -14,39 +14,39 @@ import (
 // for concurrent use.
 type pendingDocuments struct {
 	mu   sync.Mutex
-	over map[manifest.Digest]chan struct{} // closed when the first fetch of the document returns
+	done map[manifest.Digest]chan struct{} // closed when the first fetch of the document returns
 }
 
 // begin marks a document as being fetched until end is called.
 func (c *pendingDocuments) begin(d manifest.Digest) (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over[d] != nil {
+	if c.done[d] != nil {
 		return func() {}
 	}
-	if c.over == nil {
-		c.over = map[manifest.Digest]chan struct{}{}
+	if c.done == nil {
+		c.done = map[manifest.Digest]chan struct{}{}
 	}
-	over := make(chan struct{})
-	c.over[d] = over
+	done := make(chan struct{})
+	c.done[d] = done
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		delete(c.over, d)
-		close(over)
+		delete(c.done, d)
+		close(done)
 	}
 }
 
 // await waits until a document is not being fetched, but for no longer than most.
 func (c *pendingDocuments) await(ctx context.Context, d manifest.Digest, most time.Duration) {
 	c.mu.Lock()
-	over := c.over[d]
+	done := c.done[d]
 	c.mu.Unlock()
-	if over == nil {
+	if done == nil {
 		return
 	}
 	select {
-	case <-over:
+	case <-done:
 	case <-time.After(most):
 	case <-ctx.Done():
 	}

@@ -33,7 +33,7 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Order.Digest()})
 			announced, genesis = at, v.GenesisRef
 		}
-		sy.wantNamed(v)
+		sy.requestNamedDocuments(v)
 		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {
 			if err := sy.Cluster.Gossip.SetKeys(v.KeysInUse); err != nil {
 				sy.Log.Warn("gossip keys refused", "err", err)

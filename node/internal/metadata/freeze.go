@@ -21,6 +21,11 @@ import (
 
 const haltProtocol = "/starling/halt/1"
 
+// haltFanOut is the number of members to which each member forwards a new freeze token. With 8, all
+// but about one in 3,000 members have it after a few rounds. The rest get it with their next
+// metadata pull.
+const haltFanOut = 8
+
 // Freezes spreads freeze tokens. They need no quorum, and no rate limit delays them.
 type Freezes struct {
 	Cluster *cluster.State
@@ -33,11 +38,6 @@ type Freezes struct {
 func (fz *Freezes) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{{Name: haltProtocol, Urgent: true, MaxRequest: envelope.MaxBytes(envelope.Halt), Handler: fz.handleToken}}
 }
-
-// haltFanOut is the number of members to which each member forwards a new freeze token. With 8, all
-// but about one in 3,000 members have it after a few rounds. The rest get it with their next
-// metadata pull.
-const haltFanOut = 8
 
 // A Halting is the result of distributing a freeze token.
 type Halting struct {
@@ -87,7 +87,7 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 			out.Unheard = append(out.Unheard, name)
 		}
 	}
-	if known := fz.newestHalt(ctx, told); known > t.Counter {
+	if known := fz.newestCounter(ctx, told); known > t.Counter {
 		return nil, outdated(t, known)
 	}
 	return out, nil
@@ -97,10 +97,10 @@ func outdated(t *halt.Token, known uint64) error {
 	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
 }
 
-// newestHalt pulls from a few recipients of a token and returns the highest freeze counter that
+// newestCounter pulls from a few recipients of a token and returns the highest freeze counter that
 // this node then knows. This is needed because a member with a newer token silently ignores an
 // older one, and this node may have only just reconnected to the swarm.
-func (fz *Freezes) newestHalt(ctx context.Context, told []envelope.Key) uint64 {
+func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint64 {
 	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
 	var g errgroup.Group
 	for _, k := range told[:min(len(told), async.HedgeWidth)] {

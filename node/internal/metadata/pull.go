@@ -1,127 +1,20 @@
-// Package metadata keeps a node up to date with the swarm's signed metadata: trust metadata, roster,
-// orders, gossip keys and freeze tokens. It only transports them. verified.Keeper checks them.
 package metadata
 
 import (
 	"context"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
-
-// Config holds the dependencies of a Syncer.
-type Config struct {
-	Cluster   *cluster.State
-	RPC       *rpc.Client
-	Discovery *discovery.Service
-	Documents *documents.Fetcher
-	// IsLeader reports whether this node is the Raft leader.
-	IsLeader func() bool
-	Log      *slog.Logger
-}
-
-// A Syncer exchanges metadata with other members.
-type Syncer struct {
-	Config
-	Refusals Refusals
-	newcomer chan struct{} // signals that gossip has seen a member that is not in the roster; capacity 1
-}
-
-// NewSyncer returns a Syncer. The node runs its loops when it is ready.
-func NewSyncer(cfg Config) *Syncer { return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1)} }
-
-// Protocols lists the protocols that the Syncer serves.
-func (sy *Syncer) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{
-		{Name: join.MetaProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: sy.handlePull},
-		{Name: PushProtocol, Idempotent: true, MaxRequest: maxOrderPushBytes, Handler: sy.handlePush},
-	}
-}
-
-// fewAddresses is the number of addresses in a reply to a member that is up to date.
-const fewAddresses = 4
-
-// handlePull responds with the metadata that the requester lacks.
-func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	q, err := join.DecodeMetaRequest(request)
-	if err != nil {
-		return nil, err
-	}
-	v := sy.Cluster.View()
-	r := join.MetaReply{Format: join.MetaFormat}
-	if v.Trust != nil && v.Trust.Ref().Digest != q.Trust {
-		r.Trust = v.Trust.Bundle().Encode()
-	}
-	if v.RosterRef.Digest != q.Roster {
-		r.Roster = v.SealedRoster
-	}
-	if v.Order != nil {
-		AddOrders(v, q, &r)
-	}
-	if v.HaltCounter > q.Halt {
-		r.Halt = v.SealedHalt
-	}
-	if v.GossipKey > q.Gossip {
-		r.GossipKeys, r.GossipKey = v.KeysFor(q.Gossip), v.GossipKey
-	}
-	most := join.MaxAddresses
-	if r.Roster == nil && r.Order == nil { // an up-to-date member learns address changes from gossip
-		most = fewAddresses
-	}
-	r.Addresses = sy.addresses(v, most)
-	return canonical.Encode(r), nil
-}
-
-// AddOrders adds to a reply the genesis and the orders of v that the requester lacks.
-func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
-	if v.GenesisRef != q.Genesis {
-		r.Genesis = v.SealedGenesis
-		q.Voters = 0
-	}
-	for _, p := range v.Chain {
-		if p.Order.Electorate.Version > q.Voters && len(r.Chain) < 64 {
-			r.Chain = append(r.Chain, verified.EncodeProofs(p)...)
-		}
-	}
-	if planted.Is("far-behind") && v.Pointer().Index > q.Order.Index+8 {
-		return
-	}
-	if v.Proven.Certificate != nil && (q.Order.Before(v.Pointer()) || v.GenesisRef != q.Genesis) {
-		r.Order = verified.EncodeProofs(v.Proven)
-	}
-}
-
-// addresses returns at most most member addresses: this node's first, then random others.
-func (sy *Syncer) addresses(v *verified.View, most int) []join.Address {
-	out := []join.Address{}
-	if self, ok := sy.Discovery.Self(v); ok {
-		out = append(out, self)
-	}
-	all := sy.Discovery.Book.All()
-	for ; len(all) > 0 && len(out) < most; all = all[1:] {
-		i := rand.IntN(len(all))
-		all[0], all[i] = all[i], all[0]
-		if a := all[0]; v.Roster != nil && v.Roster.At(a.Member) != nil {
-			out = append(out, a)
-		}
-	}
-	return out
-}
 
 // Pull requests missing metadata from one member and stores the parts that verify. If addr is
 // empty, the member's address is looked up.
@@ -144,7 +37,7 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 	defer cancel()
 	data, err := sy.RPC.QueryBulk(ctx, from, addr, join.MetaProtocol, canonical.Encode(q), join.MaxMetaReplyBytes)
 	if m := v.Member(from); m != nil {
-		sy.Refusals.note(time.Now(), m.Index, err)
+		sy.Refusals.record(time.Now(), m.Index, err)
 	}
 	if err != nil {
 		return err
@@ -165,9 +58,9 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 	return err
 }
 
-// wantNamed requests the trust metadata and the roster that the order names, if this node lacks
-// them.
-func (sy *Syncer) wantNamed(v *verified.View) {
+// requestNamedDocuments requests the trust metadata and the roster that the order names, if this
+// node lacks them.
+func (sy *Syncer) requestNamedDocuments(v *verified.View) {
 	if v.Order == nil {
 		return
 	}
@@ -212,9 +105,9 @@ func (sy *Syncer) catchUp(ctx context.Context) {
 	}
 }
 
-// otherEvery makes one in n pulls in a large swarm skip the usual source. Otherwise two outdated
-// robots could pull from each other forever.
-const otherEvery = 5
+// otherSourceInterval makes one in n pulls in a large swarm skip the usual source. Otherwise two
+// outdated robots could pull from each other forever.
+const otherSourceInterval = 5
 
 // Sources lists the members to pull from. In a small swarm the operators come first, because they
 // have new metadata first. The same holds in a large swarm before the first order, when all
@@ -238,7 +131,7 @@ func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 // UsualSource returns the member that a robot in a large swarm usually tries before Sources: a
 // nearby robot to which it is already connected. It returns the zero key if there is none.
 func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
-	if !sy.Cluster.IsLarge(v) || v.Order == nil || rand.IntN(otherEvery) == 0 {
+	if !sy.Cluster.IsLarge(v) || v.Order == nil || rand.IntN(otherSourceInterval) == 0 {
 		return envelope.Key{}
 	}
 	var connected []cluster.Distance
@@ -257,9 +150,9 @@ func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 	return cluster.ByRoundTrip(connected)[0]
 }
 
-// missingTries is the number of offline members that a node tries per round when most of the swarm
+// maxOfflinePulls is the number of offline members that a node tries per round when most of the swarm
 // appears offline.
-const missingTries = 3
+const maxOfflinePulls = 3
 
 // pullFromMissing pulls from a member that gossip considers offline. The member may still be
 // reachable: robots that were disconnected together during a gossip key rotation can gossip only
@@ -279,7 +172,7 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	}
 	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
 	if most := 2*len(missing) > len(all); most {
-		missing = missing[:min(missingTries, len(missing))]
+		missing = missing[:min(maxOfflinePulls, len(missing))]
 	} else if len(all) > 0 && rand.IntN(len(all)) < len(missing) {
 		missing = missing[:1]
 	} else {
@@ -314,16 +207,4 @@ func (sy *Syncer) findGossipKey(ctx context.Context, v *verified.View) bool {
 		}
 	}
 	return false
-}
-
-// AdmitGossip reports whether gossip should accept a member, which requires that it is in the
-// roster.
-func (sy *Syncer) AdmitGossip(i member.Index, _ string) bool {
-	v := sy.Cluster.View()
-	// Before the first order, an unknown member is the only sign of a newer roster. Large swarms
-	// are excluded, because their roster would be fetched too often.
-	if v.Roster != nil && int(i) >= len(v.Roster.Members) && v.Order == nil && int(i) < sy.Cluster.LargeFrom {
-		async.Signal(sy.newcomer)
-	}
-	return v.Roster != nil && v.Roster.At(i) != nil
 }

@@ -25,8 +25,8 @@ type refuser struct {
 	first, last time.Time
 }
 
-// note records the result of a pull from a member.
-func (t *Refusals) note(now time.Time, i member.Index, err error) {
+// record records the result of a pull from a member.
+func (t *Refusals) record(now time.Time, i member.Index, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {

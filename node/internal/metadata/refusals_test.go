@@ -14,13 +14,13 @@ func TestOnlyLastingRefusalsTurnAway(t *testing.T) {
 	var away Refusals
 	start := time.Unix(1e9, 0)
 	for _, at := range []time.Time{start, start.Add(time.Second)} {
-		away.note(at, 1, p2p.ErrRefused)
-		away.note(at, 2, p2p.ErrUnreachable)
+		away.record(at, 1, p2p.ErrRefused)
+		away.record(at, 2, p2p.ErrUnreachable)
 	}
 	require.Empty(t, away.Persistent(time.Minute), "it may be starting")
-	away.note(start.Add(time.Minute), 1, p2p.ErrRefused)
-	away.note(start.Add(time.Minute), 2, p2p.ErrUnreachable)
+	away.record(start.Add(time.Minute), 1, p2p.ErrRefused)
+	away.record(start.Add(time.Minute), 2, p2p.ErrUnreachable)
 	require.Equal(t, []member.Index{1}, away.Persistent(time.Minute))
-	away.note(start.Add(time.Minute), 3, nil)
+	away.record(start.Add(time.Minute), 3, nil)
 	require.Empty(t, away.Persistent(time.Minute), "one member that answers is enough")
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Tracker remembers the open rollouts and caches their verified plans. It is safe for concurrent use.
+// A Tracker remembers the open rollouts and caches their verified plans. It is safe for concurrent
+// use.
 type Tracker struct {
 	Cluster *cluster.State
 	Cache   verified.DecodedCache[rollout.Plan]
@@ -35,18 +36,6 @@ func (pt *Tracker) OpenPlans() (out []*rollout.Plan) {
 		}
 	}
 	return out
-}
-
-// OpenRollout returns the rollout whose plan currently limits transfers, or nil. A rollout that is
-// rolling back does not count, so that the downloads for a rollback are never delayed.
-func OpenRollout(v *verified.View) *order.Rollout {
-	if v == nil || v.Order == nil || v.Order.Rollout == nil {
-		return nil
-	}
-	if r := v.Order.Rollout; r.Status == order.Running || r.Status == order.Held {
-		return r
-	}
-	return nil
 }
 
 // RolloutFor returns the open rollout of a release, or nil.
@@ -128,4 +117,16 @@ func (pt *Tracker) Plan(v *verified.View, r *order.Rollout) *rollout.Plan {
 	}
 	pt.Cache.Put(r.Plan, p)
 	return p
+}
+
+// OpenRollout returns the rollout whose plan currently limits transfers, or nil. A rollout that is
+// rolling back does not count, so that the downloads for a rollback are never delayed.
+func OpenRollout(v *verified.View) *order.Rollout {
+	if v == nil || v.Order == nil || v.Order.Rollout == nil {
+		return nil
+	}
+	if r := v.Order.Rollout; r.Status == order.Running || r.Status == order.Held {
+		return r
+	}
+	return nil
 }

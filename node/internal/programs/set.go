@@ -20,6 +20,13 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
+const (
+	// startTimeout limits how long WaitStarted waits.
+	startTimeout = 10 * time.Second
+	// StatusInterval is how often KeepPrograms reports the status of the components.
+	StatusInterval = time.Second
+)
+
 // A Set is the components of a robot. Add all of them before Start.
 type Set struct {
 	Cluster *cluster.State
@@ -57,6 +64,16 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 	return nil, fmt.Errorf("%w: component %q: this node has %v", model.ErrRequest, name, names)
 }
 
+// Named returns the component or agent with the given name, or nil.
+func (ps *Set) Named(name string) *component.Runner {
+	for _, r := range ps.All() {
+		if r.Name() == name {
+			return r
+		}
+	}
+	return nil
+}
+
 // All returns the components and the agent.
 func (ps *Set) All() []*component.Runner {
 	if ps.Agent == nil {
@@ -86,13 +103,6 @@ func (ps *Set) Ping(ctx context.Context) error {
 	}
 	return nil
 }
-
-const (
-	// startTimeout limits how long WaitStarted waits.
-	startTimeout = 10 * time.Second
-	// StatusInterval is how often KeepPrograms reports the status of the components.
-	StatusInterval = time.Second
-)
 
 // Start makes each component run its committed release. Further calls do nothing.
 func (ps *Set) Start() {
@@ -134,14 +144,4 @@ func (ps *Set) Stop() {
 		ps.stop()
 		_ = ps.group.Wait()
 	}
-}
-
-// Named returns the component or agent with the given name, or nil.
-func (ps *Set) Named(name string) *component.Runner {
-	for _, r := range ps.All() {
-		if r.Name() == name {
-			return r
-		}
-	}
-	return nil
 }

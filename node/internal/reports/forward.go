@@ -41,7 +41,7 @@ func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request [
 		// Only reports that the table accepts are forwarded. That excludes replayed old reports,
 		// and components beyond the limit per robot.
 		own := v.KeyOf(h.Robot) == peer
-		routine := own && rs.routine(v, h)
+		routine := own && rs.isRoutine(v, h)
 		if rs.accept(h, sealed, false) && own {
 			rs.Relay.Add(h, sealed, routine)
 		}
@@ -62,7 +62,7 @@ func (rs *Service) Forward(ctx context.Context) error {
 			return g.Wait()
 		case <-rs.Relay.Waiting:
 		}
-		rs.gatherReports(ctx)
+		rs.awaitBatch(ctx)
 		for _, r := range rs.Relay.Take() {
 			for _, to := range rs.Cluster.ReportRecipients() {
 				g.TryGo(func() error {

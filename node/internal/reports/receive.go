@@ -43,19 +43,13 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	return true
 }
 
-// saidProtocol notifies a member that others hold a report of it with a higher sequence number, so
-// that its current reports are being ignored. This happens to one of two machines with a cloned
-// disk, and to a machine with a wrong clock whose disk was restored from a backup. The request is
-// the newer report, signed with the member's key. The response is empty.
-const saidProtocol = "/starling/said/1"
-
 // sendNewerReport sends the stored newer report to a member whose report h is outdated.
 func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *member.Health) {
 	r, _, ok := rs.Health.Newest(h.Robot, h.Component)
 	if !ok || r.Health.Boot == h.Boot || r.Health.Sequence < h.Sequence {
 		return // a duplicate, or two reports that arrived out of order
 	}
-	if _, err := rs.RPC.Call(ctx, to, saidProtocol, r.Sealed, 0); err != nil {
+	if _, err := rs.RPC.Call(ctx, to, newerReportProtocol, r.Sealed, 0); err != nil {
 		rs.Log.Debug("member not told that others have a newer report", "member", h.Robot, "err", err)
 	}
 }

@@ -1,45 +1,11 @@
 package reports
 
 import (
-	"fmt"
 	"reflect"
 	"sync"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/gossip/member"
 )
-
-const (
-	// MaxBytes bounds one pushed health report.
-	MaxBytes = 512
-	// MaxTogether limits the reports in one Message.
-	MaxTogether = 64
-	Format      = 1 // the format version of a Message
-	// MaxMessageBytes bounds a Message.
-	MaxMessageBytes = MaxTogether*(MaxBytes+3) + 16
-)
-
-// A Message carries signed health reports: either the sender's own report, or a batch that a voter
-// forwards.
-type Message struct {
-	Format uint     `cbor:"0,keyasint"`
-	Sealed [][]byte `cbor:"1,keyasint"`
-}
-
-// Encode returns the wire form of r.
-func (r *Message) Encode() []byte { return canonical.Encode(r) }
-
-// DecodeMessage decodes a Message and checks the number of reports. It does not verify them.
-func DecodeMessage(data []byte) (*Message, error) {
-	var r Message
-	if err := canonical.DecodeFormat(data, MaxMessageBytes, "reports", Format, &r); err != nil {
-		return nil, err
-	}
-	if len(r.Sealed) == 0 || len(r.Sealed) > MaxTogether {
-		return nil, fmt.Errorf("node: %d reports in one message, want 1 to %d", len(r.Sealed), MaxTogether)
-	}
-	return &r, nil
-}
 
 // A Relay queues the reports that a voter must forward: the newest of each robot and component.
 // Only new reports of members are added, so the roster and member.MaxComponents bound its size.
@@ -47,20 +13,20 @@ type Relay struct {
 	Waiting chan struct{} // signals that reports are queued; capacity 1
 	Urgent  chan struct{} // signals that a queued report is not routine; capacity 1
 
-	mu     sync.Mutex   // guards the fields below
-	sealed [][]byte     // in order of arrival
-	at     map[part]int // index into sealed
+	mu     sync.Mutex        // guards the fields below
+	sealed [][]byte          // in order of arrival
+	at     map[reportKey]int // index into sealed
 }
 
-// A part identifies one component of a robot.
-type part struct {
+// A reportKey identifies one component of a robot.
+type reportKey struct {
 	robot     member.Index
 	component string
 }
 
 // NewRelay returns an empty Relay.
 func NewRelay() *Relay {
-	return &Relay{Waiting: make(chan struct{}, 1), Urgent: make(chan struct{}, 1), at: map[part]int{}}
+	return &Relay{Waiting: make(chan struct{}, 1), Urgent: make(chan struct{}, 1), at: map[reportKey]int{}}
 }
 
 // Add queues a report. It replaces a queued report of the same robot and component.
@@ -73,7 +39,7 @@ func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 		default:
 		}
 	}
-	of := part{h.Robot, h.Component}
+	of := reportKey{h.Robot, h.Component}
 	if i, has := p.at[of]; has {
 		p.sealed[i] = sealed
 		return
@@ -96,7 +62,7 @@ func (p *Relay) Take() []*Message {
 		out = append(out, &Message{Format: Format, Sealed: all[:n:n]})
 		all = all[n:]
 	}
-	p.sealed, p.at = nil, map[part]int{}
+	p.sealed, p.at = nil, map[reportKey]int{}
 	select {
 	case <-p.Urgent:
 	default:

@@ -6,92 +6,26 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/p2p"
-	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/recorder"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-const (
-	reportProtocol = "/starling/report/1"
-	// BatchProtocol carries a Message.
-	BatchProtocol = "/starling/reports/1"
-)
-
-// Voter is this node's voter role. It exists whether or not the node currently votes.
-type Voter interface {
-	// Observe receives each new report.
-	Observe(h *member.Health, sealed []byte)
-	// Replica returns nil if this node runs no Raft replica.
-	Replica() *consensus.Replica
-	// PushAccusations resends the proofs against voters that signed twice.
-	PushAccusations(context.Context, *errgroup.Group)
-}
-
-// Config holds the dependencies of a Service.
-type Config struct {
-	Cluster   *cluster.State
-	RPC       *rpc.Client
-	Discovery *discovery.Service
-	Plans     *plans.Tracker
-	Programs  *programs.Set
-	Health    *Table
-	History   *history.Log
-	Voter     Voter
-	// IsCharging reports whether the robot is charging.
-	IsCharging func(now time.Time) bool
-	Log        *slog.Logger
-}
-
-// A Service sends, receives and forwards health reports.
-type Service struct {
-	Config
-	Audit     *recorder.Recorder // set before the node is ready
-	Relay     *Relay
-	Sequence  atomic.Uint64 // the sequence number of this robot's last report
-	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
-
-	newerReport atomic.Uint64 // the next sequence must be higher; see handleNewerReport
-	inUse       hoursInUse    // used by Send only
-	failures    chan []byte   // failure reports to forward; new ones are dropped when it is full
-	sendNow     chan struct{} // capacity 1
-	done        chan struct{}
-}
-
-// New returns a Service. The node runs its loops when it is ready.
-func New(cfg Config) *Service {
-	return &Service{Config: cfg, Relay: NewRelay(), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
-}
-
-// Protocols lists the protocols that the Service serves.
-func (rs *Service) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{
-		{Name: reportProtocol, Idempotent: true, MaxRequest: MaxBytes, Handler: rs.handleReport},
-		{Name: BatchProtocol, MaxRequest: MaxMessageBytes, Handler: rs.handleReports},
-		{Name: saidProtocol, MaxRequest: MaxBytes, Handler: rs.handleNewerReport},
-	}
-}
-
-// Done is closed when Send has returned, which it does after the last report of a node that leaves.
-func (rs *Service) Done() <-chan struct{} { return rs.done }
+// reportRepeats is how often a robot resends a changed report before it slows down, in case one is
+// lost.
+const reportRepeats = 3
 
 // Send sends this robot's health reports, after each change and periodically.
 func (rs *Service) Send(ctx context.Context) error {
@@ -103,12 +37,12 @@ func (rs *Service) Send(ctx context.Context) error {
 	}
 	boot := randomUint64()
 	sequence, round := boots<<32, 0
-	said, again := time.Time{}, 0
+	lastSent, repeats := time.Time{}, 0
 	tick := time.NewTimer(0)
 	defer tick.Stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rpc.MaxPushes)
-	say := func(health func() *member.Health) {
+	send := func(health func() *member.Health) {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
 		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
 		h := health()
@@ -120,7 +54,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		deferPinned(v, h)
 		rs.deferUnable(v, h)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
-		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.routine(v, h)
+		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
 		rs.accept(h, sealed, false)
 		rs.deliver(ctx, g, h, sealed, routine)
 	}
@@ -129,29 +63,38 @@ func (rs *Service) Send(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.Join(g.Wait())
 		case <-rs.sendNow:
-			again = reportRepeats
+			repeats = reportRepeats
 		case <-tick.C:
 			tick.Reset(async.Jitter(rs.Cluster.Timing.Report))
 			rs.Voter.PushAccusations(ctx, g)
-			if again--; again < 0 && time.Since(said) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.idle(rs.Cluster.View()) {
+			if repeats--; repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(rs.Cluster.View()) {
 				continue
 			}
 		case sealed := <-rs.failures:
 			rs.RPC.Push(ctx, g, reportProtocol, sealed)
 			continue
 		}
-		round, said = round+1, time.Now()
+		round, lastSent = round+1, time.Now()
 		rs.rotateRecipient(round)
 		for _, r := range rs.Programs.Visible() {
-			say(r.Health)
+			send(r.Health)
 		}
 		if rs.reportsLevel(rs.Cluster.View()) {
-			say(levelReport)
+			send(levelReport)
 		}
 		if rs.Cluster.Leaving.Load() { // wait until the final report is delivered
 			return g.Wait()
 		}
 	}
+}
+
+// Done is closed when Send has returned, which it does after the last report of a node that leaves.
+func (rs *Service) Done() <-chan struct{} { return rs.done }
+
+// SendNow makes Send report immediately, because something has changed.
+func (rs *Service) SendNow() {
+	async.Signal(rs.sendNow)
+	rs.History.NotifyChange()
 }
 
 func randomUint64() uint64 {
@@ -218,12 +161,6 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
 		rs.Recipient.CompareAndSwap(turn, turn+1) // advance only once if several reports fail concurrently
 	}
-}
-
-// SendNow makes Send report immediately, because something has changed.
-func (rs *Service) SendNow() {
-	async.Signal(rs.sendNow)
-	rs.History.NotifyChange()
 }
 
 // deferPinned marks a report as deferred if its robot is in the open batch but pinned to another

@@ -1,5 +1,3 @@
-// Package reports signs and sends this robot's health reports, receives those of other robots, and
-// on a voter forwards them. Table keeps the newest report of each robot and component.
 package reports
 
 import (

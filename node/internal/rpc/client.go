@@ -43,42 +43,20 @@ type Client struct {
 	documentSlots Slots
 }
 
-// WhyUnreachable returns a short explanation for users of why a connection to an address failed.
-func WhyUnreachable(err error) string {
-	switch {
-	case errors.Is(err, p2p.ErrBusy):
-		return "lets many others in just now"
-	case errors.Is(err, p2p.ErrWrongKey):
-		return "is another machine now"
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return "is on, and no starling listens there"
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "cannot be reached from this network"
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "does not answer: it is off, or a firewall is between"
+// Call sends a request to a member's control host.
+func (rc *Client) Call(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
+	defer cancel()
+	p := rc.protocol(protocol)
+	if !p.Urgent {
+		if err := rc.paceRequest(ctx, len(request)); err != nil {
+			return nil, err
+		}
 	}
-	return "does not answer as a member of this swarm"
-}
-
-func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {
-	if addr != "" {
-		return rc.Bulk.QueryAt(ctx, addr, to, protocol, request, limit)
+	if p.Idempotent {
+		return rc.Control.Query(ctx, to, protocol, request, limit)
 	}
-	return rc.Bulk.Query(ctx, to, protocol, request, limit)
-}
-
-// DescribeFailure converts the error of a request to the member named who into an error for users.
-func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case errors.Is(err, p2p.ErrRefused):
-		return fmt.Errorf("%s %w", who, model.ErrNotSpoken)
-	case errors.Is(err, ErrRateLimited):
-		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
-	}
-	rc.Log.Debug("member not asked", "member", who, "err", err)
-	return fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", who, model.ErrNoAnswer)
+	return rc.Control.Call(ctx, to, protocol, request, limit)
 }
 
 // CallBulk sends a request to a member's bulk host. Its errors are worded for users.
@@ -98,24 +76,46 @@ func (rc *Client) CallBulk(ctx context.Context, m *member.Member, protocol strin
 	return nil, fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", m.ID, model.ErrNoAnswer)
 }
 
-// Call sends a request to a member's control host.
-func (rc *Client) Call(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
-	defer cancel()
-	p := rc.protocol(protocol)
-	if !p.Urgent {
-		if err := rc.paceRequest(ctx, len(request)); err != nil {
-			return nil, err
-		}
+func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {
+	if addr != "" {
+		return rc.Bulk.QueryAt(ctx, addr, to, protocol, request, limit)
 	}
-	if p.Idempotent {
-		return rc.Control.Query(ctx, to, protocol, request, limit)
-	}
-	return rc.Control.Call(ctx, to, protocol, request, limit)
+	return rc.Bulk.Query(ctx, to, protocol, request, limit)
 }
 
 func (rc *Client) Reset(c *p2p.Stream) {
 	if err := c.Reset(); err != nil {
 		rc.Log.Debug("stream not reset", "peer", c.Peer().Short(), "err", err)
 	}
+}
+
+// DescribeFailure converts the error of a request to the member named who into an error for users.
+func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, p2p.ErrRefused):
+		return fmt.Errorf("%s %w", who, model.ErrNotSpoken)
+	case errors.Is(err, ErrRateLimited):
+		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
+	}
+	rc.Log.Debug("member not asked", "member", who, "err", err)
+	return fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", who, model.ErrNoAnswer)
+}
+
+// WhyUnreachable returns a short explanation for users of why a connection to an address failed.
+func WhyUnreachable(err error) string {
+	switch {
+	case errors.Is(err, p2p.ErrBusy):
+		return "lets many others in just now"
+	case errors.Is(err, p2p.ErrWrongKey):
+		return "is another machine now"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "is on, and no starling listens there"
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return "cannot be reached from this network"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "does not answer: it is off, or a firewall is between"
+	}
+	return "does not answer as a member of this swarm"
 }

@@ -13,12 +13,17 @@ import (
 )
 
 const (
-	// faultPace is the minimum time between two events for the same fault of the same peer. Repeats
-	// are only counted, so that a flood cannot fill the history.
-	faultPace = time.Minute
+	// faultEventInterval is the minimum time between two events for the same fault of the same
+	// peer. Repeats are only counted, so that a flood cannot fill the history.
+	faultEventInterval = time.Minute
 	// maxFaults limits the counted pairs of peer and kind. At the limit, the oldest is dropped.
 	maxFaults = 256
 )
+
+type fault struct {
+	model.PeerFaults
+	recorded time.Time // when the fault was last recorded as an event
+}
 
 // Faults counts the misbehaviour of peers and records it in the history. It is safe for concurrent
 // use.
@@ -40,15 +45,15 @@ func (pf *Faults) Add(latest model.PeerFaults) bool {
 		if len(pf.all) == maxFaults {
 			pf.all = slices.Delete(pf.all, 0, 1)
 		}
-		p.Count, p.noted = 1, p.Last
+		p.Count, p.recorded = 1, p.Last
 		pf.all = append(pf.all, p)
 		return true
 	}
 	o := &pf.all[i]
-	fresh := p.Last.Sub(o.noted) >= faultPace || (p.Out && !o.Out)
-	p.Count, p.noted = o.Count+1, o.noted
+	fresh := p.Last.Sub(o.recorded) >= faultEventInterval || (p.Out && !o.Out)
+	p.Count, p.recorded = o.Count+1, o.recorded
 	if fresh {
-		p.noted = p.Last
+		p.recorded = p.Last
 	}
 	*o = p
 	return fresh
@@ -92,9 +97,4 @@ func (pf *Faults) LimitReached(k envelope.Key, addr, why string) {
 		who = pf.Cluster.PeerName(k)
 	}
 	pf.Report(who, artifacts.Flooded.String(), why, false)
-}
-
-type fault struct {
-	model.PeerFaults
-	noted time.Time // when the fault was last recorded as an event
 }

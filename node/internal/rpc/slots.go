@@ -10,13 +10,13 @@ import (
 // Slots limits each member to one request at a time. The zero value is ready to use, and it is safe
 // for concurrent use.
 type Slots struct {
-	mu sync.Mutex // guards byPeer; not held while waiting
-	of map[envelope.Key]*slot
+	mu     sync.Mutex // guards byPeer; not held while waiting
+	byPeer map[envelope.Key]*slot
 }
 
 // A slot serialises the requests of one member.
 type slot struct {
-	turn  chan struct{} // capacity 1; full while a request is being handled
+	busy  chan struct{} // capacity 1; full while a request is being handled
 	users int           // running and waiting requests; the slot is deleted at zero
 }
 
@@ -24,20 +24,20 @@ type slot struct {
 // only error is ctx.Err().
 func (a *Slots) Acquire(ctx context.Context, k envelope.Key) (done func(), err error) {
 	a.mu.Lock()
-	if a.of == nil {
-		a.of = map[envelope.Key]*slot{}
+	if a.byPeer == nil {
+		a.byPeer = map[envelope.Key]*slot{}
 	}
-	m := a.of[k]
+	m := a.byPeer[k]
 	if m == nil {
-		m = &slot{turn: make(chan struct{}, 1)}
-		a.of[k] = m
+		m = &slot{busy: make(chan struct{}, 1)}
+		a.byPeer[k] = m
 	}
 	m.users++
 	a.mu.Unlock()
 	select {
-	case m.turn <- struct{}{}:
+	case m.busy <- struct{}{}:
 		return func() {
-			<-m.turn
+			<-m.busy
 			a.release(k, m)
 		}, nil
 	case <-ctx.Done():
@@ -50,6 +50,6 @@ func (a *Slots) release(k envelope.Key, m *slot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if m.users--; m.users == 0 {
-		delete(a.of, k)
+		delete(a.byPeer, k)
 	}
 }

@@ -26,5 +26,5 @@ func TestAsking(t *testing.T) {
 	done, err = a.Acquire(t.Context(), greedy)
 	require.NoError(t, err)
 	done()
-	require.Empty(t, a.of, "nobody is remembered")
+	require.Empty(t, a.byPeer, "nobody is remembered")
 }

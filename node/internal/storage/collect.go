@@ -22,8 +22,8 @@ type Watermark struct {
 // IsZero reports whether w sets no limit.
 func (w Watermark) IsZero() bool { return w == Watermark{} }
 
-// over returns the number of bytes above the limit. It is zero or negative if the limit holds.
-func (w Watermark) over(free, disk, images int64) int64 {
+// excess returns the number of bytes above the limit. It is zero or negative if the limit holds.
+func (w Watermark) excess(free, disk, images int64) int64 {
 	if w.Permille > 0 {
 		return disk - free - disk/1000*int64(w.Permille)
 	}
@@ -58,10 +58,10 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 		return nil, err
 	}
 	if need := im.Cache.NeedOf(im.Cluster.View(), im.Cluster.Releases, rel); need.Required {
-		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, called(rel), need.Reason)
+		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, releaseName(rel), need.Reason)
 	}
 	out, err := im.collect(ctx, false, func(_ *StoreView, s *StoredImage, _ int64) bool {
-		return !s.must && slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == s.Image })
+		return !s.required && slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == s.Image })
 	})
 	if err != nil {
 		return nil, err
@@ -69,10 +69,10 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	if len(out.Removed) == 0 {
 		for _, v := range rel.Variants {
 			if im.Cache.InSlot(v.Manifest) {
-				return nil, fmt.Errorf("%w: %s is in a slot of this robot, and gives way to the next release there", model.ErrNeeded, called(rel))
+				return nil, fmt.Errorf("%w: %s is in a slot of this robot, and gives way to the next release there", model.ErrNeeded, releaseName(rel))
 			}
 		}
-		return nil, fmt.Errorf("%w: none of %s, or another release that is in use has the same", model.ErrNoImage, called(rel))
+		return nil, fmt.Errorf("%w: none of %s, or another release that is in use has the same", model.ErrNoImage, releaseName(rel))
 	}
 	return out, nil
 }
@@ -122,14 +122,6 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 	return out, nil
 }
 
-// name returns the image's name for messages.
-func (s *StoredImage) name() string {
-	if len(s.Releases) == 0 {
-		return "image " + s.Image.Short()
-	}
-	return strings.Join(s.Releases, " and ")
-}
-
 // CollectPeriodically keeps the image cache between the watermarks. It warns once if needed images
 // keep the cache above the high watermark.
 func (im *Images) CollectPeriodically(ctx context.Context) error {
@@ -166,21 +158,14 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 // the low watermark, and returns the number of bytes that remain above the low watermark.
 func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
 	all, err := im.Stored()
-	if err != nil || im.StoreHigh.over(all.Free, all.Disk, all.bytes()) <= 0 {
+	if err != nil || im.StoreHigh.excess(all.Free, all.Disk, all.bytes()) <= 0 {
 		return 0, err
 	}
 	out, err := im.collect(ctx, false, func(v *StoreView, s *StoredImage, gone int64) bool {
-		return s.Needed == "" && im.StoreLow.over(v.Free, v.Disk, v.bytes())-gone > 0
+		return s.Needed == "" && im.StoreLow.excess(v.Free, v.Disk, v.bytes())-gone > 0
 	})
 	if err != nil {
 		return 0, err
 	}
-	return im.StoreLow.over(all.Free, all.Disk, all.bytes()) - out.Bytes, nil
-}
-
-func (v *StoreView) bytes() (sum int64) {
-	for i := range v.Images {
-		sum += v.Images[i].Bytes
-	}
-	return sum
+	return im.StoreLow.excess(all.Free, all.Disk, all.bytes()) - out.Bytes, nil
 }

@@ -20,7 +20,7 @@ func TestWatermark(t *testing.T) {
 		"disk of many exbibyte": {Watermark{Permille: 999}, 1 << 62, 1 << 62, 0, (1 << 62) / 1000 * -999},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.want, c.w.over(c.free, c.disk, c.images))
+			require.Equal(t, c.want, c.w.excess(c.free, c.disk, c.images))
 		})
 	}
 	require.True(t, Watermark{}.IsZero())

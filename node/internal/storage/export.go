@@ -36,11 +36,11 @@ func (im *Images) Export(ctx context.Context, component, version string, packs b
 	}
 	doc := rel.Encode()
 	if _, err := v.Trust.VerifyRelease(doc); err != nil {
-		return nil, fmt.Errorf("export %s: %w", called(rel), err)
+		return nil, fmt.Errorf("export %s: %w", releaseName(rel), err)
 	}
 	provenance, err := im.Documents.Get(ctx, join.ProvenanceDocument, rel.Provenance)
 	if err != nil {
-		return nil, fmt.Errorf("export %s: who built it is known where it was imported, and no such member is in reach: %w", called(rel), err)
+		return nil, fmt.Errorf("export %s: who built it is known where it was imported, and no such member is in reach: %w", releaseName(rel), err)
 	}
 	held, err := im.Cache.OpenExport(ctx, v, rel, packs)
 	if err != nil {

@@ -1,39 +1,34 @@
-// Package storage manages a node's disk. It imports, exports, verifies and collects images, builds
-// delta packs, and keeps a reserve of space for the node's own records.
 package storage
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/history"
-	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Images offers the operations on the images that a node stores. node.Config describes the settings.
-type Images struct {
-	Cluster   *cluster.State
-	Cache     *images.Cache
-	Documents *documents.Fetcher
-	Programs  *programs.Set
-	History   *history.Log
-	Log       *slog.Logger
+// An Import is the result of importing a .star file.
+type Import struct {
+	Release *manifest.Release
+	Packs   int     // the number of the file's delta packs that are stored and served
+	Refused []error // why the other packs were refused; robots download chunks instead
+	Text    string
+}
 
-	ReserveBytes        int64
-	StoreHigh, StoreLow Watermark
-
-	works works
+// addPacks appends a summary of the packs to i.Text.
+func (i *Import) addPacks() {
+	if i.Packs > 0 {
+		i.Text += fmt.Sprintf(", and packs that lead to it: %d", i.Packs)
+	}
+	if len(i.Refused) > 0 {
+		i.Text += fmt.Sprintf("; packs not used, so that chunks are fetched instead: %d (%v)", len(i.Refused), i.Refused[0])
+	}
 }
 
 // Import stores the images of a .star file and serves them to other members. It also adopts the
@@ -58,7 +53,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 		return nil, err
 	}
 	rel := b.Release()
-	tell, end := im.works.begin("import", path)
+	progress, end := im.operations.begin("import", path)
 	defer end()
 	var before, total int64 // bytes of the variants imported so far, and of all variants
 	for _, v := range rel.Variants {
@@ -72,7 +67,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	for _, v := range rel.Variants {
 		img, err := b.Image(v.Manifest)
 		if err == nil {
-			err = im.Cache.Import(ctx, img, func(done int64) { tell(before+done, total) })
+			err = im.Cache.Import(ctx, img, func(done int64) { progress(before+done, total) })
 			before += int64(v.Bytes)
 		}
 		if err != nil {
@@ -90,7 +85,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 		if im.Cluster.OperatorNode {
 			offer = im.Cluster.Keeper.OfferLocal
 		}
-		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.outgrown(err, b.ReleaseBytes()) {
+		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.isSuperseded(err, b.ReleaseBytes()) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
@@ -105,30 +100,12 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	return out, b.Close()
 }
 
-// outgrown reports whether err only means that the bundle's trust metadata is older than this
+// isSuperseded reports whether err only means that the bundle's trust metadata is older than this
 // node's or has forked from it, while this node's metadata still lists the release.
-func (im *Images) outgrown(err error, release []byte) bool {
+func (im *Images) isSuperseded(err error, release []byte) bool {
 	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
 		return false
 	}
 	_, err = im.Cluster.View().Trust.VerifyRelease(release)
 	return err == nil
-}
-
-// An Import is the result of importing a .star file.
-type Import struct {
-	Release *manifest.Release
-	Packs   int     // the number of the file's delta packs that are stored and served
-	Refused []error // why the other packs were refused; robots download chunks instead
-	Text    string
-}
-
-// addPacks appends a summary of the packs to i.Text.
-func (i *Import) addPacks() {
-	if i.Packs > 0 {
-		i.Text += fmt.Sprintf(", and packs that lead to it: %d", i.Packs)
-	}
-	if len(i.Refused) > 0 {
-		i.Text += fmt.Sprintf("; packs not used, so that chunks are fetched instead: %d (%v)", len(i.Refused), i.Refused[0])
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -28,8 +29,23 @@ type StoredImage struct {
 	Since    time.Time       `json:"since"`
 	Served   bool            `json:"served"`
 	// Needed explains why the image is needed. If it is empty, the image may be garbage collected.
-	Needed string `json:"needed,omitempty"`
-	must   bool   // the image may not be removed manually either
+	Needed   string `json:"needed,omitempty"`
+	required bool   // the image may not be removed manually either
+}
+
+// name returns the image's name for messages.
+func (s *StoredImage) name() string {
+	if len(s.Releases) == 0 {
+		return "image " + s.Image.Short()
+	}
+	return strings.Join(s.Releases, " and ")
+}
+
+func (v *StoreView) bytes() (sum int64) {
+	for i := range v.Images {
+		sum += v.Images[i].Bytes
+	}
+	return sum
 }
 
 // Stored lists the images in the cache.
@@ -51,10 +67,10 @@ func (im *Images) Stored() (*StoreView, error) {
 	for _, d := range all {
 		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
 		if u := uses[d]; u != nil {
-			s.Releases, s.Pack, s.Needed, s.must = u.Names, u.Pack, u.Reason, u.Required
+			s.Releases, s.Pack, s.Needed, s.required = u.Names, u.Pack, u.Reason, u.Required
 		}
-		if im.Cache.Refs.InUse(d) && !s.must {
-			s.Needed, s.must = "being read, for an export or a pack", true
+		if im.Cache.Refs.InUse(d) && !s.required {
+			s.Needed, s.required = "being read, for an export or a pack", true
 		}
 		dir, _ := im.Cache.Paths(d)
 		info, err := os.Stat(dir)
@@ -81,5 +97,5 @@ func (im *Images) releaseNamed(component, version string) (*manifest.Release, er
 	return found, nil
 }
 
-// called returns a release's name for messages, such as "app 1.2".
-func called(r *manifest.Release) string { return r.Component + " " + r.Version }
+// releaseName returns a release's name for messages, such as "app 1.2".
+func releaseName(r *manifest.Release) string { return r.Component + " " + r.Version }

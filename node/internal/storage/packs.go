@@ -11,18 +11,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A Packer builds and signs delta packs on an operator's node.
-type Packer struct {
-	Images *Images
-	key    func() ed25519.PrivateKey
-	jobs   chan packJob  // from PackBeside to Run
-	busy   chan struct{} // full during a build, because two builds would double the memory use
-}
-
-// NewPacker returns a Packer that signs with the operator's current key.
-func NewPacker(im *Images, key func() ed25519.PrivateKey) *Packer {
-	return &Packer{Images: im, key: key, jobs: make(chan packJob, maxPackJobs), busy: make(chan struct{}, 1)}
-}
+const (
+	// packGrace is how long PackBeside waits. A pack for a small change is ready by then, so the
+	// first robot also benefits from it.
+	packGrace = time.Second
+	// maxPackJobs limits the queued background builds.
+	maxPackJobs = 8
+)
 
 // Packs lists the delta packs from one release to another, by variant of the newer release.
 type Packs struct {
@@ -44,23 +39,28 @@ type PackView struct {
 	Text    string `json:"text"`
 }
 
-const (
-	// packGrace is how long PackBeside waits. A pack for a small change is ready by then, so the
-	// first robot also benefits from it.
-	packGrace = time.Second
-	// maxPackJobs limits the queued background builds.
-	maxPackJobs = 8
-)
-
 // A packJob is a request to build the packs between two releases.
 type packJob struct {
 	from, to *manifest.Release
-	done     chan packsMade // capacity 1
+	done     chan packResult // capacity 1
 }
 
-type packsMade struct {
+type packResult struct {
 	packs *Packs
 	err   error
+}
+
+// A Packer builds and signs delta packs on an operator's node.
+type Packer struct {
+	Images *Images
+	key    func() ed25519.PrivateKey
+	jobs   chan packJob  // from PackBeside to Run
+	busy   chan struct{} // full during a build, because two builds would double the memory use
+}
+
+// NewPacker returns a Packer that signs with the operator's current key.
+func NewPacker(im *Images, key func() ed25519.PrivateKey) *Packer {
+	return &Packer{Images: im, key: key, jobs: make(chan packJob, maxPackJobs), busy: make(chan struct{}, 1)}
 }
 
 // Pack builds, signs and serves the delta packs from one release to another. This node must serve
@@ -107,7 +107,7 @@ func (pk *Packer) packJob(from, to manifest.Digest) (packJob, error) {
 	if !pk.Images.Cluster.IsReady() {
 		return packJob{}, model.ErrNotReady
 	}
-	j := packJob{from: pk.Images.Cluster.Releases.Get(from), to: pk.Images.Cluster.Releases.Get(to), done: make(chan packsMade, 1)}
+	j := packJob{from: pk.Images.Cluster.Releases.Get(from), to: pk.Images.Cluster.Releases.Get(to), done: make(chan packResult, 1)}
 	if j.from == nil || j.to == nil || j.from.Component != j.to.Component {
 		return j, fmt.Errorf("%w: releases %s and %s of one component must be here: starling release import FILE.star", model.ErrRequest, from.Short(), to.Short())
 	}
@@ -122,10 +122,10 @@ func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	tell, end := pk.Images.works.begin("pack", j.from.Version+" to "+j.to.Version)
+	progress, end := pk.Images.operations.begin("pack", j.from.Version+" to "+j.to.Version)
 	defer end()
 	defer debug.FreeOSMemory() // the machine is someone's workstation, and builds are rare
-	packs, err := pk.Images.Cache.BuildPacks(ctx, pk.Images.Cluster.View(), pk.key(), j.from, j.to, tell)
+	packs, err := pk.Images.Cache.BuildPacks(ctx, pk.Images.Cluster.View(), pk.key(), j.from, j.to, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (pk *Packer) Run(ctx context.Context) error {
 			return nil
 		case j := <-pk.jobs:
 			packs, err := pk.build(ctx, j)
-			j.done <- packsMade{packs, err}
+			j.done <- packResult{packs, err}
 			if ctx.Err() != nil {
 				return nil
 			}

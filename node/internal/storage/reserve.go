@@ -12,6 +12,15 @@ import (
 	"github.com/starling-swarm/starling/node/internal/history"
 )
 
+const (
+	// reserveBytes is the space reserved for update records, the voter's log and promises, the
+	// newest order and the freeze file. It is enough for a few hundred writes.
+	reserveBytes = 1 << 20
+	// minFreeToFill is the free space required before the reserve is filled, so that the reserve
+	// itself does not fill the disk.
+	minFreeToFill = 4 * reserveBytes
+)
+
 // A Reserve is a file that holds disk space for the records that a node must write on a full disk.
 type Reserve struct {
 	Cluster *cluster.State
@@ -22,31 +31,6 @@ type Reserve struct {
 
 	file *durable.Reserve // nil unless Open has succeeded
 }
-
-// Used reports whether part of the reserve has been used, and how many bytes are left.
-func (rv *Reserve) Used() (left int64, used bool) {
-	if rv.file == nil {
-		return 0, false
-	}
-	left = rv.file.Left()
-	return left, left < reserveBytes
-}
-
-// Close releases the reserve.
-func (rv *Reserve) Close() {
-	if rv.file != nil {
-		rv.file.Close()
-	}
-}
-
-const (
-	// reserveBytes is the space reserved for update records, the voter's log and promises, the
-	// newest order and the freeze file. It is enough for a few hundred writes.
-	reserveBytes = 1 << 20
-	// reserveRoom is the free space required before the reserve is filled, so that the reserve
-	// itself does not fill the disk.
-	reserveRoom = 4 * reserveBytes
-)
 
 // Open opens the reserve, and fills it if there is enough free space. A failure is only logged: on
 // a full disk the reserve cannot be created, and the node must still start.
@@ -65,7 +49,7 @@ func (rv *Reserve) fill() {
 	if rv.file.Left() == reserveBytes {
 		return
 	}
-	err := store.Admit(string(rv.Cluster.Dir), reserveRoom, 0)
+	err := store.Admit(string(rv.Cluster.Dir), minFreeToFill, 0)
 	var full *store.SpaceError
 	if errors.As(err, &full) {
 		return
@@ -96,5 +80,21 @@ func (rv *Reserve) Run(ctx context.Context) error {
 				rv.OnWritable()
 			}
 		}
+	}
+}
+
+// Used reports whether part of the reserve has been used, and how many bytes are left.
+func (rv *Reserve) Used() (left int64, used bool) {
+	if rv.file == nil {
+		return 0, false
+	}
+	left = rv.file.Left()
+	return left, left < reserveBytes
+}
+
+// Close releases the reserve.
+func (rv *Reserve) Close() {
+	if rv.file != nil {
+		rv.file.Close()
 	}
 }

@@ -24,8 +24,8 @@ type StoreCheck struct {
 // A storeReader reads images for a StoreCheck.
 type storeReader struct {
 	*StoreCheck
-	uses images.Uses
-	tell func(read int64)
+	uses     images.Uses
+	progress func(read int64)
 }
 
 // A CheckedImage is the result of verifying one image.
@@ -56,11 +56,11 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	if err != nil {
 		return nil, err
 	}
-	tell, end := im.works.begin("verify", "")
+	progress, end := im.operations.begin("verify", "")
 	defer end()
-	r := storeReader{out, im.Cache.Uses(v, im.Cluster.Releases), im.toRead(all, tell)}
+	r := storeReader{out, im.Cache.Uses(v, im.Cluster.Releases), im.verifyProgress(all, progress)}
 	for _, d := range all {
-		if err := im.checkSeed(ctx, d, r); err != nil {
+		if err := im.verifyCached(ctx, d, r); err != nil {
 			return nil, err
 		}
 	}
@@ -83,9 +83,9 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return out, nil
 }
 
-// toRead adapts a progress callback by supplying the total: the size of the complete images in the
-// list and in the slots.
-func (im *Images) toRead(images []manifest.Digest, tell func(done, total int64)) func(read int64) {
+// verifyProgress adapts a progress callback by supplying the total: the size of the complete images
+// in the list and in the slots.
+func (im *Images) verifyProgress(images []manifest.Digest, progress func(done, total int64)) func(read int64) {
 	var all []*store.Image
 	for _, d := range images {
 		all = append(all, im.Cache.At(d))
@@ -99,12 +99,12 @@ func (im *Images) toRead(images []manifest.Digest, tell func(done, total int64))
 			total += img.Manifest().Bytes()
 		}
 	}
-	return func(read int64) { tell(min(read, total), total) }
+	return func(read int64) { progress(min(read, total), total) }
 }
 
-// checkSeed verifies a cached image. It removes damaged chunks from the image's journal, so that an
+// verifyCached verifies a cached image. It removes damaged chunks from the image's journal, so that an
 // import writes them again.
-func (im *Images) checkSeed(ctx context.Context, d manifest.Digest, r storeReader) error {
+func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeReader) error {
 	img := im.Cache.At(d)
 	if img == nil {
 		r.OK = false
@@ -145,7 +145,7 @@ func (c storeReader) read(ctx context.Context, img *store.Image, place, mend str
 		switch {
 		case err == nil:
 			c.Bytes += int64(len(data))
-			c.tell(c.Bytes)
+			c.progress(c.Bytes)
 		case errors.Is(err, store.ErrDamaged):
 			out.Damaged++
 			bad = append(bad, i)
@@ -162,24 +162,4 @@ func (c storeReader) read(ctx context.Context, img *store.Image, place, mend str
 	}
 	c.Images = append(c.Images, out)
 	return bad, nil
-}
-
-// Ping checks that the image cache and its disk respond. It only logs a read error, because
-// restarting the node would not fix it.
-func (im *Images) Ping(ctx context.Context) error {
-	answered := make(chan struct{})
-	go func() { // ends when the disk responds
-		defer close(answered)
-		im.Cache.At(manifest.Digest{})
-		im.Cache.Refs.InUse(manifest.Digest{})
-		if _, _, err := im.Cache.List(); err != nil {
-			im.Log.Warn("the folder of images cannot be read", "err", err)
-		}
-	}()
-	select {
-	case <-answered:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -17,13 +17,13 @@ import (
 type conditions struct {
 	need []model.Condition
 
-	mu   sync.Mutex // guards reported
-	said map[model.Condition]word
+	mu       sync.Mutex // guards reported
+	reported map[model.Condition]reportedValue
 }
 
-// A word is a value that the application has reported. It expires, because the application may have
-// crashed.
-type word struct {
+// A reportedValue is a value that the application has reported. It expires, because the application
+// may have crashed.
+type reportedValue struct {
 	holds bool
 	until time.Time
 }
@@ -39,44 +39,44 @@ func CheckConditions(need []model.Condition) error {
 }
 
 func newConditions(need []model.Condition) *conditions {
-	return &conditions{need: need, said: map[model.Condition]word{}}
+	return &conditions{need: need, reported: map[model.Condition]reportedValue{}}
 }
 
-// say stores the values that the application reports.
-func (c *conditions) say(words map[model.Condition]bool, until time.Time) {
+// set stores the values that the application reports.
+func (c *conditions) set(words map[model.Condition]bool, until time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, holds := range words {
-		c.said[name] = word{holds, until}
+		c.reported[name] = reportedValue{holds, until}
 	}
 }
 
-// heard returns the reported value of a condition. ok is false if there is none or it has expired.
-func (c *conditions) heard(name model.Condition, now time.Time) (w word, ok bool) {
+// get returns the reported value of a condition. ok is false if there is none or it has expired.
+func (c *conditions) get(name model.Condition, now time.Time) (w reportedValue, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w, ok = c.said[name]
+	w, ok = c.reported[name]
 	return w, ok && now.Before(w.until)
 }
 
-// lacks describes the conditions in need that do not hold, or returns "" if all hold. closed is why
+// unmet describes the conditions in need that do not hold, or returns "" if all hold. closed is why
 // an update lock is closed, or "" if all are open.
-func (c *conditions) lacks(need []model.Condition, now time.Time, closed string) string {
-	var out, unsaid []string
+func (c *conditions) unmet(need []model.Condition, now time.Time, closed string) string {
+	var out, unreported []string
 	for _, name := range need {
-		w, known := c.heard(name, now)
+		w, known := c.get(name, now)
 		switch {
 		case name == model.Idle && closed != "":
 			out = append(out, "not idle ("+closed+")")
 		case name == model.Idle || w.holds && known:
 		case known:
 			out = append(out, "not "+string(name))
-		case !slices.Contains(unsaid, string(name)):
-			unsaid = append(unsaid, string(name))
+		case !slices.Contains(unreported, string(name)):
+			unreported = append(unreported, string(name))
 		}
 	}
-	if len(unsaid) > 0 { // keep it short: a report's reason has at most member.MaxReason bytes
-		out = append(out, "nobody says that it is "+strings.Join(unsaid, " or "))
+	if len(unreported) > 0 { // keep it short: a report's reason has at most member.MaxReason bytes
+		out = append(out, "nobody says that it is "+strings.Join(unreported, " or "))
 	}
 	return strings.Join(out, ", ")
 }
@@ -85,7 +85,7 @@ func (c *conditions) lacks(need []model.Condition, now time.Time, closed string)
 // allows them. BlockedFor also considers the plan of a rollout.
 func (ts *Service) blockedByConfig() string {
 	var out []string
-	if why := ts.interfaces.lacks(); why != "" {
+	if why := ts.interfaces.unavailable(); why != "" {
 		out = append(out, why)
 	}
 	if why := ts.unmet(); why != "" {
@@ -103,7 +103,7 @@ func (ts *Service) unmetOf(need []model.Condition) string {
 	if len(need) == 0 {
 		return ""
 	}
-	return ts.conditions.lacks(need, time.Now(), ts.Programs.ClosedGate())
+	return ts.conditions.unmet(need, time.Now(), ts.Programs.ClosedGate())
 }
 
 // Conditions is the state of the conditions under which this robot downloads images.
@@ -141,7 +141,7 @@ func (ts *Service) Conditions() *Conditions {
 		out.Text = "images are fetched when there are any"
 	}
 	for _, name := range model.AllConditions {
-		w, said := ts.conditions.heard(name, now)
+		w, said := ts.conditions.get(name, now)
 		v := ConditionView{Name: name, Needed: slices.Contains(need, name), Holds: said && w.holds, Said: said}
 		if said {
 			v.LeftSeconds = w.until.Sub(now).Seconds()
@@ -172,13 +172,13 @@ func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
 			return nil, fmt.Errorf("%w: condition %q: want charging or still; idle is said by the update lock: starling lock", model.ErrRequest, name)
 		}
 	}
-	ts.conditions.say(q.Words, time.Now().Add(ttl))
+	ts.conditions.set(q.Words, time.Now().Add(ttl))
 	ts.History.NotifyChange()
 	return ts.Conditions(), nil
 }
 
 // IsCharging reports whether the application has reported that the robot is charging.
 func (ts *Service) IsCharging(now time.Time) bool {
-	w, reported := ts.conditions.heard(model.Charging, now)
+	w, reported := ts.conditions.get(model.Charging, now)
 	return reported && w.holds
 }

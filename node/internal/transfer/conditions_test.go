@@ -31,8 +31,8 @@ func TestWhatConditionsLack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			require.NoError(t, CheckConditions(tt.need))
 			c := newConditions(tt.need)
-			c.say(tt.said, later)
-			require.Equal(t, tt.want, c.lacks(tt.need, tt.at, tt.closed))
+			c.set(tt.said, later)
+			require.Equal(t, tt.want, c.unmet(tt.need, tt.at, tt.closed))
 		})
 	}
 	err := CheckConditions([]model.Condition{"flying"})

@@ -37,7 +37,7 @@ func (ts *Service) updateLimits() (l artifacts.Limits, fresh bool) {
 	defer ts.mu.Unlock()
 	l = ts.Limits
 	for _, p := range ts.Plans.OpenPlans() {
-		l = narrower(l, p.Transfer)
+		l = lowerLimits(l, p.Transfer)
 	}
 	if l == ts.limits {
 		return l, false
@@ -54,8 +54,8 @@ func (ts *Service) effectiveLimits() artifacts.Limits {
 	return ts.limits
 }
 
-// narrower returns the lower value of each limit. Zero means unlimited.
-func narrower(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
+// lowerLimits returns the lower value of each limit. Zero means unlimited.
+func lowerLimits(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
 	least := func(a, b int64) int64 {
 		if a == 0 || (b != 0 && b < a) {
 			return b
@@ -66,8 +66,8 @@ func narrower(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
 	return l
 }
 
-// neededBy returns the download conditions that a plan requires.
-func neededBy(p *rollout.Plan) []model.Condition {
+// planConditions returns the download conditions that a plan requires.
+func planConditions(p *rollout.Plan) []model.Condition {
 	var out []model.Condition
 	for _, name := range p.Transfer.OnlyWhen.Names() {
 		out = append(out, model.Condition(name))
@@ -89,7 +89,7 @@ func (ts *Service) BlockedFor(release manifest.Digest) string {
 		if p == nil {
 			return strings.Join(append(out, "the plan of the rollout is not here yet"), ", ")
 		}
-		more := slices.DeleteFunc(neededBy(p), func(c model.Condition) bool { return slices.Contains(ts.conditions.need, c) })
+		more := slices.DeleteFunc(planConditions(p), func(c model.Condition) bool { return slices.Contains(ts.conditions.need, c) })
 		if why := ts.unmetOf(more); why != "" {
 			out = append(out, why+" (by the plan)")
 		}
@@ -120,7 +120,7 @@ func (ts *Service) PlanLimits() *model.PlanTransfer {
 	t := p.Transfer
 	return &model.PlanTransfer{
 		Rollout: r.ID, Release: r.Release.Version, MaxUp: t.UpBytesPerSec, MaxDown: t.DownBytesPerSec, MaxPeer: t.PeerBytesPerSec,
-		OnlyWhen: append([]model.Condition{}, neededBy(p)...), Text: fmt.Sprintf("the plan of rollout %d narrows transfers while it is open: %s", r.ID, t),
+		OnlyWhen: append([]model.Condition{}, planConditions(p)...), Text: fmt.Sprintf("the plan of rollout %d narrows transfers while it is open: %s", r.ID, t),
 	}
 }
 

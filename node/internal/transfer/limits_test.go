@@ -18,8 +18,8 @@ import (
 
 func TestAPlanOnlyNarrows(t *testing.T) {
 	own := artifacts.Limits{Up: 100, Down: 200}
-	require.Equal(t, own, narrower(own, rollout.Transfer{}))
-	require.Equal(t, artifacts.Limits{Up: 50, Down: 200, Peer: 7}, narrower(own, rollout.Transfer{UpBytesPerSec: 50, DownBytesPerSec: 300, PeerBytesPerSec: 7}))
+	require.Equal(t, own, lowerLimits(own, rollout.Transfer{}))
+	require.Equal(t, artifacts.Limits{Up: 50, Down: 200, Peer: 7}, lowerLimits(own, rollout.Transfer{UpBytesPerSec: 50, DownBytesPerSec: 300, PeerBytesPerSec: 7}))
 }
 
 // The release of a rollout needs the plan, and both the plan's and the configured conditions. Any

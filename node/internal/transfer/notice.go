@@ -15,13 +15,13 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// noticeAsks limits the members from which a notice is requested. The operator that built the pack
-// comes first, and members that have used the pack also have its notice.
-const noticeAsks = 8
+// maxNoticeSources limits the members from which a notice is requested. The operator that built the
+// pack comes first, and members that have used the pack also have its notice.
+const maxNoticeSources = 8
 
-// newNoticeShare sets the delay before AwaitNotice first polls the operators: Timing.Call divided
+// noticePollDivisor sets the delay before AwaitNotice first polls the operators: Timing.Call divided
 // by this value.
-const newNoticeShare = 5
+const noticePollDivisor = 5
 
 // nearbyRTT is the round-trip time below which requests to further members do not delay a download
 // noticeably.
@@ -36,18 +36,18 @@ func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta
 	if x, err := ts.Cache.Notice(v, from, to); err == nil {
 		return x, nil
 	}
-	return ts.askNotice(ctx, v, ts.Cluster.Candidates(), from, to, ts.Cluster.IsEager(v))
+	return ts.requestNotice(ctx, v, ts.Cluster.Candidates(), from, to, ts.Cluster.IsEager(v))
 }
 
 // AwaitNotice waits for the notice of a pack that is still being built. Only operator nodes build
 // packs, so it polls them with exponential backoff.
 func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	if v := ts.Cluster.View(); ts.Cluster.IsEager(v) { // a robot may have imported a pack that no operator has
-		if x, err := ts.askNotice(ctx, v, ts.Cluster.Candidates(), from, to, false); err == nil {
+		if x, err := ts.requestNotice(ctx, v, ts.Cluster.Candidates(), from, to, false); err == nil {
 			return x, nil
 		}
 	}
-	for pause := ts.Cluster.Timing.Call / newNoticeShare; ; pause *= 2 {
+	for pause := ts.Cluster.Timing.Call / noticePollDivisor; ; pause *= 2 {
 		again := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -56,20 +56,20 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 		case <-again.C:
 		}
 		v := ts.Cluster.View()
-		if x, err := ts.askNotice(ctx, v, ts.Cluster.OnlineOperators(v), from, to, false); err == nil {
+		if x, err := ts.requestNotice(ctx, v, ts.Cluster.OnlineOperators(v), from, to, false); err == nil {
 			return x, nil
 		}
 	}
 }
 
-// askNotice requests a notice from the first few members in whom, and stores it. If operatorDecides
-// is true, it stops when an operator node responds that it has none. On a fast network the other
-// members then get a little more time.
-func (ts *Service) askNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
+// requestNotice requests a notice from the first few members in whom, and stores it. If
+// operatorDecides is true, it stops when an operator node responds that it has none. On a fast
+// network the other members then get a little more time.
+func (ts *Service) requestNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, ts.Cluster.Timing.Call)
 	defer cancel()
 	q := join.DocumentRequest{Format: join.MetaFormat, Kind: join.DeltaDocument, Digest: delta.Name(from, to)}
-	whom = whom[:min(len(whom), noticeAsks)]
+	whom = whom[:min(len(whom), maxNoticeSources)]
 	data, err := async.Hedge(ctx, whom, ts.Cluster.Timing.HedgeDelay(), func(ctx context.Context, peer envelope.Key) ([]byte, error) {
 		data, err := ts.Documents.Query(ctx, peer, canonical.Encode(q), join.DeltaDocument.Limit())
 		if m := v.Member(peer); err == nil && len(data) == 0 && operatorDecides && m != nil && m.Role == member.Operator {

@@ -79,8 +79,8 @@ func (ts *Service) Open() (err error) {
 // Protocols lists the protocols that the Service serves.
 func (ts *Service) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: artifacts.Protocol, Bulk: true, Stream: ts.serveImages},
-		{Name: artifacts.StripedProtocol, Bulk: true, Stream: ts.serveImages},
+		{Name: artifacts.Protocol, Bulk: true, Stream: ts.handleImages},
+		{Name: artifacts.StripedProtocol, Bulk: true, Stream: ts.handleImages},
 	}
 }
 
@@ -109,8 +109,8 @@ func (ts Peers) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, er
 // Candidates lists members that may hold an image.
 func (ts Peers) Candidates() []envelope.Key { return ts.Cluster.Candidates() }
 
-// serveImages serves an incoming exchange stream.
-func (ts *Service) serveImages(ctx context.Context, s *p2p.Stream) {
+// handleImages serves an incoming exchange stream.
+func (ts *Service) handleImages(ctx context.Context, s *p2p.Stream) {
 	if err := ts.interfaces.allow(s.LocalAddr()); err != nil {
 		ts.Log.Debug("transfer refused", "peer", s.Peer().Short(), "err", err)
 		ts.RPC.Reset(s)

@@ -22,21 +22,21 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// releasesGiven limits the releases whose documents the evidence includes. Running releases come
+// maxEvidenceReleases limits the releases whose documents the evidence includes. Running releases come
 // first, and the newest ones in the history last.
-const releasesGiven = 32
+const maxEvidenceReleases = 32
 
-// A witness writes a node's evidence files, which cmd/starling/logs.md lists. Small and informative
-// files come first, because the link may fail during the transfer.
-type witness struct {
+// An evidenceWriter writes a node's evidence files, which cmd/starling/logs.md lists. Small and
+// informative files come first, because the link may fail during the transfer.
+type evidenceWriter struct {
 	*evidence.Writer
 	records *Records
 	v       *verified.View
 }
 
-// testify writes this node's own files or, if of names another member, this node's records of that
+// writeAll writes this node's own files or, if of names another member, this node's records of that
 // member.
-func (w witness) testify(ctx context.Context, request, of string) {
+func (w evidenceWriter) writeAll(ctx context.Context, request, of string) {
 	self := string(w.v.ID)
 	of = cmp.Or(of, self)
 	w.json(evidence.AboutFile, evidence.About{Swarm: w.v.Swarm, Node: self, Key: w.v.Key, Of: of, Time: time.Now().UTC(), Request: request})
@@ -65,7 +65,7 @@ func (w witness) testify(ctx context.Context, request, of string) {
 	w.releases(runs, others, robot.Labels)
 	w.File("history.jsonl", func(to io.Writer) error {
 		path := w.records.Cluster.Dir.Path("history")
-		return errors.Join(copyIfThere(to, path+".1"), copyIfThere(to, path), w.records.History.WriteError())
+		return errors.Join(copyIfExists(to, path+".1"), copyIfExists(to, path), w.records.History.WriteError())
 	})
 	if w.records.History.WriteError() != nil { // the newest events are only in memory
 		w.json("history-in-memory.json", w.records.History.Since(0))
@@ -81,7 +81,7 @@ func (w witness) testify(ctx context.Context, request, of string) {
 	}
 }
 
-func (w witness) json(name string, v any) {
+func (w evidenceWriter) json(name string, v any) {
 	w.File(name, func(to io.Writer) error {
 		data, err := json.Marshal(v)
 		if err == nil {
@@ -92,7 +92,7 @@ func (w witness) json(name string, v any) {
 }
 
 // decisions writes the trust metadata, the roster and the swarm's decisions, each with its proof.
-func (w witness) decisions(ctx context.Context) {
+func (w evidenceWriter) decisions(ctx context.Context) {
 	some := func(name string, data []byte) {
 		if len(data) > 0 {
 			w.Bytes("documents/"+name, data)
@@ -130,7 +130,7 @@ func (w witness) decisions(ctx context.Context) {
 	}
 }
 
-func (w witness) document(k join.DocumentKind, d manifest.Digest) {
+func (w evidenceWriter) document(k join.DocumentKind, d manifest.Digest) {
 	name := fmt.Sprintf("documents/%s/%x", k, d[:])
 	if data, err := w.records.Cluster.Docs.Get(k, d); err != nil {
 		w.Lacks(name, "it is not on this machine")
@@ -141,11 +141,11 @@ func (w witness) document(k join.DocumentKind, d manifest.Digest) {
 
 // releases writes the documents and the provenance of releases. For running releases it adds the
 // manifest, which has the digest of each file.
-func (w witness) releases(runs, others []*model.ReleaseName, robot map[string]string) {
+func (w evidenceWriter) releases(runs, others []*model.ReleaseName, robot map[string]string) {
 	var given []manifest.Digest
 	give := func(d manifest.Digest, running bool) {
 		rel := w.records.Cluster.Releases.Get(d) // nil for a program that predates Starling, as the summary explains
-		if rel == nil || slices.Contains(given, d) || len(given) == releasesGiven {
+		if rel == nil || slices.Contains(given, d) || len(given) == maxEvidenceReleases {
 			return
 		}
 		given = append(given, d)
@@ -170,7 +170,7 @@ func (w witness) releases(runs, others []*model.ReleaseName, robot map[string]st
 	}
 }
 
-func copyIfThere(to io.Writer, path string) error {
+func copyIfExists(to io.Writer, path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -183,7 +183,7 @@ func copyIfThere(to io.Writer, path string) error {
 	return err
 }
 
-func (w witness) metrics(to io.Writer) error {
+func (w evidenceWriter) metrics(to io.Writer) error {
 	_, err := io.WriteString(to, "metric,from,values,min,median,max\n")
 	for _, r := range w.records.Metrics.Series.Latest() {
 		for _, p := range w.records.Metrics.Series.Between(r.Name, time.Unix(0, 0), r.At.Add(series.Retention)) {
@@ -196,7 +196,7 @@ func (w witness) metrics(to io.Writer) error {
 }
 
 // logs writes the complete, unmodified output of the daemon and the programs.
-func (w witness) logs(ctx context.Context) {
+func (w evidenceWriter) logs(ctx context.Context) {
 	keep := func(folder string, s logs.Source) {
 		s.Export(ctx, func(name string, fill func(io.Writer) error) { w.File(folder+"/"+name, fill) })
 	}

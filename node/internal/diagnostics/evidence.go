@@ -15,9 +15,9 @@ import (
 
 const (
 	// PreserveProtocol, on the bulk host, requests a piece of a member's evidence.
-	PreserveProtocol        = "/starling/preserve/1"
-	maxPreserveRequestBytes = 256
-	maxPreserveAnswerBytes  = spool.MaxPieceBytes + 4<<10
+	PreserveProtocol         = "/starling/preserve/1"
+	maxEvidenceRequestBytes  = 256
+	maxEvidenceResponseBytes = spool.MaxPieceBytes + 4<<10
 	// EvidenceSchema is the schema of EvidencePiece.
 	EvidenceSchema = "starling.evidence/v1"
 )
@@ -43,22 +43,22 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 		}
 		return &EvidencePiece{Schema: EvidenceSchema, Data: evidence.Collected.Sign(rd.Cluster.PrivateKey, list)}, nil
 	}
-	m, err := rd.confidant(q.Node)
+	m, err := rd.authorizedTarget(q.Node)
 	if err != nil {
 		return nil, err
 	}
 	p, from := &EvidencePiece{}, rd.Cluster.ID()
 	if m == nil {
-		p = rd.giveEvidence(ctx, q)
+		p = rd.readEvidence(ctx, q)
 	} else {
 		from = m.ID
-		ask := *q
-		ask.Format = spool.Format
-		data, err := rd.RPC.CallBulk(ctx, m, PreserveProtocol, canonical.Encode(ask), maxPreserveAnswerBytes)
+		request := *q
+		request.Format = spool.Format
+		data, err := rd.RPC.CallBulk(ctx, m, PreserveProtocol, canonical.Encode(request), maxEvidenceResponseBytes)
 		if err != nil {
 			return nil, err
 		}
-		if err := canonical.DecodeFormat(data, maxPreserveAnswerBytes, "evidence", spool.Format, p); err != nil {
+		if err := canonical.DecodeFormat(data, maxEvidenceResponseBytes, "evidence", spool.Format, p); err != nil {
 			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
@@ -69,24 +69,24 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 	return p, nil
 }
 
-// answerPreserve responds with a piece of evidence, or with a refusal if the peer is not an
+// handleEvidence responds with a piece of evidence, or with a refusal if the peer is not an
 // operator.
-func (rd *Records) answerPreserve(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if !rd.Cluster.IsOperator(peer) {
 		return canonical.Encode(EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}), nil
 	}
 	var q EvidenceRequest
-	if err := canonical.DecodeFormat(request, maxPreserveRequestBytes, "evidence", spool.Format, &q); err != nil {
+	if err := canonical.DecodeFormat(request, maxEvidenceRequestBytes, "evidence", spool.Format, &q); err != nil {
 		return nil, err
 	}
-	return canonical.Encode(rd.giveEvidence(ctx, &q)), nil
+	return canonical.Encode(rd.readEvidence(ctx, &q)), nil
 }
 
-func (rd *Records) giveEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {
+func (rd *Records) readEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {
 	id, of := q.ID, q.Of
 	p, err := rd.spools.Piece(ctx, q, string(rd.Cluster.Dir), func(ctx context.Context, put func([]byte, bool) error) error {
-		w := witness{records: rd, v: rd.Cluster.View(), Writer: evidence.NewWriter(put)}
-		w.testify(ctx, id, of)
+		w := evidenceWriter{records: rd, v: rd.Cluster.View(), Writer: evidence.NewWriter(put)}
+		w.writeAll(ctx, id, of)
 		return w.Close(rd.Cluster.PrivateKey)
 	})
 	if err != nil {

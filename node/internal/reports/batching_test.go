@@ -47,8 +47,8 @@ func TestAVoterHoldsBackOnlyWhatNobodyWaitsFor(t *testing.T) {
 			n.Plans.Cache.Put(v.Order.Rollout.Plan, plan)
 
 			told := time.Now()
-			n.Relay.Add(&h, nil, n.routine(v, &h))
-			n.gatherReports(t.Context())
+			n.Relay.Add(&h, nil, n.isRoutine(v, &h))
+			n.awaitBatch(t.Context())
 			require.Equal(t, c.want, time.Since(told), name)
 		})
 	}

@@ -14,22 +14,25 @@ import (
 )
 
 const (
-	// roomProtocol queries whether a robot has enough disk space for an image. The space of a robot
+	// diskSpaceProtocol queries whether a robot has enough disk space for an image. The space of a robot
 	// that does not support it remains unknown.
-	roomProtocol = "/starling/room/1"
-	roomFormat   = 1
-	// maxRoomBytes limits the size of the request and the response.
-	maxRoomBytes = 256
+	diskSpaceProtocol = "/starling/room/1"
+	diskSpaceFormat   = 1
+	// maxDiskSpaceMessageBytes limits the size of the request and the response.
+	maxDiskSpaceMessageBytes = 256
 )
 
-type roomRequest struct {
+// maxDiskBytes is larger than any disk, and small enough to add without overflow.
+const maxDiskBytes = 1 << 61
+
+type diskSpaceRequest struct {
 	Format    uint            `cbor:"0,keyasint"`
 	Component string          `cbor:"1,keyasint"`
 	Image     manifest.Digest `cbor:"2,keyasint"` // the robot may already have part of the image
 	Bytes     uint64          `cbor:"3,keyasint"` // the size of the image
 }
 
-type roomAnswer struct {
+type diskSpaceResponse struct {
 	Format  uint   `cbor:"0,keyasint"`
 	Lack    uint64 `cbor:"1,keyasint"` // bytes that must be freed first; 0 if there is enough space
 	Reserve uint64 `cbor:"2,keyasint"` // bytes that images may not use
@@ -65,10 +68,10 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 		return out, nil
 	}
 	robots := slices.DeleteFunc(v.Roster.Robots(), func(m member.Member) bool { return rel.For(m.Labels) == nil })
-	answers := make([]*roomAnswer, len(v.Roster.Members)) // by member index; nil if there was no response
+	answers := make([]*diskSpaceResponse, len(v.Roster.Members)) // by member index; nil if there was no response
 	err := ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
 		w := rel.For(m.Labels)
-		a, err := ip.askRoom(ctx, m.Key, roomRequest{roomFormat, rel.Component, w.Manifest, w.Bytes})
+		a, err := ip.requestDiskSpace(ctx, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
 		if err != nil {
 			ip.Log.Debug("room not known", "member", m.ID, "err", err)
 		}
@@ -85,29 +88,26 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 	return out, nil
 }
 
-func (ip *Inspector) askRoom(ctx context.Context, to envelope.Key, q roomRequest) (*roomAnswer, error) {
-	data, err := ip.RPC.CallAny(ctx, to, roomProtocol, canonical.Encode(q), maxRoomBytes)
+func (ip *Inspector) requestDiskSpace(ctx context.Context, to envelope.Key, q diskSpaceRequest) (*diskSpaceResponse, error) {
+	data, err := ip.RPC.CallAny(ctx, to, diskSpaceProtocol, canonical.Encode(q), maxDiskSpaceMessageBytes)
 	if err != nil {
 		return nil, err
 	}
-	var a roomAnswer
-	if err := canonical.DecodeFormat(data, maxRoomBytes, "room", roomFormat, &a); err != nil {
+	var a diskSpaceResponse
+	if err := canonical.DecodeFormat(data, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &a); err != nil {
 		return nil, err
 	}
-	if a.Lack > mostBytes || a.Reserve > mostBytes {
+	if a.Lack > maxDiskBytes || a.Reserve > maxDiskBytes {
 		return nil, errors.New("node: more bytes than any disk has")
 	}
 	return &a, nil
 }
 
-// mostBytes is larger than any disk, and small enough to add without overflow.
-const mostBytes = 1 << 61
-
-// answerRoom runs the disk space check that a download of the image would run now. The check scans
-// the files that would be replaced, so it handles one request at a time from each member.
-func (ip *Inspector) answerRoom(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q roomRequest
-	if err := canonical.DecodeFormat(request, maxRoomBytes, "room", roomFormat, &q); err != nil {
+// handleDiskSpace runs the disk space check that a download of the image would run now. The check
+// scans the files that would be replaced, so it handles one request at a time from each member.
+func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var q diskSpaceRequest
+	if err := canonical.DecodeFormat(request, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &q); err != nil {
 		return nil, err
 	}
 	r, err := ip.Programs.Find(q.Component)
@@ -119,8 +119,8 @@ func (ip *Inspector) answerRoom(ctx context.Context, peer envelope.Key, request 
 		return nil, err
 	}
 	defer done()
-	a := roomAnswer{Format: roomFormat, Reserve: uint64(ip.ReserveBytes)}
-	err = r.CheckSpace(q.Image, int64(min(q.Bytes, mostBytes)))
+	a := diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}
+	err = r.CheckSpace(q.Image, int64(min(q.Bytes, maxDiskBytes)))
 	var full *store.SpaceError
 	switch {
 	case errors.As(err, &full):

@@ -22,25 +22,25 @@ type Works struct {
 	Works  []Work `json:"works"`
 }
 
-// works tracks the running operations. The zero value is ready to use, and it is safe for
+// operations tracks the running operations. The zero value is ready to use, and it is safe for
 // concurrent use.
-type works struct {
+type operations struct {
 	mu  sync.Mutex // guards all and its elements
 	all []*Work
 }
 
 // begin lists an operation until end is called. progress updates its byte counts.
-func (l *works) begin(kind, name string) (tell func(done, total int64), end func()) {
+func (l *operations) begin(kind, name string) (progress func(done, total int64), end func()) {
 	w := &Work{Kind: kind, Name: name}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, w)
-	tell = func(done, total int64) {
+	progress = func(done, total int64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		w.Done, w.Total = done, total
 	}
-	return tell, func() {
+	return progress, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.all = slices.DeleteFunc(l.all, func(o *Work) bool { return o == w })
@@ -49,10 +49,10 @@ func (l *works) begin(kind, name string) (tell func(done, total int64), end func
 
 // Works returns the running operations, oldest first.
 func (im *Images) Works() *Works {
-	im.works.mu.Lock()
-	defer im.works.mu.Unlock()
+	im.operations.mu.Lock()
+	defer im.operations.mu.Unlock()
 	out := &Works{Schema: model.WorksSchema, Works: []Work{}}
-	for _, w := range im.works.all {
+	for _, w := range im.operations.all {
 		out.Works = append(out.Works, *w)
 	}
 	return out

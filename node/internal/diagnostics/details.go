@@ -3,7 +3,6 @@ package diagnostics
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"math"
 	"time"
 
@@ -12,41 +11,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/own"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/rpc"
-	"github.com/starling-swarm/starling/node/internal/transfer"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
-
-// An Inspector queries the state of members: links, programs, system facts and disk space.
-type Inspector struct {
-	Cluster   *cluster.State
-	RPC       *rpc.Client
-	Documents *documents.Fetcher
-	Programs  *programs.Set
-	Transfer  *transfer.Service
-	Metrics   *Metrics
-	// Probe sends a member the cheapest request that every build responds to.
-	Probe func(context.Context, envelope.Key) (electorate.Response, error)
-	// ReserveBytes is the disk space that images may not use.
-	ReserveBytes int64
-	Log          *slog.Logger
-}
-
-// Protocols lists the protocols that the Inspector serves.
-func (ip *Inspector) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{
-		{Name: own.Protocol, MaxRequest: own.MaxRequestBytes, Handler: ip.answerOwn},
-		{Name: own.LinksProtocol, MaxRequest: own.MaxRequestBytes, Handler: ip.answerLinks},
-		{Name: roomProtocol, Idempotent: true, MaxRequest: maxRoomBytes, Handler: ip.answerRoom},
-	}
-}
 
 // Own returns the details that only a member itself knows. An empty id selects this machine, which
 // works before the node is ready, uses no network and has no side effects. The reason for a failed
@@ -56,7 +25,7 @@ func (ip *Inspector) Protocols() []rpc.Protocol {
 func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	v := ip.Cluster.ReadyView()
 	if id == "" || id == ip.Cluster.ID() {
-		return viewOwn(v, ip.Cluster.ID(), ip.own(v, true)), nil
+		return viewOwn(v, ip.Cluster.ID(), ip.localDetails(v, true)), nil
 	}
 	if v == nil || v.Roster == nil {
 		return nil, model.ErrNotReady
@@ -76,9 +45,9 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	return viewOwn(v, id, o), nil
 }
 
-// answerOwn responds with this machine's details. It handles one request at a time from each
+// handleDetails responds with this machine's details. It handles one request at a time from each
 // member.
-func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (ip *Inspector) handleDetails(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if err := own.CheckRequest(request); err != nil {
 		return nil, err
 	}
@@ -87,22 +56,22 @@ func (ip *Inspector) answerOwn(ctx context.Context, peer envelope.Key, request [
 		return nil, err
 	}
 	defer done()
-	return ip.own(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
+	return ip.localDetails(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
 }
 
-// own collects this machine's details. v is nil until the node is ready. If why is true, the result
-// includes the reasons for failed probes.
-func (ip *Inspector) own(v *verified.View, why bool) *own.View {
+// localDetails collects this machine's details. v is nil until the node is ready. If why is true,
+// the result includes the reasons for failed probes.
+func (ip *Inspector) localDetails(v *verified.View, why bool) *own.View {
 	o := &own.View{}
 	if v != nil {
-		ip.ownLinks(v, o)
+		ip.addLinks(v, o)
 	}
 	for _, r := range ip.Programs.Visible() {
 		var rolling manifest.Ref
 		if v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Component == r.Name() {
 			rolling = v.Order.Rollout.Release
 		}
-		o.Programs = append(o.Programs, r.Details(rolling, versionWords, why))
+		o.Programs = append(o.Programs, r.Details(rolling, displayVersion, why))
 	}
 	if ip.Metrics.Measure.Root != "" {
 		free, all, err := store.Disk(string(ip.Cluster.Dir))
@@ -118,16 +87,16 @@ func (ip *Inspector) own(v *verified.View, why bool) *own.View {
 	return o
 }
 
-// versionWords returns a release's version for display, or "" for the zero Ref.
-func versionWords(r manifest.Ref) string {
+// displayVersion returns a release's version for display, or "" for the zero Ref.
+func displayVersion(r manifest.Ref) string {
 	if r.IsZero() {
 		return ""
 	}
 	return model.ReleaseByRef("", r).String()
 }
 
-// ownLinks adds the live members that have responded to a ping or exchanged pieces with this node.
-func (ip *Inspector) ownLinks(v *verified.View, o *own.View) {
+// addLinks adds the live members that have responded to a ping or exchanged pieces with this node.
+func (ip *Inspector) addLinks(v *verified.View, o *own.View) {
 	for _, m := range ip.Cluster.Gossip.Members() {
 		key := v.KeyOf(m.Index)
 		if m.Index == v.Self || m.State != gossip.Alive || key.IsZero() {

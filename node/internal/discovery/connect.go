@@ -32,7 +32,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if !ds.Cluster.IsReady() {
 		return nil, model.ErrNotReady
 	}
-	at, err := lookUp(ctx, address)
+	at, err := resolveAddress(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
 	}
@@ -55,8 +55,8 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	return r, nil
 }
 
-// lookUp resolves a host name or an IP address, with an optional port.
-func lookUp(ctx context.Context, address string) (netip.AddrPort, error) {
+// resolveAddress resolves a host name or an IP address, with an optional port.
+func resolveAddress(ctx context.Context, address string) (netip.AddrPort, error) {
 	host, port := strings.Trim(address, "[]"), uint16(gossipPort)
 	if h, p, err := net.SplitHostPort(address); err == nil {
 		number, err := strconv.ParseUint(p, 10, 16)

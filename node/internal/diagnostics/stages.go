@@ -4,42 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
-	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/plans"
-	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
-
-// Rollouts queries the details of a rollout that only voters have.
-type Rollouts struct {
-	Cluster *cluster.State
-	RPC     *rpc.Client
-	Plans   *plans.Tracker
-	// Replica returns this node's Raft replica, or nil.
-	Replica func() *consensus.Replica
-	Log     *slog.Logger
-}
-
-// Protocols lists the protocols that Rollouts serves.
-func (ro *Rollouts) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{
-		{Name: courseProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.answerCourse},
-		{Name: comparisonProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.answerComparison},
-	}
-}
 
 const (
 	// courseProtocol requests all stages of a rollout from a voter. An order describes only the
@@ -49,8 +26,8 @@ const (
 	maxCourseBytes = 16 << 10
 	// maxFindingBytes limits the length of the finding for one metric.
 	maxFindingBytes = 600
-	// courseTime limits the request, because a user is waiting for it.
-	courseTime = 5 * time.Second
+	// courseTimeout limits the request, because a user is waiting for it.
+	courseTimeout = 5 * time.Second
 )
 
 // A courseMessage is both the request and the response. The response sets Course if the voter has
@@ -86,7 +63,7 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	if onlooker.Looks() {
 		return nil, model.ErrNoAnswer
 	}
-	c, from, err := ro.askCourse(ctx, v, id)
+	c, from, err := ro.requestCourse(ctx, v, id)
 	switch {
 	case errors.Is(err, model.ErrNoRollout):
 		return nil, forgotten
@@ -96,10 +73,10 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	return viewCourse(v, member.ID(ro.Cluster.PeerName(from)), id, c), nil
 }
 
-// askCourse returns the first valid response from another voter. It skips voters that lag behind or
-// send invalid data.
-func (ro *Rollouts) askCourse(ctx context.Context, v *verified.View, id uint64) (c *rollout.Course, from envelope.Key, err error) {
-	ctx, cancel := context.WithTimeout(ctx, courseTime)
+// requestCourse returns the first valid response from another voter. It skips voters that lag
+// behind or send invalid data.
+func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint64) (c *rollout.Course, from envelope.Key, err error) {
+	ctx, cancel := context.WithTimeout(ctx, courseTimeout)
 	defer cancel()
 	var voters []envelope.Key
 	for _, s := range v.Electorate.Voters {
@@ -108,7 +85,7 @@ func (ro *Rollouts) askCourse(ctx context.Context, v *verified.View, id uint64) 
 		}
 	}
 	request := canonical.Encode(courseMessage{Format: courseFormat, Rollout: id})
-	data, err := async.Hedge(ctx, voters, courseTime/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+	data, err := async.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		data, err := ro.RPC.Call(ctx, to, courseProtocol, request, maxCourseBytes)
 		if err == nil {
 			_, err = parseCourse(data, id)
@@ -133,8 +110,8 @@ func parseCourse(data []byte, id uint64) (*rollout.Course, error) {
 	return m.Course, m.Course.Check()
 }
 
-// answerCourse responds with the stages from this voter's replicated state.
-func (ro *Rollouts) answerCourse(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+// handleCourse responds with the stages from this voter's replicated state.
+func (ro *Rollouts) handleCourse(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var m courseMessage
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", courseFormat, &m); err != nil {
 		return nil, err

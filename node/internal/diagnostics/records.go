@@ -1,0 +1,75 @@
+package diagnostics
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/documents"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/spool"
+)
+
+// Records serves logs, audit records and evidence. They may contain secrets, so only an operator's
+// node gets them from another member.
+type Records struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Documents *documents.Fetcher
+	Programs  *programs.Set
+	History   *history.Log
+	Metrics   *Metrics
+	Recorder  *recorder.Recorder // set before the node is ready
+	// Status and Nodes return the node's status documents, which are part of the evidence.
+	Status func() *model.Status
+	Nodes  func() *model.Nodes
+	Log    *slog.Logger
+
+	spools spool.Store
+}
+
+// Protocols lists the protocols that Records serves.
+func (rd *Records) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: LogsProtocol, Bulk: true, MaxRequest: maxLogsRequestBytes, Handler: rd.handleLogs},
+		{Name: PreserveProtocol, Bulk: true, MaxRequest: maxEvidenceRequestBytes, Handler: rd.handleEvidence},
+		{Name: audit.Protocol, Bulk: true, MaxRequest: audit.MaxRequestBytes, Handler: rd.handleAudit},
+	}
+}
+
+// Close removes the evidence that is being served.
+func (rd *Records) Close() { rd.spools.Close() }
+
+// authorizedTarget returns the member with the given name, or an error if this node may not request
+// sensitive data from it. It returns nil for this node itself.
+func (rd *Records) authorizedTarget(name string) (*member.Member, error) {
+	if name == "" || name == string(rd.Cluster.ID()) {
+		return nil, nil
+	}
+	v := rd.Cluster.ReadyView()
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	m := v.Roster.ByID(member.ID(name))
+	switch {
+	case m == nil:
+		var names []string
+		for i := range v.Roster.Members {
+			names = append(names, string(v.Roster.Members[i].ID))
+		}
+		if near := human.Nearest(name, names); near != "" && near != name {
+			return nil, fmt.Errorf("%w: %q; %s is a member", model.ErrNoMember, name, near)
+		}
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
+	case !rd.Cluster.IsOperator(rd.Cluster.Key()):
+		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, OperatorsOnly)
+	}
+	return m, nil
+}

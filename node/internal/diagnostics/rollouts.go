@@ -1,0 +1,29 @@
+package diagnostics
+
+import (
+	"log/slog"
+
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+// Rollouts queries the details of a rollout that only voters have.
+type Rollouts struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Plans   *plans.Tracker
+	// Replica returns this node's Raft replica, or nil.
+	Replica func() *consensus.Replica
+	Log     *slog.Logger
+}
+
+// Protocols lists the protocols that Rollouts serves.
+func (ro *Rollouts) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: courseProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleCourse},
+		{Name: comparisonProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleComparison},
+	}
+}

@@ -1,0 +1,88 @@
+// Package reports signs and sends this robot's health reports, receives those of other robots, and
+// on a voter forwards them. Table keeps the newest report of each robot and component.
+package reports
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/rpc"
+)
+
+const (
+	reportProtocol = "/starling/report/1"
+	// BatchProtocol carries a Message.
+	BatchProtocol = "/starling/reports/1"
+)
+
+// newerReportProtocol notifies a member that others hold a report of it with a higher sequence
+// number, so that its current reports are being ignored. This happens to one of two machines with a
+// cloned disk, and to a machine with a wrong clock whose disk was restored from a backup. The
+// request is the newer report, signed with the member's key. The response is empty.
+const newerReportProtocol = "/starling/said/1"
+
+// Voter is this node's voter role. It exists whether or not the node currently votes.
+type Voter interface {
+	// Observe receives each new report.
+	Observe(h *member.Health, sealed []byte)
+	// Replica returns nil if this node runs no Raft replica.
+	Replica() *consensus.Replica
+	// PushAccusations resends the proofs against voters that signed twice.
+	PushAccusations(context.Context, *errgroup.Group)
+}
+
+// Config holds the dependencies of a Service.
+type Config struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Discovery *discovery.Service
+	Plans     *plans.Tracker
+	Programs  *programs.Set
+	Health    *Table
+	History   *history.Log
+	Voter     Voter
+	// IsCharging reports whether the robot is charging.
+	IsCharging func(now time.Time) bool
+	Log        *slog.Logger
+}
+
+// A Service sends, receives and forwards health reports.
+type Service struct {
+	Config
+	Audit     *recorder.Recorder // set before the node is ready
+	Relay     *Relay
+	Sequence  atomic.Uint64 // the sequence number of this robot's last report
+	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
+
+	newerReport atomic.Uint64 // the next sequence must be higher; see handleNewerReport
+	inUse       hoursInUse    // used by Send only
+	failures    chan []byte   // failure reports to forward; new ones are dropped when it is full
+	sendNow     chan struct{} // capacity 1
+	done        chan struct{}
+}
+
+// New returns a Service. The node runs its loops when it is ready.
+func New(cfg Config) *Service {
+	return &Service{Config: cfg, Relay: NewRelay(), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// Protocols lists the protocols that the Service serves.
+func (rs *Service) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: reportProtocol, Idempotent: true, MaxRequest: MaxBytes, Handler: rs.handleReport},
+		{Name: BatchProtocol, MaxRequest: MaxMessageBytes, Handler: rs.handleReports},
+		{Name: newerReportProtocol, MaxRequest: MaxBytes, Handler: rs.handleNewerReport},
+	}
+}
