@@ -121,7 +121,7 @@ func (v *Operator) CheckBootstrapped() error {
 	return nil
 }
 
-// Swarm returns the part of the view that planning needs.
+// Swarm returns the part of the snapshot that planning needs.
 func (v *Operator) Swarm() Swarm { return Swarm{Status: v.Status, Roster: v.Roster} }
 
 // FindRelease returns the entry of a published release in the trust metadata.

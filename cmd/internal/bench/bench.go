@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -39,6 +38,7 @@ type Mark struct {
 	Reason string
 }
 
+// String returns the reason as it is stored in the plan.
 func (m Mark) String() string {
 	text := map[bool]string{false: markFirst, true: markSecond}[m.Second]
 	if m.Holds {
@@ -64,13 +64,16 @@ func RolledBack(r *node.RolloutView) bool {
 	return operator && (strings.HasPrefix(why, ReasonRollback) || strings.HasPrefix(why, ReasonRestart))
 }
 
+// restartTime is how long a bench run may take to start its rollout again.
+const restartTime = 90 * time.Second
+
 // AwaitRestart returns the rollout that a bench run starts in place of r, which has ended. It
 // returns 0 if no restart is expected, or none comes in time.
 func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64 {
 	if !r.Final || !RolledBack(r) {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, RollbackTime+cli.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RollbackTime+restartTime)
 	defer cancel()
 	for s, err := range cl.Watch(ctx) {
 		if err != nil {

@@ -26,11 +26,11 @@ import (
 // TryOptions configure Try.
 type TryOptions struct {
 	Robots      int
-	Command     string
-	Delay       time.Duration
-	Loss        string
-	FollowLinks bool
-	Watch       time.Duration
+	Command     string        // starts the program; empty is the file "run"
+	Delay       time.Duration // of each packet between robots
+	Loss        string        // the share of lost packets, such as "10%"
+	FollowLinks bool          // copy the targets of links that leave the directory
+	Watch       time.Duration // how long the program must run before and after the update
 }
 
 // link is what the flags make of the links between robots.

@@ -25,12 +25,14 @@ import (
 // For example, a rolled-back rollout is not an error of the command that waited for it.
 type Outcome struct{ Code api.Code }
 
+// Error implements error.
 func (o Outcome) Error() string { return string(o.Code) }
 
 // ExitStatus ends the program with the exit status of a child process that has printed its own
 // messages.
 type ExitStatus int
 
+// Error implements error.
 func (e ExitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
 // Usage returns an error about how a command was invoked.

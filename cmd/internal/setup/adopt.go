@@ -24,11 +24,11 @@ import (
 	robot "github.com/starling-swarm/starling/node/update"
 )
 
-// Adopt makes a unit the program of a component, and returns which component it is.
+// Adopt makes a unit the program of a component, and returns the component.
 //
-// Whenever the power goes, one program runs after the next boot. While anything changes, the
-// configuration holds the node: it runs no program, and systemd runs the unit, as it was or by
-// way of the link, which is the same. Only the last file gives the unit to the node.
+// After a power cut at any point, exactly one program runs. During the change, the configuration stops
+// the node from running programs, and systemd runs the unit's own program, directly or through the
+// link. Only the last write hands the unit to the node.
 func (m Machine) Adopt(ctx context.Context, unit, component string) (string, error) {
 	file := m.Path(ConfigFile)
 	cfg, err := config.Load(file, os.Environ())

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Where a robot's service has its files.
+// The units and paths of a robot's service.
 const (
 	NodeUnit       = "starlingd.service"
 	freezeUnit     = "starling-freeze.service"

@@ -65,7 +65,7 @@ WantedBy=multi-user.target
 `
 }
 
-// Units returns the texts of all units by name. sysctls is the path of tcpSysctls.
+// Units returns the texts of all units by name. sysctls is the path of TCPSysctls.
 func Units(argv, confined []string, sysctls string) map[string]string {
 	return map[string]string{
 		NodeUnit:   unitText(argv, confined...),

@@ -25,13 +25,16 @@ import (
 
 // Options describe an invite and how it is delivered.
 type Options struct {
-	model, site, Role string
-	Labels            []string
-	Uses              int
-	Expires           string
-	Addrs             []string
-	NoVote, Text      bool
-	Out               string
+	Role    string   // the role label; "base" invites a base station
+	Labels  []string // further labels, as KEY=VALUE
+	Uses    int      // how many machines may join
+	NoVote  bool     // they never become voters
+	Expires string   // a duration, such as "7d"
+	Addrs   []string // where robots reach this node; empty uses its own addresses
+	Text    bool     // print the invite as one line
+	Out     string   // the file to write
+
+	model, site string // labels
 }
 
 // NewInvite returns "starling invite".

@@ -15,8 +15,15 @@ import (
 
 // Flags holds the flags of a plan as the user has typed them.
 type Flags struct {
-	Cmd                                                   *cobra.Command
-	Component                                             string
+	Cmd          *cobra.Command // the command that defines the flags
+	File         string         // a YAML file with further flags; empty is none
+	Component    string
+	Metrics      string
+	Reason       string
+	AllowBlocked bool
+	Demand       releasecmd.Demand
+	selectionFlags
+
 	canary, waves, batch                                  string
 	canaryMin, canaryFailures, maxFailures                uint16
 	watch, robotHours, waveWatch, finalWatch              string
@@ -25,14 +32,11 @@ type Flags struct {
 	maxRate, onlyWhen                                     string
 	prefetch, onLost, onCanaryFail, onWaveFail, holdAfter string
 	floors                                                []string
-	bench, careful, sim, benchResult, AllowBlocked        bool
-	waived, Reason, File                                  string
-	lines                                                 map[string]string // where file says a flag: field.yaml:3
-	Metrics                                               string
+	bench, careful, sim, benchResult                      bool
+	waived                                                string
 	watched                                               watchFlag
-	selectionFlags
 
-	Demand releasecmd.Demand
+	lines map[string]string // the position of each flag in File, such as field.yaml:3
 }
 
 // Define defines the flags on cmd.

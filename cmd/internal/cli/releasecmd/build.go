@@ -29,19 +29,25 @@ import (
 
 // BuildFlags are the flags of "starling release build", which "starling ship" has too.
 type BuildFlags struct {
-	Version, Component, run, notes, source, Out, key, driver string
-	variants, from, fallbacks, Needs                         []string
-	settings                                                 string
-	locks                                                    []string
-	saidBefore                                               *string // the revision of a release that is built again; nil is none
-	requires                                                 *Requirements
-	staged                                                   stagedProjects       // see stageComposed
-	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
-	Built                                                    *manifest.Release    // the release in out, if ship was given a .star file
-	Robots                                                   []member.Member      // that the images must run on; only ship knows them
-	Counter, floor                                           uint64
-	plain, follow                                            bool
-	Carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
+	Component, Version string
+	Counter            uint64   // 0 is one more than the newest release
+	Needs              []string // dependencies, as COMPONENT/VERSION or .star files
+	Out                string   // the .star file to write
+
+	// Only "starling ship" sets these.
+	Built  *manifest.Release                           // the release in Out, if a .star file is shipped
+	Robots []member.Member                             // the robots that the images must run on
+	Carry  func(*bundle.Spec) (done func(), err error) // adds variants; see CarryOver
+
+	run, notes, source, key, driver, settings string
+	variants, from, fallbacks, locks          []string
+	floor                                     uint64
+	plain, follow                             bool
+	requires                                  *Requirements
+
+	saidBefore *string              // the revision of a release that is built again; nil is none
+	staged     stagedProjects       // see stageComposed
+	agents     []bundle.VariantSpec // of a release of Starling itself; see stageAgents
 }
 
 // imageFlags say what the images are made of.
