@@ -11,14 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// agentThat answers every request on the socket whose path it returns.
+// agentReturning starts a fake agent that responds to each request with the JSON of answer's
+// result. It returns the socket's path.
 func agentThat(t *testing.T, answer func(*http.Request) any) string {
 	return agentServing(t, func(w http.ResponseWriter, r *http.Request) {
 		require.NoError(t, json.NewEncoder(w).Encode(answer(r)))
 	})
 }
 
-// agentServing is the socket of an agent that is this handler.
+// agentServing starts a fake agent with a handler, and returns the socket's path.
 func agentServing(t *testing.T, agent http.HandlerFunc) string {
 	dir, err := os.MkdirTemp("", "agent") // a socket's path must be short
 	require.NoError(t, err)

@@ -22,12 +22,12 @@ type BuildOptions struct {
 	// Prepare is called after the inspection, before anything is written. It may complete the spec, or
 	// cancel the build by returning an error.
 	Prepare func(*Inspection) error
-	// Progress receives the number of bytes that are done.
+	// Progress receives the number of bytes processed so far, and the total. It may be nil.
 	Progress func(done, total int64)
 }
 
-// Build inspects the images of spec, and writes the release into a .star file. It needs no swarm. If the
-// images have faults, the error is a [*bundle.FaultsError].
+// Build inspects the images of spec and writes the release to a .star file. It does not need a
+// connection to a swarm. If the images have faults, the error is a [*bundle.FaultsError].
 func Build(ctx context.Context, spec *bundle.Spec, o BuildOptions) (*manifest.Release, error) {
 	if spec.Examined == nil { // read each tree only once
 		spec.Examined = &bundle.Examined{}
@@ -57,13 +57,13 @@ type Inspection struct {
 	Faults []bundle.Fault
 	// Warnings do not prevent the build, but the release may fail on robots.
 	Warnings []bundle.Warning
-	// SystemNeeds lists what the robots' own systems must provide.
+	// SystemNeeds lists the libraries and programs that the robots' operating systems must provide.
 	SystemNeeds []bundle.Warning
-	// NewFormat lists the images that older robots cannot read.
+	// NewFormat lists the images whose manifest format older versions of Starling cannot read.
 	NewFormat []string
 	// Files is the number of entries in all images.
 	Files int
-	// Bytes is their total size.
+	// Bytes is the total size of all images.
 	Bytes int64
 
 	// Platforms maps the variants that are container images to their platforms.
@@ -71,8 +71,8 @@ type Inspection struct {
 }
 
 // Inspect checks the images of a spec without building them. It fills in a variant's driver and
-// command if they are missing. If all is true, it also looks up what the robots' systems must
-// provide.
+// command if they are missing. If all is true, it also determines the images' dependencies on the
+// robots' operating systems.
 func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error) {
 	out := &Inspection{Platforms: map[string]string{}}
 	seen := map[string]*bundle.Found{}
@@ -88,7 +88,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 		if contained {
 			key += "\x00\x00"
 		}
-		if bundle.IsArchive(v.Path) { // one may hold several images
+		if bundle.IsArchive(v.Path) { // an archive may hold images for several platforms
 			key += "\x00" + v.Match[member.PlatformLabel]
 		}
 		found := seen[key]
@@ -99,7 +99,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 			}
 			seen[key] = found
-			if v.Driver == manifest.ComposeDriver { // nobody knows the folder in which it is staged
+			if v.Driver == manifest.ComposeDriver { // the staging directory means nothing to the user
 				for i := range found.Odd {
 					found.Odd[i].Name = strings.TrimPrefix(found.Odd[i].Name, v.Path+"/")
 				}
@@ -127,7 +127,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			continue
 		}
 		if v.Driver != bundle.DefaultDriver {
-			if strings.EqualFold(filepath.Ext(v.Path), ".zip") { // what installs firmware or models often takes them whole
+			if strings.EqualFold(filepath.Ext(v.Path), ".zip") { // firmware and model installers often expect the zip file itself
 				out.Warnings = append(out.Warnings, bundle.Warning{Name: v.Path, What: "the image is what is in it, and not the file itself", Advice: "to ship the file, name a directory that holds it"})
 			}
 			continue

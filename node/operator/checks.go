@@ -16,8 +16,8 @@ import (
 	robot "github.com/starling-swarm/starling/node/update"
 )
 
-// checkFitsSwarm refuses what a plan asks for and this swarm cannot give: the machine would
-// take it, and round it to something that nobody meant.
+// checkFitsSwarm rejects plan parameters that this swarm cannot satisfy. The rollout state machine
+// would accept them and silently adjust them to values that the user did not intend.
 func checkFitsSwarm(v *Operator, p *Draft) error {
 	var bad []string
 	if n := int(p.Plan.CanaryMin); n > p.Preview.Robots {
@@ -41,8 +41,8 @@ func checkFitsSwarm(v *Operator, p *Draft) error {
 	return problem(api.Usage, "change the plan's flags", "the plan does not fit this swarm: %s", strings.Join(bad, "; "))
 }
 
-// checkSuccessor refuses a release that the swarm would refuse too, before anything is
-// signed, and with what to do instead.
+// checkSuccessor rejects a release that may not replace the active release. The swarm would reject
+// it too, but this check runs before anything is signed, and suggests an alternative.
 func checkSuccessor(ctx context.Context, v *Operator, p *Draft) error {
 	to, from := p.Plan.Release, p.Plan.From
 	if blocked, err := v.IsBlocked(ctx, to.Digest); err != nil {
@@ -65,8 +65,8 @@ func checkSuccessor(ctx context.Context, v *Operator, p *Draft) error {
 	return checkFallback(old, p.Release)
 }
 
-// IsBlocked reports whether a release was rolled back. The status lists only the newest such
-// releases, so it also searches the node's history.
+// IsBlocked reports whether a release is blocked because it was rolled back. The status lists only
+// the newest blocked releases, so IsBlocked also searches the node's rollout history.
 func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, error) {
 	if slices.ContainsFunc(v.Status.Quarantine, func(q node.ReleaseName) bool { return q.Digest == d }) {
 		return true, nil
@@ -75,12 +75,11 @@ func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d }) // the newest first
+	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d }) // the list is sorted newest first
 	return i >= 0 && all.Rollouts[i].Status == order.Reverted.String(), nil
 }
 
-// checkFallback refuses a release that is older than the active one, if that does not
-// list it.
+// checkFallback rejects a downgrade to a release that is not a fallback of the active release.
 func checkFallback(active, to *manifest.Release) error {
 	if active.MayFallBackTo(to.Ref()) {
 		return nil
@@ -97,7 +96,7 @@ func checkFallback(active, to *manifest.Release) error {
 		"%s %s is older than %s, which is active and %s", to.Component, to.Version, active.Version, may)
 }
 
-// transferFits refuses limits that this swarm's voters may not know.
+// checkTransferLevel rejects transfer limits if the swarm's feature level does not support them.
 func transferFits(v *Operator, p *rollout.Plan) error {
 	if o := v.Status.Order; !p.Transfer.IsZero() && o != nil && o.Level < rollout.TransferLevel {
 		return problem(api.Refused, "update all machines, and starling status says for whom the level waits; until then plan without --max-rate and --only-when, or set transfer in each robot's configuration",
@@ -106,13 +105,14 @@ func transferFits(v *Operator, p *rollout.Plan) error {
 	return nil
 }
 
-// CheckLevel returns an error if the swarm's feature level is too low for a plan with this selection,
-// or for one that watches metrics. Plan checks the same; call CheckLevel before a long build.
+// CheckLevel returns an error if the swarm's feature level is too low for a plan with this
+// selection, or for a plan that watches metrics. [Operator.Plan] makes the same check; call
+// CheckLevel to fail early, before a long build.
 func (v *Operator) CheckLevel(s Selection, watchesMetrics bool) error {
 	return cmp.Or(s.checkLevel(v.Status), metricsReadBy(watchesMetrics, v.Status))
 }
 
-// metricsReadBy refuses a plan with metrics where some machines may not be able to read it.
+// checkMetricsLevel rejects a plan that watches metrics if some members may be too old to read it.
 func metricsReadBy(watches bool, s *node.Status) error {
 	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
 		return nil
@@ -120,13 +120,14 @@ func metricsReadBy(watches bool, s *node.Status) error {
 	return problem(api.Refused, UpgradeHint, "to watch metrics needs feature level %d, and the swarm is at %d", rollout.MetricsLevel, s.Order.Level)
 }
 
-// isAgent reports whether a release is one of Starling itself.
+// isAgent reports whether a release updates Starling itself.
 func isAgent(rel *manifest.Release) bool {
 	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver })
 }
 
-// withAgents adds what robots do not report before its first rollout: who has said whether there is room for an agent
-// has that component, and who is off may.
+// withAgentReports adds placeholder reports for the agent component, which robots do not report
+// before its first rollout. A robot that responded to the disk space query for the release has the
+// component, and an offline robot may have it.
 func (p *Draft) withAgents(all *node.Nodes) *node.Nodes {
 	if !isAgent(p.Release) {
 		return all
@@ -140,7 +141,8 @@ func (p *Draft) withAgents(all *node.Nodes) *node.Nodes {
 	return out
 }
 
-// mistakenAgent refuses other software as component agent, where that is Starling itself.
+// checkAgentComponent rejects a release that uses the component name "agent" for other software, in
+// a swarm where that component is Starling itself.
 func (p *Draft) mistakenAgent(ctx context.Context, v *Operator, all *node.Nodes) error {
 	if p.Release.Component != manifest.AgentComponent || isAgent(p.Release) {
 		return nil
@@ -155,7 +157,7 @@ func (p *Draft) mistakenAgent(ctx context.Context, v *Operator, all *node.Nodes)
 		if err != nil && ctx.Err() != nil {
 			return err
 		}
-		theirs = err != nil || !isAgent(rel) // robots refuse it too
+		theirs = err != nil || !isAgent(rel) // if in doubt, allow it: robots make the same check
 	}
 	if theirs {
 		return nil

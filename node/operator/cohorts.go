@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// maxSeeds is how many seeds with acceptable canaries are compared.
+	// maxSeeds is the maximum number of seeds with acceptable canaries that searchSeed compares.
 	maxSeeds = 100
 	// maxSearch bounds the search for a seed that draws the user's canaries. Finding three named
 	// robots among 60 takes about a second.
 	maxSearch = 5 * time.Second
 )
 
-// Divide removes the plan's empty waves and returns its stages. If the plan cannot express the
-// selection, as with canaries chosen by label, Divide searches for a seed that satisfies it.
+// Divide removes the plan's empty waves and returns its stages. Robots are assigned to stages by
+// the plan's random seed. If the plan cannot express the selection directly, as with canaries
+// chosen by label, Divide searches for a seed that satisfies it.
 func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Preview, error) {
 	voters := p.Swarm.Voters()
 	preview, err := rollout.NewPreview(plan, x, voters)
@@ -40,8 +41,8 @@ func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Previe
 	return p.searchSeed(plan, x, voters)
 }
 
-// searchSeed gives the plan a seed that draws the user's canaries, and that puts unavailable robots
-// into the latest stages.
+// searchSeed sets the plan's seed so that the user's canaries are drawn, and unavailable robots are
+// in stages as late as possible.
 func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order.Electorate) (best *rollout.Preview, err error) {
 	canaries, unavailable, candidate := p.Selection.Canaries, p.unavailable(plan.Component), *plan
 	var bestCounts []int
@@ -70,7 +71,7 @@ func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order
 	return best, nil
 }
 
-// countPerStage returns how many robots of a set the canary stage and each wave have.
+// countPerStage returns the number of robots from set in the canary stage and in each wave.
 func countPerStage(p *rollout.Preview, set member.Set) (counts []int) {
 	for _, s := range p.Stages {
 		if s.Stage == order.Canary || s.Stage == order.Wave {
@@ -99,7 +100,8 @@ func nonEmptyWaves(waves []uint16, p *rollout.Preview) (kept []uint16) {
 	return kept
 }
 
-// accepts reports whether drawn canaries are exactly the named robots, or all have the labels.
+// accepts reports whether the drawn canaries are exactly the named robots, or all have the
+// selector's labels.
 func (s Selector) accepts(r *member.Roster, drawn member.Set) bool {
 	if len(s.Labels) == 0 {
 		return slices.Equal(slices.Sorted(slices.Values(r.Names(drawn))), slices.Sorted(slices.Values(s.Names)))
@@ -125,15 +127,15 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 			hasOthers = true
 		}
 	}
-	if !p.namesRobots() && (votingCanaries > 1 || votingCanaries == 1 && hasOthers) { // no seed draws them
+	if !p.namesRobots() && (votingCanaries > 1 || votingCanaries == 1 && hasOthers) { // no seed can produce this selection
 		return problem(api.Usage, "name robots that do not: starling node ls shows who decides",
 			"--canary %s: robots that decide for the swarm go after the others, and one by one", canaries)
 	}
 	return nil
 }
 
-// keepCanaries makes first the plan's canaries. If the plan cannot name robots, it searches for a seed
-// that draws them. It reports whether it has succeeded.
+// keepCanaries makes the robots in first the plan's canaries, and reports whether it succeeded. If
+// the plan cannot name robots, it searches for a seed that draws them.
 func (p *Planner) keepCanaries(plan *rollout.Plan, x rollout.Extract, first member.Set) bool {
 	if p.namesRobots() {
 		c := plan.Choice

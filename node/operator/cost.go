@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// stickRate is what a USB stick reads and writes, in bytes per second; stickVisit is
-	// what a person needs for each robot besides.
+	// stickRate is the assumed read and write speed of a USB stick, in bytes per second. stickVisit
+	// is the additional time that a person needs per robot.
 	stickRate  = 20e6
 	stickVisit = 2 * time.Minute
 	// overheadPermille adds a tenth to the transfer time, for forwarding between robots.
@@ -25,11 +25,12 @@ const (
 
 // Cost estimates the traffic of a rollout, before compression and delta packs.
 type Cost struct {
-	Robots int `json:"robots"` // that lack something
-	// Most is what one robot lacks at most, Total what all lack together.
+	Robots int `json:"robots"` // number of robots that must download data
+	// Most is the largest download of any robot, and Total the sum of all downloads, in bytes.
 	Most  int64 `json:"most_bytes"`
 	Total int64 `json:"total_bytes"`
-	// Whole says that the older images are not known here, and count as nothing.
+	// Whole is true if the local node does not have the previous release's manifests. The estimate
+	// then assumes that robots download the whole image.
 	Whole bool `json:"whole_images"`
 	// Rate is the median measured throughput of a link in bytes per second, and Links the number
 	// of links that were measured. Both are 0 if none was.
@@ -44,9 +45,10 @@ type Cost struct {
 	// Seconds is the estimated transfer time, or airtime on a shared radio. It is 0 if no link
 	// was measured: a link speed is never assumed.
 	Seconds int64 `json:"seconds"`
-	// MinSeconds is the time that Most takes at Limit, however fast the links are; 0 without a limit.
+	// MinSeconds is the time needed to download Most at the rate Limit, however fast the links are.
+	// It is 0 if there is no limit.
 	MinSeconds int64 `json:"min_seconds"`
-	// StickSeconds is how long a person with a USB stick takes.
+	// StickSeconds is the estimated time to carry the release to the robots on a USB stick.
 	StickSeconds int64 `json:"stick_seconds"`
 }
 
@@ -86,8 +88,9 @@ func estimateCost(lacks []int64, t *node.Transfer, by rollout.Transfer) Cost {
 	return c
 }
 
-// medianRate returns the median upload rate of the measured links, the lower one if there are two,
-// and their number. Download rates do not count: links are often asymmetric.
+// medianRate returns the median upload rate of the measured links, and their number. For an even
+// number it returns the lower middle value. Download rates are ignored because links are often
+// asymmetric.
 func medianRate(measured []node.LinkRate) (rate int64, links int) {
 	var rates []int64
 	for _, m := range measured {
@@ -102,8 +105,8 @@ func medianRate(measured []node.LinkRate) (rate int64, links int) {
 	return rates[(len(rates)-1)/2], len(rates)
 }
 
-// Duration returns the estimated transfer time, or else its lower bound, with the words that
-// distinguish the two. It returns 0 if neither is known.
+// Duration returns the estimated transfer time with the qualifier "about". If no link was measured,
+// it returns a lower bound with the qualifier "at least". The duration is 0 if neither is known.
 func (c *Cost) Duration() (d time.Duration, qualifier string) {
 	if c.Links > 0 {
 		return time.Duration(c.Seconds) * time.Second, "about"
@@ -111,7 +114,7 @@ func (c *Cost) Duration() (d time.Duration, qualifier string) {
 	return time.Duration(c.MinSeconds) * time.Second, "at least"
 }
 
-// lowerRate is the lower of two rates, of which 0 is none.
+// lowerRate returns the lower of two rate limits, where 0 means unlimited.
 func lowerRate(a, b int64) int64 {
 	if a == 0 || (b != 0 && b < a) {
 		return b
@@ -119,8 +122,8 @@ func lowerRate(a, b int64) int64 {
 	return a
 }
 
-// cost is what this rollout puts on the links. What the agent does not know of older
-// images counts as if robots had nothing.
+// costOf estimates the network traffic of the rollout. If the agent does not have the manifests of
+// a robot's current release, the robot is assumed to download the whole image.
 func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
 	missing, whole, err := p.missing(ctx, v)
 	if err != nil {
@@ -145,7 +148,9 @@ func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost,
 	return c, nil
 }
 
-// missing is what a robot on the older release lacks, by variant.
+// missingBytes returns, for each variant, the bytes that a robot on the previous release must
+// download. whole is true if that release's manifests are unavailable, so that full image sizes are
+// returned.
 func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
 	bytes = map[string]int64{}
 	for _, w := range p.Release.Variants {
@@ -169,7 +174,7 @@ func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int6
 	}
 	missing := maps.Clone(bytes)
 	for _, w := range p.Release.Variants {
-		from := &manifest.Manifest{} // for robots that had no variant
+		from := &manifest.Manifest{} // empty if the previous release has no such variant
 		if i := slices.IndexFunc(old.Variants, func(o manifest.Variant) bool { return o.Name == w.Name || len(old.Variants) == 1 }); i >= 0 {
 			from, err = v.Manifest(ctx, old.Variants[i].Manifest)
 		}
@@ -182,8 +187,8 @@ func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int6
 	return missing, false, nil
 }
 
-// running is what a robot last said it runs of a component, or else the release that
-// the swarm runs.
+// runningRelease returns the release of a component that a robot last reported as running, or
+// active if there is no such report.
 func running(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
 	for _, w := range all.Nodes {
 		if w.Index != i {

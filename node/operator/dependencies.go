@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// needsLevel is the feature level from which all machines read releases with needs.
+// needsLevel is the lowest feature level at which all members can read releases with dependencies.
 const needsLevel = rollout.ChoiceLevel
 
 // DescribeNeed formats a dependency, such as "models 2.1". It shows the counter instead of the
@@ -38,8 +38,9 @@ func needVersion(t *trust.Set, n manifest.Need) string {
 	return ""
 }
 
-// CheckNeeds returns an error if some members may be too old to read a release with this number of
-// dependencies. Before the bootstrap, the feature level is the lowest among the members.
+// CheckNeeds returns an error if needs, the number of a release's dependencies, is not zero and
+// some members may be too old to read such a release. Before the swarm is bootstrapped, it uses the
+// lowest feature level among the members.
 func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 	if needs == 0 {
 		return nil
@@ -65,19 +66,19 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 		"a release with --needs takes feature level %d, swarm %s is at %d: some of its machines may run an older starling", needsLevel, s.Swarm, level)
 }
 
-// A shortage is one need of a release, with the robots of its plan that lack it now. The first need is
-// the release's own component, at any counter.
+// An unmetNeed is a dependency of a release, with the robots that do not currently satisfy it. The
+// release's own component is treated as a dependency too, satisfied by any counter.
 type shortage struct {
 	need    manifest.Need
-	old     []string // run something older, as the swarm does
-	behind  []string // run something older, and will follow the swarm by themselves
-	without []string // have no such component
-	agent   bool     // the release is one of Starling itself
-	line    string   // what robot.yaml needs to say of the component, if that is more than its name
+	old     []string // robots that run an older release, as the swarm does
+	behind  []string // robots that run an older release, but will catch up with the swarm
+	without []string // robots that do not have the component
+	agent   bool     // the release updates Starling itself
+	line    string   // the component's entry in robot.yaml, if it needs more than a name
 }
 
-// shortages are the needs that robots lack, and all these robots. stuck are those of them that
-// nothing but another rollout, or a person, can help.
+// unmetNeeds returns the dependencies of rel that some robots do not satisfy. lack is the set of
+// those robots. stuck is the subset that needs another rollout or manual intervention.
 func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []shortage, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
 		s := shortage{need: n, agent: isAgent(rel)}
@@ -85,7 +86,7 @@ func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []short
 			s.line = ": " + n.Component + ": {driver: data}"
 		}
 		r := v.Swarm().OpenRollout(n.Component)
-		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the swarm runs it, or will
+		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the needed release is active or is being rolled out
 		for i := range all.Nodes {
 			w := &all.Nodes[i]
 			if w.Role != member.Robot.String() || w.Revoked || rel.For(w.Labels) == nil {
@@ -94,7 +95,7 @@ func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []short
 			at := slices.IndexFunc(w.Reports, func(r node.ReportView) bool { return r.Component == n.Component })
 			var list *[]string
 			switch {
-			case len(w.Reports) == 0 && on: // not heard: it runs what others do, or will
+			case len(w.Reports) == 0 && on: // no report: assume that the robot follows the swarm
 				continue
 			case len(w.Reports) > 0 && at < 0:
 				list = &s.without
@@ -117,7 +118,7 @@ func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []short
 	return out, lack, stuck
 }
 
-// among are the shortages that concern these robots, and no others.
+// restrictToRobots removes all other robots from lacks, and drops the entries that become empty.
 func among(lacks []shortage, robots []string) (out []shortage) {
 	other := func(id string) bool { return !slices.Contains(robots, id) }
 	for _, s := range lacks {
@@ -129,7 +130,7 @@ func among(lacks []shortage, robots []string) (out []shortage) {
 	return out
 }
 
-// warnings name the robots that will not switch, and what to do before.
+// warnings returns messages that name the robots that cannot update, and the remedy.
 func (s *shortage) warnings(v *Operator, rel *manifest.Release) (out []string) {
 	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
 	if s.need.Component == rel.Component {
@@ -147,7 +148,7 @@ func (s *shortage) warnings(v *Operator, rel *manifest.Release) (out []string) {
 	return out
 }
 
-// first says how to bring what is needed.
+// remedy returns a hint on how to satisfy the dependency.
 func (s *shortage) first(v *Operator) string {
 	if s.need.Counter == 0 && s.agent {
 		return "install the package there once, and have systemd run it: sudo starling join FILE --service"
@@ -161,8 +162,9 @@ func (s *shortage) first(v *Operator) string {
 	return fmt.Sprintf("ship %s first: starling ship PATH --component %s --version V", s.need.Component, s.need.Component)
 }
 
-// needsHere refuses a plan for robots that another rollout still brings what they need. Its stages would
-// pass without them, and nobody would watch them when they follow.
+// checkNeedsDelivered rejects a plan while another rollout is still delivering a dependency to some
+// of its robots. The stages would complete without those robots, which would then update
+// unmonitored.
 func needsHere(v *Operator, p *Draft) error {
 	for _, s := range p.lacks {
 		r := v.Swarm().OpenRollout(s.need.Component)
@@ -175,8 +177,8 @@ func needsHere(v *Operator, p *Draft) error {
 	return nil
 }
 
-// needsFit refuses a plan of which no robot could switch: nothing is under way that brings what they
-// need.
+// checkNeedsSatisfiable rejects a plan if all its robots lack a dependency that they will not
+// receive automatically.
 func needsFit(v *Operator, p *Draft) error {
 	robots := 0
 	for _, s := range p.Preview.Stages {

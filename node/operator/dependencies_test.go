@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The plan names who will wait for another component, and what to do first. Robots that can
-// switch go before them.
+// The plan names the robots that will wait for another component, and the remedy. Robots that can
+// switch are scheduled before them.
 func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	v, p, all := newField(t, Selector{}, nil)
 	p.Release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
@@ -24,7 +24,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 		switch i {
 		case 4, 5:
 			runs(i, "models", 20)
-		case 6: // has none
+		case 6: // does not have the component
 		default:
 			runs(i, "models", 21+uint64(i))
 		}
@@ -45,7 +45,8 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	v.Status.Components = []node.SwarmComponent{{Name: "models", Active: &node.ReleaseName{Version: "2.1", Counter: 21, Digest: manifest.Sum(nil)}}}
 	require.Contains(t, said(), "app 1.1 needs models with counter 21, and will wait on r05 r06 until they have caught up with the swarm")
 
-	// While another rollout brings it, this one would be over before they can switch.
+	// While another rollout delivers the dependency, this rollout would end before those robots can
+	// switch.
 	v.Status.Components, v.Status.Beside = nil, []node.RolloutView{{ID: 7, Component: "models", Release: node.ReleaseName{Counter: 21}}}
 	said()
 	err := needsHere(v, p)
@@ -53,7 +54,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	require.Equal(t, "starling rollout wait 7, and then this again; or begin with robots that have it: --only", api.ProblemOf(err).Next)
 	v.Status.Beside = nil
 
-	// A rollout that no robot can follow is refused.
+	// A rollout in which no robot can update is rejected.
 	v.Status.Components = nil
 	for i := range all.Nodes {
 		all.Nodes[i].Reports = nil
@@ -64,7 +65,8 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	require.Equal(t, "ship models first: starling ship PATH --component models --version V", api.ProblemOf(err).Next)
 }
 
-// A robot without the component can never take its release, and a name that no robot knows is a slip.
+// A robot without the component can never install its release. A component that no robot has is
+// probably a typo.
 func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 	v, p, all := newField(t, Selector{}, nil)
 	for i := range all.Nodes {
@@ -91,7 +93,7 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 	require.ErrorContains(t, needsFit(v, p), "no robot could switch to app 1.1 now: there is no component app on r01 r02 r03")
 }
 
-// Machines that run an older starling cannot read a release with needs.
+// Older versions of Starling cannot read a release with dependencies.
 func TestNeedsTakeAFeatureLevel(t *testing.T) {
 	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: needsLevel - 1}}
 	require.NoError(t, (&Operator{Status: s}).CheckNeeds(t.Context(), 0))

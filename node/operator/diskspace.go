@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// askRoom finds the robots that have no room for the release. They are asked once for each plan.
+// queryDiskSpace queries whether the robots have enough disk space for the release. It sends the
+// query only once per draft.
 func (p *Draft) askRoom(ctx context.Context, v *Operator) error {
 	if p.room.Schema == "" {
 		room, err := v.Client.Room(ctx, p.Release)
@@ -23,7 +24,7 @@ func (p *Draft) askRoom(ctx context.Context, v *Operator) error {
 	return nil
 }
 
-// fullGoLate has them go after the others.
+// markFullDisks marks robots without enough disk space as unready, so that they update last.
 func (p *Draft) fullGoLate(v *Operator) {
 	for _, r := range p.room.Robots {
 		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
@@ -32,13 +33,13 @@ func (p *Draft) fullGoLate(v *Operator) {
 	}
 }
 
-// roomWarning names the robots of the plan that have no room for the release, and what helps; empty if
-// all have.
+// diskSpaceWarning returns a warning that names the plan's robots without enough disk space, and
+// the remedy. It returns "" if there are none.
 func (p *Draft) roomWarning(v *Operator) string {
 	var full []string
 	var lack int64
-	reserved := false // it is only what one of them keeps free
-	awaited := false  // others switch together with one of them
+	reserved := false // a robot would have enough space without its configured reserve
+	awaited := false  // other robots must switch at the same time as an affected robot
 	for _, r := range p.room.Robots {
 		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.takes(int(m.Index)) {
 			full = append(full, string(r.ID))
@@ -68,7 +69,7 @@ func (p *Draft) roomWarning(v *Operator) string {
 		p.Release.Version, strings.Join(human.Shorten(full, 8), " "), lacks, human.FormatBytes(lack), next, then)
 }
 
-// takes reports whether a robot takes part in the plan.
+// includes reports whether the robot with index i takes part in the plan.
 func (p *Draft) takes(i int) bool {
 	return slices.ContainsFunc(p.Preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
 }

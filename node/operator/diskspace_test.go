@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// Robots of the plan without room are named, with what helps there, and go late.
+// Robots without enough disk space update last, and a warning names them and the remedy.
 func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 	v := &Operator{Roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: "r01", Index: 1}, {ID: "r02", Index: 2}, {ID: "r03", Index: 3}}}}
 	const mib = 1 << 20
 	draft := func(lacks ...int64) *Draft {
 		p := &Draft{Plan: &rollout.Plan{InstallDeadlineSeconds: 24 * 3600}, Release: &manifest.Release{Version: "1.5.0"}, room: node.Room{Schema: node.RoomSchema}}
 		p.Preview = &rollout.Preview{Robots: 2, Stages: []rollout.StagePreview{{Robots: member.Set(nil).With(1)}, {Robots: member.Set(nil).With(2)}}}
-		for i, lack := range lacks { // the roster has nobody for the last answer
+		for i, lack := range lacks { // the last response is from a robot that is not in the roster
 			p.room.Robots = append(p.room.Robots, node.RobotRoom{ID: member.ID([]string{"r01", "r02", "r03", "gone"}[i]), LackBytes: lack, ReserveBytes: 64 * mib})
 		}
 		return p

@@ -30,14 +30,15 @@ func Example() {
 	defer stop()
 	op := must(operator.Connect(ctx, swarm.client, operator.StaticKey(swarm.operatorKey)))
 
-	// Build the release, and give its images to the node.
+	// Build the release.
 	file := filepath.Join(swarm.dir, "app-1.0.star")
 	release := must(operator.Build(ctx, &bundle.Spec{
 		Component: "app", Version: "1.0", Counter: 1,
 		Variants: []bundle.VariantSpec{{Name: "all", Path: swarm.source}},
 	}, operator.BuildOptions{File: file, Key: newKey()}))
 
-	// The owner's signature allows robots to run it.
+	// Publish it with the owner's signature, which allows robots to run it, and import its images
+	// into the node.
 	signers := trust.Signers{Owner: []ed25519.PrivateKey{swarm.ownerKey}, Operator: []ed25519.PrivateKey{swarm.operatorKey}}
 	must(op.Publish(ctx, must(trust.Publish(op.Trust.Bundle(), []*manifest.Release{release}, signers, time.Now()))))
 	must(op.Client.Import(ctx, file))
@@ -55,11 +56,11 @@ func Example() {
 	// Output: 1.0 is done on 2 robots
 }
 
-// An exampleSwarm runs in this process.
+// An exampleSwarm is a swarm whose nodes run in this process.
 type exampleSwarm struct {
 	dir, source           string // source holds a program
 	ownerKey, operatorKey ed25519.PrivateKey
-	client                *api.Client // of the operator's node
+	client                *api.Client // connected to the operator's node
 }
 
 // startSwarm bootstraps a swarm of two robots that run nothing yet.

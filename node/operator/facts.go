@@ -15,10 +15,12 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// maxUnlike bounds the kinds of robots of which a plan warns one by one.
+// maxFactWarnings is the maximum number of separate warnings about robots that differ from the
+// canaries. Further robots are summarized in one warning.
 const maxUnlike = 3
 
-// askRobots asks for room and for facts at once, so that a person waits once for who is silent.
+// queryRobots queries disk space and system facts concurrently, so that unreachable robots cause
+// only one timeout.
 func (p *Draft) askRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
 	g.Go(func() error { return p.askRoom(ctx, v) })
@@ -31,7 +33,7 @@ func (p *Draft) askRobots(ctx context.Context, v *Operator) error {
 	return g.Wait()
 }
 
-// factWarnings name the robots of the waves whose systems are like that of no canary.
+// factWarnings returns warnings about robots in the waves whose system facts match no canary's.
 func (p *Draft) factWarnings(v *Operator) []string {
 	var later []string
 	for _, s := range p.Preview.Stages {
@@ -45,14 +47,14 @@ func (p *Draft) factWarnings(v *Operator) []string {
 	return unlikeByFacts(p.facts, v.Roster.Names(p.Preview.Canaries), later)
 }
 
-// unlikeByFacts has a warning for each way in which robots differ from the canary that is most like them.
-// Who has not said its facts is passed by.
+// factMismatchWarnings compares each robot in others with the most similar canary, and returns one
+// warning per distinct set of differences. Robots that have not reported their facts are ignored.
 func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) {
 	of := func(name string) map[string]string { return facts.Robots[member.ID(name)] }
 	silent := slices.DeleteFunc(slices.Clone(canaries), func(name string) bool { return of(name) != nil })
 	canaries = slices.DeleteFunc(slices.Sorted(slices.Values(canaries)), func(name string) bool { return of(name) == nil })
 	var ways []string
-	robots := map[string][]string{} // by way
+	robots := map[string][]string{} // keyed by the description of the differences
 	for _, name := range slices.Sorted(slices.Values(others)) {
 		var least []string
 		for i, canary := range canaries {
@@ -88,7 +90,8 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 	return out
 }
 
-// differences are between the facts that both a robot and a canary know.
+// factDifferences describes the facts that both a robot and the canary called name report, but with
+// different values.
 func differences(robot, canary map[string]string, name string) (out []string) {
 	for _, fact := range slices.Sorted(maps.Keys(robot)) {
 		if theirs, known := canary[fact]; known && theirs != robot[fact] {

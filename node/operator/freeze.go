@@ -13,14 +13,16 @@ import (
 // A FreezeRequest describes a freeze. All fields are optional.
 type FreezeRequest struct {
 	Reason string // at most 100 bytes
-	// Swarm and Send replace the snapshot and the client, so that a freeze can go out while the local
-	// node is down. Send delivers the signed token.
+	// Swarm and Send, if set, are used instead of the Operator's snapshot and client, so that a
+	// freeze can be sent while the local node is down. Swarm is the swarm's ID, and Send delivers
+	// the signed token.
 	Swarm string
 	Send  func(ctx context.Context, token []byte) (*node.Halting, error)
 }
 
-// Freeze stops all robots within reach from downloading or starting releases, until Unfreeze. It needs
-// no quorum. It is not a safety function: running programs continue.
+// Freeze stops all reachable robots from downloading or starting releases, until
+// [Operator.Unfreeze] is called. It needs no quorum. It is not a safety function: running programs
+// continue.
 func (v *Operator) Freeze(ctx context.Context, q FreezeRequest) (*node.Halting, error) {
 	if q.Swarm == "" {
 		q.Swarm = v.Status.Swarm

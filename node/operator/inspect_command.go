@@ -13,8 +13,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// command is what there is to say of the command that robots start. One that is not told is looked for in the
-// image, and noted in the variant. What robots must have of their own is looked up if all is to be known.
+// inspectCommand checks the command that robots will run. If the variant has no command, it looks
+// for a file named "run" in the image and records it in v. It returns warnings about the image and
+// about dependencies on the robot's system. The latter are complete only if all is true.
 func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
 	if e := found.File("run"); len(v.Run) == 0 && e != nil && e.Kind == manifest.File {
 		v.Run = []string{"run"}
@@ -39,7 +40,7 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 		if odd = found.Runs(run, platform); len(odd) == 0 {
 			odd, system = fromSystem(found, run, platform, all)
 		}
-	default: // it is the system's
+	default: // the command is looked up in the robot's PATH
 		if _, err := exec.LookPath(run); err == nil || !all {
 			break
 		}
@@ -52,7 +53,8 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 	return append(odd, found.Activates(v.Run)...), system
 }
 
-// named is the file of that name in the fewest folders, if the image has one.
+// findByBaseName returns the path of the least deeply nested file with this name, or "" if the
+// image has none.
 func named(found *bundle.Found, name string) (at string) {
 	for i := range found.Entries {
 		e := &found.Entries[i]
@@ -63,17 +65,18 @@ func named(found *bundle.Found, name string) (at string) {
 	return at
 }
 
-// colconMark is in the install tree of every workspace that colcon has built.
+// colconMark is a file that colcon writes into the install tree of every workspace.
 const colconMark = ".colcon_install_layout"
 
-// inWorkspace has a command find what a colcon workspace offers, as a person does who reads its
-// setup.sh first. That knows where it was built; on robots it lies elsewhere.
+// wrapForColcon wraps run in a shell that first sources setup.sh, if the image is a colcon
+// workspace. It overrides the prefix, because setup.sh contains the build path, which differs from
+// the path on robots.
 func inWorkspace(found *bundle.Found, run []string) []string {
 	has := func(name string) bool {
 		e := found.File(name)
 		return e != nil && e.Kind == manifest.File
 	}
-	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a file run does it itself
+	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a "run" script sets up its own environment
 		return run
 	}
 	return append([]string{"sh", "-c", `COLCON_CURRENT_PREFIX="$STARLING_SLOT"; . "$STARLING_SLOT/setup.sh" && exec "$@"`, "setup.sh"}, run...)

@@ -15,15 +15,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// A machineFiles is what the system of this machine has.
+// hostLibraries lists the shared libraries that are installed on this machine.
 type machineFiles struct {
-	libraries map[string]string // paths by name; nil if it cannot tell
+	libraries map[string]string // paths by name; nil if unknown
 }
 
-// systemHere asks the loader's cache, and looks where the environment leads the loader.
+// loadHostLibraries reads the dynamic loader's cache and the directories in LD_LIBRARY_PATH.
 func systemHere() machineFiles {
 	m := machineFiles{}
-	ldconfig := "/sbin/ldconfig" // which is not in the PATH of most users
+	ldconfig := "/sbin/ldconfig" // /sbin is not in most users' PATH
 	if found, err := exec.LookPath("ldconfig"); err == nil {
 		ldconfig = found
 	}
@@ -41,7 +41,7 @@ func systemHere() machineFiles {
 	for _, dir := range filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")) {
 		files, err := os.ReadDir(dir)
 		if err != nil {
-			continue // the loader does not mind either
+			continue // the loader also ignores unreadable directories
 		}
 		for _, f := range files {
 			m.libraries[f.Name()] = filepath.Join(dir, f.Name())
@@ -50,23 +50,24 @@ func systemHere() machineFiles {
 	return m
 }
 
-// lacks reports whether this machine surely has no such library.
+// lacks reports whether the library is known to be missing on this machine.
 func (m machineFiles) lacks(library string) bool {
 	return m.libraries != nil && m.libraries[library] == ""
 }
 
-// packages are those of Debian that libraries of this machine came with, as far as it knows.
+// packages returns the Debian packages that provide the libraries on this machine, as far as dpkg
+// knows them.
 func (m machineFiles) packages(libraries []string) []string {
 	args := []string{"-S"}
 	for _, name := range libraries {
 		if m.libraries[name] != "" {
-			args = append(args, "*/"+name) // the cache may name /lib where dpkg knows /usr/lib
+			args = append(args, "*/"+name) // the cache may list /lib where dpkg lists /usr/lib
 		}
 	}
 	if len(args) == 1 {
 		return nil
 	}
-	found, _ := exec.Command("dpkg-query", args...).Output() // it fails if one of them is in no package
+	found, _ := exec.Command("dpkg-query", args...).Output() // fails if any library belongs to no package, but still prints the others
 	var out []string
 	for line := range strings.Lines(string(found)) { // "zlib1g:amd64: /lib/x86_64-linux-gnu/libz.so.1"
 		if of, _, is := strings.Cut(line, ":"); is && !slices.Contains(out, of) {
@@ -77,11 +78,12 @@ func (m machineFiles) packages(libraries []string) []string {
 	return out
 }
 
-// usualInterpreters are those that every robot has, or nearly.
+// usualInterpreters are installed on almost every robot.
 var usualInterpreters = []string{"sh", "bash", "dash", "env", "perl", "python3"}
 
-// fromSystem says what a command and the other programs of an image need of a robot's own system:
-// what surely keeps the command from running, and, if that is asked for, what robots must have.
+// systemDependencies checks what a command and the image's other programs require from the robot's
+// system. fails lists problems that will prevent the command from running. needs lists what robots
+// must provide, and is complete only if all is true.
 func fromSystem(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
 	program := found.Program(command)
 	here := runtime.GOOS + "/" + runtime.GOARCH
@@ -105,7 +107,7 @@ func fromSystem(found *bundle.Found, command, platform string, all bool) (fails,
 	}
 	machine := systemHere()
 	if program.Platform != "" && !program.RunsOn(here) {
-		machine = machineFiles{} // has others
+		machine = machineFiles{} // this machine's libraries are for another platform
 	}
 	var names []string
 	by := ""
@@ -113,7 +115,7 @@ func fromSystem(found *bundle.Found, command, platform string, all bool) (fails,
 		switch {
 		case l.At != "" && machine.libraries[l.Name] == "":
 			beside, err := filepath.Rel(path.Dir(command), path.Dir(l.At))
-			if err != nil { // both lie in the image
+			if err != nil { // not expected: both paths are inside the image
 				beside = path.Dir(l.At)
 			}
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, and does not find the image's %s", l.Name, l.At), Fails: true,
@@ -138,5 +140,5 @@ func fromSystem(found *bundle.Found, command, platform string, all bool) (fails,
 	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + strings.Join(human.Shorten(names, shownLibraries), " "), Advice: advice})
 }
 
-// shownLibraries bounds the names in one warning.
+// shownLibraries is the maximum number of library names in one warning.
 const shownLibraries = 12

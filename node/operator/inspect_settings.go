@@ -15,7 +15,7 @@ import (
 // SettingsFiles are the default names of the file that holds a release's settings.
 var SettingsFiles = []string{"starling-release.yaml", "starling-release.yml"}
 
-// unsettled says what will not go as a variant's settings mean it.
+// inspectSettings returns warnings about settings of a variant that will not work as intended.
 func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning, err error) {
 	if v.Settings == nil {
 		for _, name := range SettingsFiles {
@@ -55,7 +55,7 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 // ProbeCommands returns the commands of a variant's probes and metric sources, each with a
 // descriptive name.
 func ProbeCommands(v *bundle.VariantSpec) (all []manifest.Probe) {
-	s, _ := manifest.ParseSettings(v.Settings) // both were encoded here, or are none
+	s, _ := manifest.ParseSettings(v.Settings) // both are empty or were encoded by this program
 	m, _ := manifest.ParseMeasure(v.Measure)
 	for _, p := range s.Probes {
 		all = append(all, manifest.Probe{Name: "probe " + p.Name, Exec: p.Exec})

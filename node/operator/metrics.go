@@ -12,19 +12,20 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// measuredBy is which metrics some robots have between them.
+// knownMetrics holds the robots that responded to a metrics query, and the names of all their
+// metrics.
 type measuredBy struct{ robots, names []string }
 
-// lacks are those of the plan that none of them has.
+// lacks returns the plan's metrics that none of the robots has.
 func (m *measuredBy) lacks(p *rollout.Plan) []rollout.Watch {
 	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
 }
 
-// A person waits for so long, while so many robots are asked at most.
+// These limit the total duration of the metrics queries and the number of responding robots.
 const measuredWithin, mostMeasured = 3 * time.Second, 8
 
-// askMeasured asks robots until each metric of the plan is found. That none answers is no fault: the
-// plan then has nothing to warn of.
+// queryMetrics queries robots until every metric of the plan has been found. It is not an error if
+// no robot responds; the draft then has no warnings about metrics.
 func (p *Draft) askMeasured(ctx context.Context, v *Operator) {
 	if p.measured != nil {
 		return
@@ -45,7 +46,8 @@ func (p *Draft) askMeasured(ctx context.Context, v *Operator) {
 	}
 }
 
-// metricWarnings name what the plan watches and those robots do not measure: mostly it is misspelt.
+// metricWarnings returns a warning for each watched metric that the queried robots do not have. The
+// usual cause is a typo.
 func (p *Draft) metricWarnings() (out []string) {
 	if p.measured == nil {
 		return nil

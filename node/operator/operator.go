@@ -18,27 +18,30 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// An Operator runs a swarm through the API of one of its nodes, normally the operator's own. It holds
-// a snapshot of the swarm that is verified against the root of trust. It is not safe for concurrent use.
+// An Operator controls a swarm through the API of one of its nodes, normally the operator's own
+// node. It holds a snapshot of the swarm that is verified against the root of trust. It is not safe
+// for concurrent use.
 type Operator struct {
 	// Client is the connection to the node.
 	Client *api.Client
-	// Keys signs. It may be nil if the Operator only reads and plans.
+	// Keys provides the signing key. It may be nil if the Operator only reads and plans.
 	Keys Keystore
 	// Notify receives progress messages and warnings, one line each. It may be nil.
 	Notify func(message string)
 
-	// The snapshot. Refresh updates all of it, and methods that wait may update Status.
+	// These fields are the snapshot of the swarm. Refresh updates all of them, and methods that
+	// wait may update Status.
 	Status    *node.Status
 	Trust     *trust.Set
 	Roster    *member.Roster
 	RosterRef order.RosterRef
 
-	// startedBy names the signers of the open rollouts' plans, if the swarm has several operators.
+	// startedBy maps open rollouts to the operators who signed their plans. It is empty unless the
+	// swarm has several operators.
 	startedBy map[uint64]string
 }
 
-// Connect returns an Operator with a fresh snapshot. The caller closes the client.
+// Connect returns an Operator with a fresh snapshot. The caller must close the client.
 func Connect(ctx context.Context, client *api.Client, keys Keystore) (*Operator, error) {
 	v := &Operator{Client: client, Keys: keys}
 	return v, v.Refresh(ctx)
@@ -75,7 +78,7 @@ func (v *Operator) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// readStarters fills in startedBy. A plan that is not to be had at once only leaves a name out.
+// readStarters fills in startedBy. It skips plans that cannot be fetched quickly.
 func (v *Operator) readStarters(ctx context.Context) {
 	v.startedBy = map[uint64]string{}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -92,7 +95,8 @@ func (v *Operator) readStarters(ctx context.Context) {
 	}
 }
 
-// whoWasFirst says who has started a rollout, to stand before a sentence about it.
+// starterPrefix returns a message prefix that names the operator who started a rollout, or "" if
+// the operator is unknown.
 func (v *Operator) whoWasFirst(id uint64) string {
 	if v.startedBy[id] == "" {
 		return ""
@@ -157,7 +161,7 @@ func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.
 	return rel, data, err
 }
 
-// previous is the version before the active one, or a word for it.
+// previousVersion returns the version before the active one, or a placeholder, for use in a hint.
 func (v *Operator) previous() string {
 	for _, s := range v.Status.Components {
 		if s.Previous != nil {
@@ -167,8 +171,8 @@ func (v *Operator) previous() string {
 	return "VERSION"
 }
 
-// LatestRollout returns the rollout with this id if it is open or was the last to end, and else
-// nil. An id of 0 is the one that started last.
+// LatestRollout returns the rollout with this id if it is open or was the last to end, and nil
+// otherwise. An id of 0 selects the most recently started rollout.
 func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
 	all := s.Open()
 	if s.Rollout != nil && s.Rollout.Final {
@@ -184,8 +188,8 @@ func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
 	return all[i]
 }
 
-// current is the rollout that a command is about: the one with this number, or with 0 the only one that
-// goes on, or else the last.
+// currentRollout returns the rollout with this id from the snapshot. An id of 0 selects the only
+// open rollout, or the last rollout if none is open.
 func (v *Operator) current(id uint64) (*node.RolloutView, error) {
 	r, o := v.Status.Rollout, v.Status.Order
 	if r == nil && o != nil && o.Generation > 1 {
@@ -207,9 +211,9 @@ func (v *Operator) current(id uint64) (*node.RolloutView, error) {
 	return nil, problem(api.Usage, "starling rollout ls", "rollout %d is not the last one, which is %d (%s)", id, r.ID, r.Status)
 }
 
-// FindRollout returns the rollout with this id if it is open or the last one. An id of 0 is the
-// only open rollout, or else the last. It also searches the node's history, because the status may
-// show only another component's rollout after a restart.
+// FindRollout returns the rollout with this id if it is open or the most recent. An id of 0 selects
+// the only open rollout, or the last rollout if none is open. FindRollout also searches the node's
+// history, because after a restart the status may show only another component's rollout.
 func (v *Operator) FindRollout(ctx context.Context, id uint64) (*node.RolloutView, error) {
 	r, err := v.current(id)
 	if err == nil || id == 0 {

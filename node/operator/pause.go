@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Pause holds a rollout, so that no further robot starts to update. An id of 0 is the only open rollout.
+// Pause holds a rollout, so that no further robot starts to update. An id of 0 selects the only
+// open rollout.
 func (v *Operator) Pause(ctx context.Context, id uint64, reason string) (*node.RolloutView, error) {
 	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: id, Reason: reason}, false)
 }
@@ -21,11 +22,12 @@ func (v *Operator) Pause(ctx context.Context, id uint64, reason string) (*node.R
 // ResumeOptions customize [Operator.Resume].
 type ResumeOptions struct {
 	Reason string
-	// WithoutCanary allows the rollout to continue although no canary could run the release.
+	// WithoutCanary allows the rollout to continue although no canary could switch to the release.
 	WithoutCanary bool
 }
 
-// Resume continues a held rollout, and excuses the robots that held it. An id of 0 is the only open rollout.
+// Resume continues a held rollout. The robots that caused the hold no longer block it. An id of 0
+// selects the only open rollout.
 func (v *Operator) Resume(ctx context.Context, id uint64, o ResumeOptions) (*node.RolloutView, error) {
 	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbResume, Rollout: id, Reason: o.Reason}, o.WithoutCanary)
 }
@@ -53,8 +55,9 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 	return v.AwaitIntent(ctx, in)
 }
 
-// passesCanary reports whether to resume a rollout would leave out its canaries: a resume excuses those who
-// could not switch, and none of them has.
+// skipsCanary reports whether resuming a rollout would end its canary stage without any canary
+// having run the release. This happens if all canaries were deferred, because resuming stops
+// waiting for them.
 func passesCanary(r *node.RolloutView) bool {
 	n := r.Counts
 	return r.Stage == order.Canary.String() && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
@@ -71,15 +74,15 @@ func NextStep(r *node.RolloutView) string {
 	return "start the next one: starling ship PATH --version V"
 }
 
-// statusAfter are the statuses that show that a word was heard.
+// statusAfter maps each verb to the rollout statuses that show that it has taken effect.
 var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {order.Held.String()}, rollout.VerbResume: {order.Running.String()}, rollout.VerbRollback: {order.RollingOff.String(), order.Reverted.String()}}
 
-// showTime is how long orders have to show that a rollout was paused or resumed, if another one is open:
-// that may keep its place in them.
+// intentVisibleTimeout is how long to wait for a pause or resume to appear in the status while
+// another rollout is open. The swarm's orders may keep showing only the other rollout.
 const showTime = 3 * time.Second
 
-// AwaitIntent waits until the node has seen a submitted intent take effect, and returns its
-// rollout.
+// AwaitIntent waits until the node has seen a submitted intent take effect, and returns the
+// affected rollout. An intent is a signed operator command, such as a pause; see [Operator.Submit].
 func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.RolloutView, error) {
 	look, open := ctx, v.Status.Open()
 	mayHide := in.Verb != rollout.VerbRollback && (len(open) != 1 || open[0].ID != in.Rollout)
@@ -94,7 +97,7 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 			return nil, err
 		}
 		r := LatestRollout(s, in.Rollout)
-		if r == nil { // it is over, and another one is shown, or it will be shown soon
+		if r == nil { // the rollout has ended or is not in the status yet
 			d, err := v.Client.Rollout(ctx, in.Rollout)
 			if err != nil {
 				return nil, err
@@ -105,7 +108,7 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 			continue
 		}
 		last = r
-		tookBack := r.Final && !in.To.IsZero() && strings.Contains(r.Reason, "rolled back") // what another rollout brought
+		tookBack := r.Final && !in.To.IsZero() && strings.Contains(r.Reason, "rolled back") // the rollback was of another rollout's release
 		if tookBack || (r.Final && in.Verb != rollout.VerbRollback) || slices.Contains(statusAfter[in.Verb], r.Status) {
 			return r, nil
 		}
@@ -118,5 +121,5 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 	return last, nil
 }
 
-// unheard is said where a decision does not reach the agent in time.
+// decisionNotReceived is the error text for a decision that does not reach the agent in time.
 const unheard = "the swarm has decided, but this node has not heard of it yet: starling status"

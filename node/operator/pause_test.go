@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Two components roll out beside each other, and a word is about the older rollout.
+// Two components roll out concurrently, and an intent applies to the older rollout.
 func TestAWordIsHeardOfTheRolloutItIsAbout(t *testing.T) {
 	app := func(status string, final bool) node.RolloutView {
 		return node.RolloutView{ID: 12, Component: "app", Status: status, Final: final}
@@ -68,7 +68,7 @@ func TestAWordIsHeardOfTheRolloutItIsAbout(t *testing.T) {
 	}
 }
 
-// The laptop was off, and orders have shown another component's rollout since.
+// The laptop was offline, and the swarm's orders have since shown only another component's rollout.
 func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 	past := node.RolloutView{ID: 25, Component: "app", Status: "running"}
 	path := agentThat(t, func(*http.Request) any { return node.RolloutDetail{RolloutView: past} })
@@ -87,17 +87,17 @@ func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 	require.ErrorContains(t, err, "rollout 25 is not the last one")
 }
 
-// To resume a rollout whose canaries could not switch would go on without any.
+// Resuming a rollout whose canaries could not switch would skip the canary stage.
 func TestResumeMindsTheCanary(t *testing.T) {
 	for _, tt := range []struct {
 		r    node.RolloutView
 		want bool
 	}{
 		{node.RolloutView{Stage: "canary", Counts: &node.RolloutCounts{Opened: 1, Deferred: 1}}, true},
-		{node.RolloutView{Stage: "canary", Open: []string{"r1"}, Counts: &node.RolloutCounts{Opened: 1, Deferred: 1}}, false}, // it is asked again
+		{node.RolloutView{Stage: "canary", Open: []string{"r1"}, Counts: &node.RolloutCounts{Opened: 1, Deferred: 1}}, false}, // the canary is being retried
 		{node.RolloutView{Stage: "canary", Counts: &node.RolloutCounts{Opened: 2, Deferred: 1, Committed: 1}}, false},
 		{node.RolloutView{Stage: "wave", Counts: &node.RolloutCounts{Opened: 1, Deferred: 1}}, false},
-		{node.RolloutView{Stage: "canary", Counts: &node.RolloutCounts{}}, false}, // none has been asked
+		{node.RolloutView{Stage: "canary", Counts: &node.RolloutCounts{}}, false}, // no canary has had its turn
 		{node.RolloutView{Stage: "canary"}, false},
 	} {
 		require.Equal(t, tt.want, passesCanary(&tt.r), "%+v", tt.r)

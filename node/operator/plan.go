@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A Draft is a rollout plan that has been checked against the swarm, and can be started.
+// A Draft is a rollout plan that has been checked against the swarm. Pass it to [Operator.Start].
 type Draft struct {
 	Plan    *rollout.Plan
 	Release *manifest.Release
@@ -31,9 +31,9 @@ type Draft struct {
 
 	away     []string    // robots of the plan that are offline
 	loose    member.Set  // pinned robots that may be too old to respect pins
-	lacks    []shortage  // dependencies of the release that robots lack
-	lack     member.Set  // these robots, and those without disk space: they go last
-	stuck    member.Set  // those of them that cannot switch during the rollout
+	lacks    []shortage  // dependencies of the release that some robots lack
+	lack     member.Set  // robots that lack a dependency or disk space; they update last
+	stuck    member.Set  // robots whose missing dependency will not arrive automatically
 	room     node.Room   // free disk space; zero until the robots have been queried
 	facts    *node.Facts // nil until the robots have been queried
 	measured *measuredBy // nil unless the plan watches metrics
@@ -54,7 +54,7 @@ type PlanRequest struct {
 	Selection Selection
 }
 
-// planLife is how long a plan without dates is valid.
+// planLife is the validity period of a plan without dates.
 const planLife = 14 * 24 * time.Hour
 
 // Plan assigns the robots to stages, estimates the transfer, and rejects a plan that cannot succeed in
@@ -93,8 +93,9 @@ func (v *Operator) Plan(ctx context.Context, q PlanRequest) (*Draft, error) {
 	return completeDraft(ctx, v, p)
 }
 
-// Replan drafts next, which repeats the plan of an earlier rollout, with the same canaries if possible.
-// It skips the checks that the earlier plan has passed.
+// Replan returns a draft for next, which repeats the plan of an earlier rollout. It keeps the
+// earlier canaries if possible, and reports whether it did. It skips the checks that the earlier
+// plan has passed.
 func (v *Operator) Replan(ctx context.Context, earlier, next *rollout.Plan) (p *Draft, sameCanaries bool, err error) {
 	p = &Draft{Plan: next, repeats: true}
 	if p.Release, p.doc, err = v.FetchRelease(ctx, next.Release); err != nil {
@@ -109,7 +110,7 @@ func (v *Operator) Replan(ctx context.Context, earlier, next *rollout.Plan) (p *
 	return p, sameCanaries, err
 }
 
-// SignPlan signs the draft's plan, unless it is signed, and returns the encoded envelope.
+// SignPlan signs the draft's plan, unless it is already signed, and returns the encoded envelope.
 func (v *Operator) SignPlan(p *Draft) ([]byte, error) {
 	if p.sealed == nil {
 		key, err := v.signer()
@@ -125,7 +126,7 @@ func (v *Operator) SignPlan(p *Draft) ([]byte, error) {
 	return p.sealed.Encode(), nil
 }
 
-// completeDraft fills in the signed release, the extract and the preview.
+// completeDraft fetches the signed release, and then calls checkDraft.
 func completeDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	var err error
 	if p.Release, p.doc, err = v.FetchRelease(ctx, p.Plan.Release); err != nil {
@@ -134,7 +135,8 @@ func completeDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	return checkDraft(ctx, v, p)
 }
 
-// checkDraft fills in the extract and the preview, and refuses what cannot be.
+// checkDraft fills in the extract, the preview and the cost, and rejects a plan that cannot
+// succeed.
 func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	all, err := v.Client.Nodes(ctx)
 	if err != nil {
@@ -146,7 +148,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	if err := p.mistakenAgent(ctx, v, all); err != nil {
 		return nil, err
 	}
-	if p.Plan.Release.Counter > p.Plan.From.Counter { // going back waits for nothing
+	if p.Plan.Release.Counter > p.Plan.From.Counter { // a downgrade does not wait for dependencies
 		p.lacks, p.lack, p.stuck = shortages(v, p.Release, p.withAgents(all))
 	}
 	p.fullGoLate(v)
@@ -191,7 +193,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	return p, err
 }
 
-// planner returns the planner for a draft. all are the members as the agent sees them.
+// planner returns the Planner for a draft. all is the agent's view of the members.
 func (p *Draft) planner(ctx context.Context, v *Operator, all *node.Nodes) *Planner {
 	return &Planner{
 		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.lack,

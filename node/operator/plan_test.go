@@ -15,7 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A field has 20 robots on two sites, of which r01 to r04 decide, and three are off.
+// newField returns a swarm of 20 robots on two sites. r01 to r04 are voters, and three robots are
+// offline.
 func newField(t *testing.T, first Selector, change func(*rollout.Plan)) (*Operator, *Draft, *node.Nodes) {
 	v := &Operator{Status: &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: rollout.ChoiceLevel - 1}}, Roster: &member.Roster{Format: 1, Swarm: "orchard", Epoch: 1}}
 	all := &node.Nodes{}
@@ -57,7 +58,8 @@ func divide(t *testing.T, v *Operator, p *Draft, all *node.Nodes) {
 	require.NoError(t, err)
 }
 
-// Canaries of one model show little of another: the plan names those that no canary is like.
+// A canary gives little evidence for other models, so the plan names the robots that match no
+// canary.
 func TestAPlanNamesWhoNoCanaryIsLike(t *testing.T) {
 	v, p, all := newField(t, Selector{Names: []string{"r08"}}, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, 1 })
 	divide(t, v, p, all)
@@ -66,13 +68,13 @@ func TestAPlanNamesWhoNoCanaryIsLike(t *testing.T) {
 	require.Equal(t, []string{"r05", "r10"}, p.unlikeCanaries(v.Roster))
 }
 
-// What a swarm of twelve robots cannot give is refused, with the numbers.
+// A plan that a swarm of twelve robots cannot satisfy is rejected, and the error gives the numbers.
 func TestPlansThatDoNotFitAreRefused(t *testing.T) {
 	r := &member.Roster{Members: []member.Member{{Index: 0, Role: member.Operator}, {Index: 1, Labels: map[string]string{"model": "mk1"}}, {Index: 2, Labels: map[string]string{"site": "north"}}}}
 	for _, tt := range []struct {
 		name string
 		plan rollout.Plan
-		want string // "" is accepted
+		want string // empty if the plan is accepted
 	}{
 		{"a plan that fits", rollout.Plan{CanaryMin: 12}, ""},
 		{"as many canaries as there may be failures", rollout.Plan{CanaryMin: 2, CanaryGate: rollout.Gate{MaxFailures: 2}}, "--canary-max-failures 2: there are 2 canaries"},
@@ -93,7 +95,7 @@ func TestPlansThatDoNotFitAreRefused(t *testing.T) {
 	}
 }
 
-// An older release goes out only if the active one says that it may.
+// A downgrade is allowed only to a fallback of the active release.
 func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
 	old := &manifest.Release{Component: "app", Version: "1.0", Counter: 1}
 	mid := &manifest.Release{Component: "app", Version: "1.1", Counter: 2}
@@ -127,12 +129,12 @@ func TestWhoResemblesNoCanary(t *testing.T) {
 	require.Empty(t, unlikeByFacts(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
 }
 
-// A robot whose starling reads no feature level from which on all know pins may go on with the others.
+// A robot below the feature level that guarantees support for pins may update despite its pin.
 func TestWhoMayIgnoreItsPin(t *testing.T) {
 	all := &node.Nodes{Nodes: []node.NodeView{
 		{ID: "r01", Index: 1, Level: 2},
 		{ID: "r02", Index: 2, Level: 3},
-		{ID: "r03", Index: 3}, // not heard
+		{ID: "r03", Index: 3}, // has not reported its level
 		{ID: "r04", Index: 4, Level: 2},
 	}}
 	pinned := member.Set(nil).With(1).With(2).With(3)

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A Selection is what the user has decided about the robots of a rollout. With the zero value, all
-// robots take part and the canaries are drawn at random.
+// A Selection holds the user's choice of robots for a rollout. With the zero value, all robots take
+// part and the canaries are drawn at random.
 type Selection struct {
-	Canaries Selector // these robots go first, or only robots with these labels
-	Only     Selector // no other robots take part
-	Together Selector // these robots switch at one moment, after all others
-	Replace  bool     // the plan ends the open rollout of its component
+	Canaries Selector // the canaries by name, or labels that all canaries must have
+	Only     Selector // if set, only these robots take part
+	Together Selector // these robots switch simultaneously, after all others
+	Replace  bool     // the plan replaces the open rollout of its component
 	InUse    bool     // soak time counts only while a robot is working
 }
 
-// UpgradeHint tells users how to raise the swarm's feature level.
+// UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
 const UpgradeHint = "starling swarm upgrade; it names the machines that need a newer starling first"
 
 // checkLevel returns an error if some members may be too old to read a plan with this selection.
@@ -33,8 +33,8 @@ func (s Selection) checkLevel(status *node.Status) error {
 		rollout.ChoiceLevel, status.Order.Level)
 }
 
-// A Planner assigns robots to the stages of a plan for a swarm that has been bootstrapped. Call
-// Choose, compute the plan's [rollout.Extract], and then call Divide.
+// A Planner assigns robots to the stages of a plan. The swarm must have been bootstrapped. Call
+// [Planner.Choose], compute the plan's [rollout.Extract], and then call [Planner.Divide].
 type Planner struct {
 	Swarm     Swarm
 	Nodes     []node.NodeView // the state and reports of each member
@@ -63,7 +63,7 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 		}
 	}
 	for _, name := range p.Selection.Canaries.Names {
-		if m := p.Swarm.Roster.ByID(member.ID(name)); m != nil { // Divide reports a name that is no robot's
+		if m := p.Swarm.Roster.ByID(member.ID(name)); m != nil { // Divide reports unknown names
 			c.First = c.First.With(int(m.Index))
 		}
 	}
@@ -81,7 +81,7 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 // namesRobots reports whether the swarm's feature level lets a plan name robots.
 func (p *Planner) namesRobots() bool { return p.Swarm.Status.Order.Level >= rollout.ChoiceLevel }
 
-// selected resolves the selectors that do not concern canaries.
+// selected resolves the Only and Together selectors into a Choice.
 func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	s := p.Selection
 	if c.Only, err = p.Swarm.Select("--only", s.Only); err != nil {
@@ -90,7 +90,7 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	if c.Together, err = p.Swarm.Select("--together", s.Together); err != nil {
 		return c, err
 	}
-	c.Together = c.Together.Minus(p.Swarm.pinned(component)).Trim() // the others would wait for them
+	c.Together = c.Together.Minus(p.Swarm.pinned(component)).Trim() // pinned robots would block the group
 	c.InUse = s.InUse
 	if err := s.checkLevel(p.Swarm.Status); err != nil || !s.Replace {
 		return c, err
@@ -98,7 +98,8 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	return c, p.Swarm.CheckNotRollingOut(component, p.Release.Digest())
 }
 
-// checkConflicts refuses canaries and simultaneous robots that do not take part, or that overlap.
+// checkConflicts returns an error if --only excludes a robot named by --canary or --together, or if
+// a robot is named by both.
 func (p *Planner) checkConflicts(c *rollout.Choice) error {
 	for _, named := range []struct {
 		flag   string

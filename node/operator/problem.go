@@ -19,7 +19,8 @@ func listRobots(r *member.Roster, set member.Set) string {
 	return strings.Join(human.Shorten(r.Names(set), 8), " ")
 }
 
-// ended returns the error of a wait that ctx has ended. The text says what is still true.
+// ended returns the error for a wait that ended because ctx is done. The message should describe
+// the state that remains.
 func ended(ctx context.Context, format string, args ...any) error {
 	p := api.ProblemOf(ctx.Err())
 	return problem(p.Code, p.Next, format, args...)

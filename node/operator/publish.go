@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Publish brings new trust metadata, such as the result of [trust.Publish], to the voters. An
-// operator's node keeps trying by itself if the outcome is not Published. Any other member
-// publishes at once or fails.
+// Publish sends new trust metadata, such as the result of [trust.Publish], to the voters. If the
+// outcome's Published field is false, the operator's node keeps retrying in the background. Through
+// any other member, Publish either succeeds or returns an error.
 func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcome, error) {
 	s, err := v.Client.Status(ctx)
 	if err != nil {
@@ -44,7 +44,8 @@ func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcom
 		if err == nil {
 			break
 		}
-		// A newer roster changes nothing for a release; newer metadata must be signed upon.
+		// Retry if only the roster has changed. If the trust metadata has changed, the caller must
+		// sign again on top of the new metadata.
 		if try == publishTries || !v.Overtaken(ctx, err) || v.Trust.Ref() != known {
 			return nil, err
 		}
@@ -52,8 +53,8 @@ func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcom
 	return &api.Outcome{Schema: api.DoneSchema, Published: true, Text: "the trust metadata is published, by " + string(s.Self.ID)}, nil
 }
 
-// publishOwn has the operator's node publish. That node answers sooner than a mesh elects a leader, so it is
-// asked again while enough voters are there.
+// publishOwn publishes through the operator's node. That node may respond before a slow mesh has
+// elected a leader, so publishOwn retries while a quorum is reachable.
 func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Outcome, error) {
 	for try := 1; ; try++ {
 		done, err := v.Client.PublishTrust(ctx, next.Encode())
@@ -69,14 +70,15 @@ func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Out
 }
 
 const (
-	// publishTries is how often something is signed again because others published first.
+	// publishTries is the maximum number of attempts to publish when other changes conflict.
 	publishTries = 4
-	// newsTime is how long the agent may take to learn what was published before.
+	// catchUpTimeout is how long to wait for the agent to receive a conflicting change.
 	newsTime = 15 * time.Second
 )
 
-// PublishChange signs the message that makes new trust metadata or a new roster current, and sends
-// it to the voters through any member. A nil bundle or roster stays unchanged.
+// PublishChange signs a message that activates new trust metadata or a new roster, and sends it to
+// the voters through any member. If b or roster is nil, that part stays unchanged. epoch is the
+// epoch of the new roster.
 func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *trust.Bundle, roster *envelope.Envelope, epoch uint64) error {
 	p := node.Publication{Format: 1}
 	w := rollout.Publish{
@@ -104,7 +106,8 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 		if !isStale(err) || try == publishTries {
 			return err
 		}
-		// Members go by a roster before the swarm has decided on it, and the node that would see to that may be lost.
+		// Members use a new roster before the voters have committed it, and the node that would get
+		// it committed may be gone. Retry with the other candidate for the current roster.
 		now := &Operator{Client: v.Client}
 		if now.Refresh(ctx) != nil || now.RosterRef != v.RosterRef || now.expectInstead(w.ExpectRoster) == w.ExpectRoster {
 			return err
@@ -113,9 +116,9 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 	}
 }
 
-// expectInstead returns the roster to expect after the voters have refused another. If they refuse
-// the roster that the agent believes to be decided, they may have accepted the agent's newer one
-// without the agent knowing yet.
+// expectInstead returns the roster digest to expect after the voters have rejected the digest
+// refused. If they rejected the roster that the agent believes to be committed, they may already
+// have committed the agent's newer roster.
 func (v *Operator) expectInstead(refused manifest.Digest) manifest.Digest {
 	if decided := v.decidedRoster(); decided != refused {
 		return decided
@@ -123,7 +126,8 @@ func (v *Operator) expectInstead(refused manifest.Digest) manifest.Digest {
 	return v.RosterRef.Digest
 }
 
-// decidedRoster is the roster that the swarm has decided on: the view's, or one that it was made from.
+// decidedRoster returns the digest of the roster that the voters have committed. This is the
+// snapshot's roster or a predecessor of it.
 func (v *Operator) decidedRoster() manifest.Digest {
 	if o := v.Status.Order; o != nil && o.RosterBefore != nil {
 		return *o.RosterBefore
@@ -131,14 +135,14 @@ func (v *Operator) decidedRoster() manifest.Digest {
 	return v.RosterRef.Digest
 }
 
-// isStale reports whether the swarm has refused a word because it expects what is not current.
+// isStale reports whether the swarm rejected a message because it was based on outdated state.
 func isStale(err error) bool {
 	var p *api.Problem
 	return errors.As(err, &p) && strings.Contains(p.Reason, rollout.ErrStale.Error())
 }
 
-// Enroll adds the node with this key to the roster as an operator's node, and returns its entry. An
-// existing member stays unchanged.
+// Enroll adds the node with this key to the roster as an operator's node, and returns its entry. If
+// the key is already a member's, Enroll returns that member unchanged.
 func (v *Operator) Enroll(ctx context.Context, signer crypto.Signer, key envelope.Key, spare bool) (*member.Member, error) {
 	for try := 1; ; try++ {
 		if m := v.Roster.ByKey(key); m != nil {
@@ -169,7 +173,8 @@ func (v *Operator) Enroll(ctx context.Context, signer crypto.Signer, key envelop
 }
 
 // Overtaken reports whether err means that another change was published first. If so, it waits
-// until the snapshot shows that change, which the voters know before the node does.
+// until the snapshot shows that change, so that the caller can retry. It returns false if the
+// change does not arrive in time.
 func (v *Operator) Overtaken(ctx context.Context, err error) bool {
 	if !isStale(err) {
 		return false

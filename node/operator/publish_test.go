@@ -21,13 +21,14 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A lateAgent shows a roster that voters decided only when it was asked a few times more.
+// A lateAgent is a fake agent that returns a newly committed roster only after several more
+// requests.
 type lateAgent struct {
 	t              *testing.T
 	status         node.Status
 	metadata       []byte
 	decided, shown []byte
-	pending        []byte // the voters decide on it just after their next refusal
+	pending        []byte // the voters commit this roster just after their next rejection
 	looks, lets    int
 }
 
@@ -54,7 +55,7 @@ func (a *lateAgent) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	require.NoError(a.t, err)
 }
 
-// publish is what voters say of a new roster.
+// publish returns the voters' response to a new roster.
 func (a *lateAgent) publish(body io.Reader) (says any, status int) {
 	data, err := io.ReadAll(body)
 	require.NoError(a.t, err)
@@ -78,7 +79,8 @@ func (a *lateAgent) publish(body io.Reader) (says any, status int) {
 	return api.Outcome{Schema: api.DoneSchema, Published: true}, http.StatusOK
 }
 
-// What was decided a moment ago stands in nobody's way, though the agent does not show it yet.
+// A change that was just committed does not block the next one, even if the agent does not show it
+// yet.
 func TestTwoAreLetInAtOnce(t *testing.T) {
 	operator, at := newTestKey(1), time.Now()
 	keys, public := []ed25519.PrivateKey{operator}, []envelope.Key{envelope.KeyOf(operator)}
@@ -103,7 +105,8 @@ func TestTwoAreLetInAtOnce(t *testing.T) {
 	require.Equal(t, 2, agent.lets)
 }
 
-// The agent publishes its own roster between two tries of the command, and learns the result late.
+// The agent publishes its own roster between two attempts of the command, and learns the result
+// late.
 func TestPublishWhileTheAgentsRosterIsBeingDecided(t *testing.T) {
 	operator := newTestKey(1)
 	keys, public := []ed25519.PrivateKey{operator}, []envelope.Key{envelope.KeyOf(operator)}

@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// quorumTime is how long a command waits for voters that this machine does not
-	// see: an agent that has just started hears them one after the other.
+	// quorumTimeout is how long to wait for voters that this machine does not see yet. An agent
+	// that has just started discovers them one by one.
 	quorumTime = 15 * time.Second
-	// askTime bounds the question why something took too long.
+	// diagnoseTimeout limits the status request that finds out why a proposal timed out.
 	askTime = 2 * time.Second
 )
 
-// AwaitQuorum waits briefly until the node sees a quorum of voters, so that nothing is signed in
-// vain. Otherwise it returns a problem of code [api.NoQuorum] that names the missing voters.
+// AwaitQuorum waits briefly until the node sees a quorum of voters. Call it before signing a
+// message that needs a quorum. If there is no quorum, it returns an [*api.Problem] with code
+// [api.NoQuorum] that names the missing voters.
 func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	if v.Status.Order == nil || v.Status.Quorum.OK {
 		return nil
@@ -44,8 +45,8 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	return noQuorum(v.Status, "nothing was done")
 }
 
-// mayCome reports whether voters that were never heard would make a quorum. One that
-// fell silent or said goodbye does not come back within seconds.
+// quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
+// Voters that have failed or left are not expected to return within seconds.
 func mayCome(q *node.Quorum) bool {
 	n := q.Alive
 	for _, w := range q.Voters {
@@ -56,24 +57,24 @@ func mayCome(q *node.Quorum) bool {
 	return n >= q.Need
 }
 
-// noQuorum says which voters are missing, and what came of what was asked.
+// noQuorum returns an error that states the outcome of the request and names the missing voters.
 func noQuorum(s *node.Status, outcome string) error {
 	return problem(api.NoQuorum, "switch those on, or bring them within reach, and run it again; starling status shows who is there",
 		"%s: %s", outcome, s.Quorum.Text)
 }
 
-// Propose brings a signed decision, such as a test result, to the voters. If it times out for lack
-// of a quorum, the error says so.
+// Propose sends a signed decision, such as a test result, to the voters. If it times out for lack
+// of a quorum, the error has code [api.NoQuorum], and the decision may still be committed later.
 func (v *Operator) Propose(ctx context.Context, d *rollout.Decision) (*api.Outcome, error) {
 	out, err := v.Client.Propose(ctx, d)
 	var p *api.Problem
 	if !errors.As(err, &p) || (p.Code != api.TimedOut && p.Code != api.NoQuorum) {
 		if p != nil {
-			p.Reason = rollout.Named(p.Reason, v.Roster) // the swarm knows robots by their numbers
+			p.Reason = rollout.Named(p.Reason, v.Roster) // the swarm identifies robots by index
 		}
 		return out, err
 	}
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime) // ctx's time is over
+	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime) // ctx may have expired
 	defer cancel()
 	if s, askErr := v.Client.Status(short); askErr == nil && !s.Quorum.OK {
 		return nil, noQuorum(s, "it is not decided, and may still be when enough of them are back")

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A voter that is known to be gone is not waited for; one never heard is.
+// The command waits for voters that were never contacted, but not for voters known to be offline.
 func TestOnlyVotersThatMayComeAreWaitedFor(t *testing.T) {
 	q := func(states ...string) *node.Quorum {
 		out := &node.Quorum{Need: 3}
@@ -32,7 +32,7 @@ func TestOnlyVotersThatMayComeAreWaitedFor(t *testing.T) {
 	require.False(t, mayCome(q("alive", "dead", "dead", "unheard")))
 }
 
-// The swarm knows robots by their numbers, people by their names.
+// The swarm identifies robots by index, but errors show their names.
 func TestARefusalNamesRobots(t *testing.T) {
 	path := agentServing(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusConflict)

@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A RollbackRequest describes what to roll back. The zero value rolls back the last rollout.
+// A RollbackRequest describes what to roll back. The zero value rolls back the most recent rollout.
 type RollbackRequest struct {
-	ID uint64 // of the rollout; 0 is the last one
+	ID uint64 // the rollout's ID; 0 selects the most recent rollout
 	// Version is the release to return to, which must be a fallback of the active one. The default is
 	// the release before the rollout. Component defaults to the rollout's.
 	Component, Version string
@@ -31,14 +31,14 @@ type RollbackRequest struct {
 type RollbackResult struct {
 	// Rollout is the rollout that is rolled back; follow it with [Watch].
 	Rollout *node.RolloutView
-	// If Rollout is nil, the active release of Component has changed From one To another without a
-	// rollout; follow it with [AwaitRollback].
+	// If Rollout is nil, the active release of Component has changed from From to To without a
+	// rollout. Follow the change with [AwaitRollback].
 	Component string
 	From, To  manifest.Ref
 }
 
-// Rollback sends all robots back to an earlier release, and blocks the release that they leave. It works
-// during a rollout, after it, and while updates are frozen.
+// Rollback returns all robots to an earlier release, and blocks the release that is rolled back. It
+// works during a rollout, after it, and while updates are frozen.
 func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
 	id, to := q.ID, q.Version
 	r, err := v.FindRollout(ctx, id)
@@ -78,7 +78,8 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 		in.To, goal = l.Ref, l.Ref.Version
 	}
-	// With a release it is about what is active, whichever rollout brought that.
+	// With a target version, the rollback applies to the active release, whichever rollout
+	// installed it.
 	beyond := r.Status == order.Reverted.String() || comp != r.Component
 	was := v.Swarm().Active(comp)
 	if beyond && in.To == was {
@@ -114,8 +115,8 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	return &RollbackResult{Rollout: r}, err
 }
 
-// AwaitRollback waits until all robots that can leave a release by themselves have left it. It returns
-// the robots that still run it.
+// AwaitRollback waits until every robot that can roll back automatically has stopped running the
+// release was. It returns the names of the robots that still run that release.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	if err := await(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
@@ -134,7 +135,8 @@ func AwaitRollback(ctx context.Context, cl *api.Client, component string, was ma
 	return left, nil
 }
 
-// newest refuses to take r for the last rollout if another component's has begun after it.
+// checkIsLatest returns an error if another component's rollout started after r, because a rollback
+// without an ID would then be ambiguous.
 func (v *Operator) newest(ctx context.Context, r *node.RolloutView) error {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
@@ -152,8 +154,9 @@ func (v *Operator) newest(ctx context.Context, r *node.RolloutView) error {
 		r.ID, r.Component, &r.Release, r.Status, last.ID, last.Component, &last.Release)
 }
 
-// aboveActive is the newest release of a component that robots run though an older one is active: it was for
-// some of them only, or another rollout took its place.
+// aboveActive returns the newest release of a component that some robot runs and that is newer than
+// the active release, or the zero value. Such a release remains after a partial or replaced
+// rollout.
 func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest manifest.Ref) {
 	for i := range all.Nodes {
 		for _, rep := range all.Nodes[i].Reports {
@@ -165,8 +168,8 @@ func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest
 	return newest
 }
 
-// forgotten says how robots leave a release that they got before the swarm was started anew: the deciding
-// robots block only what they know a rollout of.
+// rebootstrapError returns the error for rolling back a release that robots installed before the
+// swarm was re-bootstrapped. The voters can block a release only if they know its rollout.
 func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
 	var names []string
 	for i := range all.Nodes {
@@ -179,8 +182,9 @@ func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
 		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
 }
 
-// stillActive says how to take back what a rollout brought that is over, and not the last one: another
-// component's came after it. Else it returns none, the error for such a rollout.
+// explainStillActive returns an error that explains how to roll back a rollout that has ended,
+// whose release is still active, and that another component's rollout has followed. In all other
+// cases it returns the original error, none.
 func (v *Operator) stillActive(ctx context.Context, id uint64, none error) error {
 	if id == 0 {
 		return none
@@ -197,8 +201,9 @@ func (v *Operator) stillActive(ctx context.Context, id uint64, none error) error
 	return none
 }
 
-// before stands for the rollouts of the generations before this one, which are over: what they
-// made active can be taken back as ever. none is the error if there were none.
+// earlierGenerationRollout returns a placeholder for the rollouts before the last re-bootstrap, so
+// that the releases that they activated can still be rolled back. If there were no such rollouts,
+// it returns the original error, none.
 func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
@@ -213,7 +218,7 @@ func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*
 	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: order.Reverted.String(), Final: true}, nil
 }
 
-// first reports whether a release is active and none was before it.
+// isFirstRelease reports whether a component has an active release but no previous release.
 func (v *Operator) first(component string) bool {
 	return slices.ContainsFunc(v.Status.Components, func(s node.SwarmComponent) bool {
 		return s.Name == component && s.Active != nil && s.Previous == nil

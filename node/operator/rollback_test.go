@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// What some robots kept can be taken back though nothing else becomes active.
+// A release that only some robots run can be rolled back, although the active release does not
+// change.
 func TestAboveTheActiveRelease(t *testing.T) {
 	runs := func(component string, counter uint64) node.NodeView {
 		return node.NodeView{Reports: []node.ReportView{{Component: component, Running: &node.ReleaseName{Version: "v", Counter: counter}}}}
@@ -24,7 +25,8 @@ func TestAboveTheActiveRelease(t *testing.T) {
 	require.EqualValues(t, 7, aboveActive(all, "app", active).Counter)
 }
 
-// A rollout that is over is taken back by what it brought, if another component's came after it.
+// After another component's rollout, an ended rollout must be rolled back by naming the target
+// release.
 func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
 	grip := node.ReleaseName{Component: "arm", Version: "3.0", Digest: manifest.Sum([]byte("3.0"))}
 	path := agentThat(t, func(*http.Request) any {
@@ -44,7 +46,7 @@ func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
 	require.Equal(t, none, v.stillActive(t.Context(), 13, none))
 }
 
-// A rollback without a number is about the last rollout: which that is must not be guessed.
+// A rollback without an ID applies to the last rollout, and fails if that is ambiguous.
 func TestRollbackAsksWhichRollout(t *testing.T) {
 	name := func(component, version string) node.ReleaseName {
 		return node.ReleaseName{Component: component, Version: version, Digest: manifest.Sum([]byte(component + version))}

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A Selector selects robots either by name or by labels. The zero value is unset.
+// A Selector selects robots either by name or by labels. The zero value means that no selection was
+// made.
 type Selector struct {
 	Names  []string
 	Labels map[string]string // a robot must have all of them
@@ -41,7 +42,7 @@ func ParseSelector(text string) (s Selector, err error) {
 // IsZero reports whether s is unset.
 func (s Selector) IsZero() bool { return len(s.Labels) == 0 && len(s.Names) == 0 }
 
-// String returns the text that ParseSelector reads.
+// String formats s in the syntax that [ParseSelector] accepts.
 func (s Selector) String() string {
 	if len(s.Labels) > 0 {
 		return human.FormatLabels(s.Labels)
@@ -49,7 +50,7 @@ func (s Selector) String() string {
 	return strings.Join(s.Names, ",")
 }
 
-// matches reports whether s selects by labels, and a robot with these labels has all of them.
+// matches reports whether s selects by labels, and labels contains all of them.
 func (s Selector) matches(labels map[string]string) bool {
 	for key, value := range s.Labels {
 		if labels[key] != value {
@@ -59,8 +60,9 @@ func (s Selector) matches(labels map[string]string) bool {
 	return len(s.Labels) > 0
 }
 
-// Select returns the robots that a selector selects, or none if it is unset. An unknown name and
-// labels that no robot has are errors, which start with purpose, such as "--only".
+// Select returns the robots that sel selects, or an empty set if sel is the zero value. It returns
+// an error if a name is unknown or no robot has the labels. The error text starts with purpose,
+// such as "--only".
 func (s Swarm) Select(purpose string, sel Selector) (selected member.Set, err error) {
 	for _, name := range sel.Names {
 		m := s.robot(name)

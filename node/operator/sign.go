@@ -22,9 +22,10 @@ import (
 type Keystore interface {
 	// Signer returns the operator's Ed25519 key. It is called only when something must be signed.
 	Signer() (crypto.Signer, error)
-	// NextCounter returns a number above known and above all that it has returned for this kind of
-	// message ("intent" or "halt"). The swarm rejects a counter that is not the highest so far. Use the
-	// time in Unix nanoseconds if that is higher, so that machines that share a key rarely conflict.
+	// NextCounter returns a number greater than known and greater than any it has returned for this
+	// kind of message ("intent", or "halt" for freezes). To prevent replays, the swarm rejects a
+	// counter that is not the highest so far. Implementations should return the time in Unix
+	// nanoseconds if that is greater, so that machines that share a key rarely conflict.
 	NextCounter(kind string, known uint64) (uint64, error)
 }
 
@@ -62,7 +63,7 @@ func signEnvelope(e *envelope.Envelope, key crypto.Signer) ([]byte, error) {
 }
 
 // signWithCounter signs the message that seal returns for the next counter, and passes it to send.
-// If another machine has used a higher counter, it retries above that one.
+// If another machine has used a higher counter, it retries with a counter above that.
 func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envelope.Envelope, send func(signed []byte) error) error {
 	key, err := v.signer()
 	if err != nil {
@@ -93,15 +94,16 @@ func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envel
 	}
 }
 
-// Submit signs an intent for a rollout, and returns when the voters have accepted it. Unlike Pause,
-// Resume and Rollback, it checks nothing beforehand. It fills in the swarm, the format and the counter.
+// Submit signs an intent, which is an operator's command for a rollout, and returns when the voters
+// have accepted it. It fills in the swarm, the format and the counter. Unlike Pause, Resume and
+// Rollback, it does not validate the command first.
 func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
 	return v.submit(ctx, in, func(signed []byte) *rollout.Decision {
 		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: signed}
 	})
 }
 
-// submit proposes the decision that wrap makes of the signed intent.
+// submit signs the intent, and proposes the decision that wrap builds from it.
 func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
 	in.Swarm, in.Format = v.Status.Swarm, cmp.Or(in.Format, rollout.IntentFormat)
 	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
@@ -113,17 +115,17 @@ func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(sign
 	})
 }
 
-// ErrCounterExhausted means that a message with the highest possible counter has been signed. Only
-// a new key helps.
+// ErrCounterExhausted means that a message with the highest possible counter has been signed. The
+// key must be rotated before it can sign again.
 var ErrCounterExhausted = problem(api.Refused, "if that key is yours: starling key rotate operator --stolen; else: starling operator rm NAME --stolen",
 	"nothing has changed: somebody has signed the highest number that there is, as only a thief would")
 
-// counterTries is how often a word is signed again with a higher counter: once for each of
-// several laptops that say something at the same moment.
+// counterTries is the maximum number of attempts to sign a message with a higher counter. It allows
+// for several laptops that send commands at the same time.
 const counterTries = 4
 
-// highest is the counter that a refusal names. The refusals come from voters and nodes of any
-// version, in words.
+// highestCounterPattern extracts the highest counter from a rejection. Rejections are plain text,
+// and may come from nodes of any version.
 var highest = regexp.MustCompile(`(?:has used|known is) ([0-9]+)`)
 
 // StaleCounter reports whether err rejects a message because its counter was not the highest, and
@@ -138,5 +140,5 @@ func StaleCounter(err error, counter uint64) (uint64, bool) {
 			return n, true
 		}
 	}
-	return counter, true // used by somebody else at the same moment
+	return counter, true // another machine used the same counter concurrently
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 )
 
-// outcounted understands what nodes and voters say of a counter that is not the highest.
+// StaleCounter parses the errors that nodes and voters return for a counter that is not the
+// highest.
 func TestRefusalsNameTheHighestCounter(t *testing.T) {
 	f := filepath.Join(t.TempDir(), "halt")
 	require.NoError(t, halt.Create(f, "s"))
@@ -36,7 +37,7 @@ func TestRefusalsNameTheHighestCounter(t *testing.T) {
 		}, manifest.Digest{}, manifest.Digest{})
 		in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "s", Counter: counter, Verb: rollout.VerbRollback}
 		err := s.Apply(1, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(key).Encode()})
-		return api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, err)) // as it comes over the network
+		return api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, err)) // as received over the network
 	}
 	got, ok = StaleCounter(refused(7), 7)
 	require.True(t, ok, "%v", refused(7))

@@ -17,9 +17,11 @@ import (
 
 // StartOptions customize [Operator.Start]. All fields are optional.
 type StartOptions struct {
-	// Confirm is called when the rollout can start, before anything is changed. An error cancels the start.
+	// Confirm is called after the checks have passed and before anything is changed. An error
+	// cancels the start.
 	Confirm func() error
-	// Publish must publish and import the release if the draft was made from [PlanRequest.File].
+	// Publish is required if the draft was made from [PlanRequest.File]. It must publish the
+	// release and import it into the node.
 	Publish func(context.Context) error
 	// AwaitRollback waits for the end of the rollout that the draft replaces, if the swarm's feature
 	// level requires rolling that one back first. The default is [Watch].
@@ -28,8 +30,8 @@ type StartOptions struct {
 	NoPacks bool
 }
 
-// Start signs the draft and starts its rollout. It returns when the node has seen the rollout begin.
-// From then on, the swarm needs no operator to finish it.
+// Start signs the draft and starts its rollout. It returns when the node has seen the rollout
+// begin. From then on, the swarm completes the rollout even if the operator goes offline.
 func (v *Operator) Start(ctx context.Context, p *Draft, o StartOptions) (*node.RolloutView, error) {
 	if !p.repeats {
 		if err := v.CheckCanStart(p.Plan.Component, p.Plan.Choice.Replaces != 0 || p.mustRollBack(v) != nil); err != nil {
@@ -82,12 +84,12 @@ func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(co
 	return err
 }
 
-// CheckCanStart returns an error if an open rollout prevents a new one for a component. replace
-// means that the new rollout is to replace the component's open one.
+// CheckCanStart returns an error if an open rollout prevents a new rollout of the component. Set
+// replace if the new rollout will replace the component's open rollout.
 func (v *Operator) CheckCanStart(component string, replace bool) error {
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
-		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see endOpen
+		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see rollBackReplaced
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
 				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
@@ -99,8 +101,8 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 	return nil
 }
 
-// mustRollBack is the open rollout that has to be taken back before the plan's can start, for the swarm
-// cannot replace it; nil is none.
+// mustRollBack returns the open rollout that must be rolled back before the draft can start, or
+// nil. This is necessary if the swarm's feature level does not support replacing a rollout.
 func (p *Draft) mustRollBack(v *Operator) *node.RolloutView {
 	if !p.selection.Replace || v.Status.Order.Level >= rollout.ChoiceLevel {
 		return nil
@@ -108,12 +110,13 @@ func (p *Draft) mustRollBack(v *Operator) *node.RolloutView {
 	return v.Swarm().OpenRollout(p.Plan.Component)
 }
 
-// rollBackReplaced takes back what stands in the plan's way, if a person wants that.
+// rollBackReplaced rolls back the rollout that mustRollBack returns, if any, and waits for the
+// rollback to end.
 func (v *Operator) rollBackReplaced(ctx context.Context, p *Draft, wait func(ctx context.Context, id uint64) error) error {
 	if p.mustRollBack(v) == nil {
 		return nil
 	}
-	if err := v.Refresh(ctx); err != nil { // it may have ended since
+	if err := v.Refresh(ctx); err != nil { // the rollout may have ended in the meantime
 		return err
 	}
 	if r := p.mustRollBack(v); r != nil {
@@ -143,11 +146,11 @@ func (v *Operator) rollBackReplaced(ctx context.Context, p *Draft, wait func(ctx
 	return nil
 }
 
-// warnUnserved says that nobody here serves what is to be rolled out.
+// warnUnserved warns if the local node does not hold all images of the release.
 func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
 	all, err := v.Client.Releases(ctx)
 	if err != nil {
-		return // the start itself will say what is wrong with the agent
+		return // starting the rollout will report the problem with the agent
 	}
 	for _, r := range all.Releases {
 		if r.Digest == p.Plan.Release.Digest && len(r.Held) < len(p.Release.Variants) {
@@ -156,9 +159,9 @@ func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
 	}
 }
 
-// makePacks has the agent make the packs from what the swarm runs to what it is about to run,
-// while the rollout starts. They only save bytes, and nobody waits for them. say tells what came of
-// it; call it when the rollout has started.
+// makePacks requests delta packs from the active release to the new release. The agent builds them
+// while the rollout starts; they only reduce traffic, so the rollout does not wait for them. Call
+// the returned function after the rollout has started, to report the result.
 func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 	if p.Plan.From.IsZero() {
 		return func() {}
@@ -189,7 +192,7 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 	}
 }
 
-// packWords is one line about what packs save, or nothing if they save nothing.
+// formatPackSavings returns one line on the traffic that the packs save, or "" if they save none.
 func packWords(packs *node.Packs) string {
 	var out []string
 	for _, p := range packs.Packs {
@@ -226,12 +229,13 @@ func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutVie
 	return v.until(ctx, func(r *node.RolloutView) bool { return r.Plan == in.Plan.String() })
 }
 
-// explainLostRace says who was first, if the swarm has refused a start for that of a colleague.
+// explainLostRace returns an error that names the other operator if the swarm rejected a start
+// because that operator's rollout started first. Otherwise it returns refusal.
 func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error) error {
 	if len(v.Trust.Operator().Keys) == 1 || api.ProblemOf(refusal).Code != api.Refused {
 		return refusal
 	}
-	short, cancel := context.WithTimeout(ctx, 3*time.Second) // voters know it before the agent does
+	short, cancel := context.WithTimeout(ctx, 3*time.Second) // the agent learns of the rollout later than the voters
 	defer cancel()
 	theirs := func(r *node.RolloutView) bool { return !r.Final && LatestRollout(v.Status, r.ID) == nil }
 	if _, err := v.until(short, theirs); err != nil || v.Refresh(ctx) != nil {
@@ -240,7 +244,7 @@ func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error)
 	return cmp.Or(v.CheckCanStart(p.Plan.Component, false), refusal)
 }
 
-// until waits for the agent to see a rollout that is as it should be.
+// awaitRollout waits until the agent reports a rollout for which is returns true.
 func (v *Operator) until(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
 	for s, err := range v.Client.Watch(ctx) {
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// swarmAt is the status of a swarm at a feature level, with these rollouts open.
+// swarmAt returns the status of a swarm at a feature level, with these open rollouts.
 func swarmAt(level uint, open ...node.RolloutView) *node.Status {
 	return &node.Status{Order: &node.OrderView{Level: level}, Beside: open}
 }
@@ -20,7 +20,7 @@ func TestAnOpenRolloutStandsInTheWay(t *testing.T) {
 		status    string
 		component string
 		replace   bool
-		next      string // empty where the new one may start
+		next      string // empty if the new rollout may start
 	}{
 		"same component":                 {3, "running", "app", false, "or end it with the new one: --replace"},
 		"same component, replaced":       {3, "running", "app", true, ""},

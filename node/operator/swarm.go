@@ -39,7 +39,7 @@ func (s Swarm) OpenRollout(component string) *node.RolloutView {
 	return nil
 }
 
-// Voters returns the voters in the form that package rollout needs to form cohorts.
+// Voters returns the voters in the form that package rollout needs to assign robots to stages.
 func (s Swarm) Voters() order.Electorate {
 	e := order.Electorate{Version: 1}
 	for _, voter := range s.Status.Quorum.Voters {
@@ -60,7 +60,7 @@ func (s Swarm) pinned(component string) (pinned member.Set) {
 	return pinned
 }
 
-// maxListedLabels bounds the labels in one message.
+// maxListedLabels is the maximum number of labels in one message.
 const maxListedLabels = 12
 
 // labelsInUse lists the robots' labels for a message, such as "model=mk1 site=north".
@@ -87,7 +87,7 @@ func (s Swarm) robot(name string) *member.Member {
 	return nil
 }
 
-// isOnline reports whether gossip considers a member alive or only suspect.
+// isOnline reports whether a member's gossip state is alive or suspect.
 func isOnline(n *node.NodeView) bool {
 	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
 }

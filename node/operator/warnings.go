@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// Warnings returns what a user should know before starting the rollout, one sentence each.
+// Warnings returns the warnings to show to a user before starting the rollout, one sentence each.
 func (p *Draft) Warnings(v *Operator) []string {
 	out := []string{}
 
@@ -47,7 +47,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 	return out
 }
 
-// taking are the robots that take part in a plan.
+// participants returns the robots that take part in a plan.
 func taking(p *rollout.Preview) member.Set {
 	in := member.Set(nil)
 	for _, st := range p.Stages {
@@ -58,7 +58,7 @@ func taking(p *rollout.Preview) member.Set {
 	return in
 }
 
-// away are the robots of a plan that this machine does not hear now.
+// offlineRobots returns the names of the plan's robots that are offline, as seen by this machine.
 func away(all *node.Nodes, p *rollout.Preview) []string {
 	in := taking(p)
 	var out []string
@@ -70,7 +70,7 @@ func away(all *node.Nodes, p *rollout.Preview) []string {
 	return out
 }
 
-// patience says how long a batch waits for those that are away, at the longest.
+// describeOfflineWait describes the longest time that a batch waits for the offline robots.
 func (p *Draft) patience(roster *member.Roster) string {
 	var waits uint32
 	for _, name := range p.away {
@@ -84,8 +84,8 @@ func (p *Draft) patience(roster *member.Roster) string {
 	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
 }
 
-// unlikeCanaries are the robots of a plan that no canary is like: what the canaries show says little
-// of them. Robots are alike that have the same model and role.
+// unlikeCanaries returns the robots in the waves whose model and role labels match no canary's. The
+// canary stage gives little evidence for these robots.
 func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	if p.Preview.Canaries.Count() == 0 {
 		return nil
@@ -112,14 +112,14 @@ func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	return out
 }
 
-// pinLevel is the feature level that only robots read which keep to pins. Older ones may not know
-// them, and go on with the others.
+// pinLevel is the lowest feature level that guarantees support for pins. Robots at a lower level
+// may ignore their pin and update with the others.
 const pinLevel = 3
 
 // MayIgnorePins reports whether a robot's version of Starling may be too old to respect pins.
 func MayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < pinLevel }
 
-// loose are those of the pinned robots that may go on all the same.
+// robotsIgnoringPins returns the pinned robots that may be too old to respect pins.
 func loose(pinned member.Set, all *node.Nodes) (out member.Set) {
 	for i := range all.Nodes {
 		if w := &all.Nodes[i]; pinned.Has(int(w.Index)) && MayIgnorePins(w) {

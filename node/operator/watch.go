@@ -15,9 +15,12 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Watch follows a rollout until it is over or has one of the statuses in stop, and then until the result
-// has reached all robots that can act on it. An id of 0 is the last rollout. show, which may be nil,
-// is called at each change and at least once a second; an error from it ends the watch.
+// Watch follows a rollout until it ends or reaches one of the statuses in stop. It then waits until
+// the result has reached all robots that can act on it, and returns the rollout. An id of 0 selects
+// the most recent rollout.
+//
+// If show is not nil, Watch calls it at each change and at least once a second. An error from show
+// ends the watch.
 func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	for s, err := range repeated(ctx, cl.Watch) {
 		if err != nil {
@@ -30,7 +33,7 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 		}
 		if r != nil {
 			id = r.ID
-		} else { // it is over, and only the history has it
+		} else { // the rollout has ended, and is only in the history
 			d, err := cl.Rollout(ctx, id)
 			if err != nil {
 				return nil, err
@@ -52,11 +55,12 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 	return nil, ended(ctx, "stopped watching; rollout %d goes on", id)
 }
 
-// repeatAfter is how long a watch goes without a look at the robots: a status counts them, and stays the
-// same while one goes from step to step.
+// statusRepeatInterval is the longest time between two updates of a watch. The status contains only
+// counts of robots, so it does not change when a robot moves from one step to the next.
 const repeatAfter = time.Second
 
-// repeated is the statuses of watch, and the last of them again, at its later time, whenever none has come for repeatAfter.
+// repeatStatus yields the statuses from watch. Whenever none arrives for statusRepeatInterval, it
+// yields the last status again with an updated time.
 func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.Status, error]) iter.Seq2[*node.Status, error] {
 	type news struct {
 		status *node.Status
@@ -67,7 +71,7 @@ func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.S
 		came := make(chan news)
 		defer func() {
 			stop()
-			for range came { // until the watch has ended
+			for range came { // drain the channel until the watch ends
 			}
 		}()
 		go func() {
@@ -99,22 +103,22 @@ func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.S
 }
 
 const (
-	// settleFor is how long the robots that a decision has not reached yet are waited for while
-	// none of them arrives: longer than the turn of a robot that decides.
+	// settleTimeout is how long to wait for pending robots while none of them makes progress. It is
+	// longer than a voter's turn to update.
 	settleFor = 20 * time.Minute
-	// settleLook is how often they are looked at.
+	// settlePollInterval is the interval at which pending robots are polled.
 	settleLook = time.Second
 )
 
-// settle returns when the end of a rollout has reached all robots that it can reach: not those
-// that are off, failed with the release, wait for another component, or are held by people or
-// their application. show is called with what changes; it may be nil.
+// settle waits until all robots that can act on a rollout's result have done so. It does not wait
+// for robots that are offline, failed with the release, wait for another component, or are held by
+// a user or their application. If show is not nil, it is called with each update.
 func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	if len(r.Missing) == 0 && (r.Missing == nil || r.Status == order.Finished.String()) {
 		return r, nil
 	}
 	arrived := map[string]bool{}
-	shown, followed := true, false // by the newest status; by another one of the component
+	shown, followed := true, false // the latest status shows r; a later rollout of the component exists
 	err := await(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
 		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == order.Finished.String())
@@ -132,7 +136,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		}
 		return show(s, r)
 	})
-	if !shown { // then r is of a moment ago
+	if !shown { // r is out of date
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
 		if len(r.Missing) == 0 && r.Status == order.Finished.String() && !followed {
 			r.Text = fmt.Sprintf("rollout %d of %s %s is done", r.ID, r.Component, &r.Release)
@@ -141,14 +145,14 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	return r, err
 }
 
-// isFollowed reports whether a later rollout of the same component has begun.
+// hasSuccessor reports whether a later rollout of the same component has started.
 func isFollowed(s *node.Status, r *node.RolloutView) bool {
 	later := func(o *node.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }
 	return s.Rollout == nil || later(s.Rollout) || slices.ContainsFunc(s.Open(), later)
 }
 
-// await returns when no robot is on its way any more of those that coming picks, and calls seen
-// with each look at the swarm before that.
+// awaitRobots polls until coming returns false for every robot that follows the swarm, or until
+// there has been no progress for settleTimeout. It calls seen with the status at each poll.
 func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool, seen func(*node.Status) error) error {
 	look := time.NewTicker(settleLook)
 	defer look.Stop()
@@ -186,14 +190,15 @@ func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool
 	return nil
 }
 
-// acts reports whether a robot does soon, and by itself, what the swarm decides.
+// followsSwarm reports whether a robot can be expected to act on the swarm's decisions soon and
+// without intervention.
 func acts(n *node.NodeView) bool {
 	return isOnline(n) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
 }
 
-// staysBehind reports whether a robot does not follow after the end of a rollout: it has thrown out the
-// release, or lacks what that needs, or the whole component; or the rollout was for some robots only,
-// and what is active has not changed.
+// staysBehind reports whether a robot will not catch up after a rollout has ended. This is the case
+// if the robot failed with the release, lacks a dependency or lacks the component. It is also the
+// case after a partial rollout, which does not change the active release.
 func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	i := slices.IndexFunc(n.Reports, func(rep node.ReportView) bool { return rep.Component == r.Component })
 	if i < 0 {
@@ -206,14 +211,16 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != member.Armed.String() && rep.Phase != member.Trial.String()
 }
 
-// triesAnother reports whether a robot that goes back has not decided yet to keep what it goes back to.
+// inRollbackTrial reports whether a robot that is rolling back has not yet committed the earlier
+// release.
 func triesAnother(n *node.NodeView, r *node.RolloutView) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == r.Component && rep.Phase == member.Trial.String() && rep.Release != nil && rep.Release.Digest != r.Release.Digest
 	})
 }
 
-// cannotLeave reports whether a robot runs a release because it failed with the one that is to follow.
+// cannotLeave reports whether a robot still runs release d because it failed with the release that
+// should replace d.
 func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == component && rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d

@@ -18,7 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A rollout has finished, and one robot follows while the status shows another component's rollout.
+// A rollout has completed with robots pending, which catch up while the status shows another
+// component's rollout.
 func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
@@ -26,7 +27,7 @@ func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		shown   node.RolloutView
-		runs    []node.ReleaseName // by r01 and r02, look by look
+		runs    []node.ReleaseName // the releases of r01 and r02 at each poll
 		missing []string
 		text    string
 	}{
@@ -61,7 +62,7 @@ func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 	}
 }
 
-// Who did not get a release in its turn follows what is active, and nothing else.
+// A robot that missed its turn catches up only with the active release.
 func TestWhoStaysBehind(t *testing.T) {
 	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	all := &node.RolloutView{Component: "app", Release: fix, Status: "done", Missing: []string{"r01", "r02"}, Counts: &node.RolloutCounts{}}

@@ -1,4 +1,4 @@
-// Package action defines the operations that the web page and the terminal tree can request.
+// Package action defines the operations that the web page and the terminal view can request.
 package action
 
 import (
@@ -24,7 +24,7 @@ const (
 type Request struct {
 	Kind    Kind
 	Rollout uint64 // for Pause, Resume and Rollback
-	Reason  string // for these and Freeze
+	Reason  string // for Pause, Resume, Rollback and Freeze
 	Release string // for Plan: COMPONENT/VERSION
 	Preset  string // for Plan: "bench", "careful" or empty
 	Plan    []byte // for Start: the Plan of an earlier Result
@@ -47,10 +47,10 @@ func (r Request) String() string {
 
 // A Result is the output of an action.
 type Result struct {
-	Text string // what the equivalent command prints
-	Plan []byte // of a Plan action: the signed plan
+	Text string // the output of the equivalent command
+	Plan []byte // the signed plan, for a Plan action
 }
 
-// A Func performs an action without prompting. An empty passphrase means that the key must be unlocked,
-// or its passphrase must have been given on the command line or in the environment.
+// A Func performs an action without prompting. If passphrase is empty, the key must be unlocked, or
+// its passphrase must have been given on the command line or in the environment.
 type Func func(ctx context.Context, passphrase []byte, r Request) (Result, error)

@@ -12,23 +12,24 @@ import (
 	updater "github.com/starling-swarm/starling/node/update"
 )
 
-// The reasons that a bench run gives. Later runs read them, those of other builds too: they stay as they are.
+// The reasons that a bench run records in plans and intents. Later runs parse them, including runs
+// of other versions, so they must not change.
 const (
-	ReasonRollback = "a bench run forces the way back" // after every robot of the bench has kept the release
+	ReasonRollback = "a bench run forces the way back" // used after all bench robots have committed the release
 	// ReasonRestart means that the bench stage must be repeated.
 	ReasonRestart = "a bench run begins anew"
-	// ReasonOver holds a rollout after its bench stage.
+	// ReasonOver is the reason for pausing a rollout after its bench stage.
 	ReasonOver = "the bench run is over; resume to go on"
 
 	markFirst  = "bench run, first install"
-	markSecond = "bench run, second install" // after the way back was seen
+	markSecond = "bench run, second install" // used after the rollback has been observed
 	markHolds  = ", held afterwards"
 )
 
-// MaxReason is the most bytes in the reason of a plan or an intent.
+// MaxReason is the maximum length of the reason of a plan or an intent, in bytes.
 const MaxReason = 200
 
-// Mark is the reason of a plan that a bench run has signed.
+// Mark is the progress of a bench run, as encoded in the reason of a plan.
 type Mark struct {
 	// Second means that the rollback has been observed.
 	Second bool
@@ -67,8 +68,8 @@ func RolledBack(r *node.RolloutView) bool {
 // restartTime is how long a bench run may take to start its rollout again.
 const restartTime = 90 * time.Second
 
-// AwaitRestart returns the rollout that a bench run starts in place of r, which has ended. It
-// returns 0 if no restart is expected, or none comes in time.
+// AwaitRestart returns the ID of the rollout that a bench run starts in place of the ended rollout
+// r. It returns 0 if no restart is expected, or if none happens in time.
 func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64 {
 	if !r.Final || !RolledBack(r) {
 		return 0
@@ -77,7 +78,7 @@ func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint
 	defer cancel()
 	for s, err := range cl.Watch(ctx) {
 		if err != nil {
-			break // r is the last that is known
+			break // treat r as the latest rollout
 		}
 		for _, next := range s.Open() {
 			if next.ID > r.ID && next.Release.Digest == r.Release.Digest {
@@ -90,7 +91,8 @@ func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint
 	return 0
 }
 
-// IsHeld reports whether a failed bench result, or a run that has passed, holds a rollout.
+// IsHeld reports whether a rollout is held because of a failed bench result or after a successful
+// bench run.
 func IsHeld(r *node.RolloutView) bool {
 	asOlderAgentsSay := order.HIL.String() + " report by "
 	return strings.HasPrefix(r.Reason, "bench result by ") || strings.HasPrefix(r.Reason, asOlderAgentsSay) || strings.Contains(r.Reason, ReasonOver)
@@ -100,9 +102,10 @@ const (
 	// ReportLag is how long a robot's failure report must persist after the swarm has stopped waiting
 	// for the robot. Until its next report arrives, the failure may belong to the previous attempt.
 	ReportLag = 2 * time.Second
-	// ReportGrace is how long reports may take to arrive here after the voters have them.
+	// ReportGrace is how long robots' reports may take to reach this machine after reaching the
+	// voters.
 	ReportGrace = 30 * time.Second
-	// RollbackTime bounds the trial of the previous release.
+	// RollbackTime is the maximum time for the previous release to pass its trial after a rollback.
 	RollbackTime = updater.DefaultHealthyDeadline + ReportGrace
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// A later run reads from a plan how far the one before has come.
+// A later run reads the progress of an earlier run from the plan.
 func TestBenchMark(t *testing.T) {
 	for _, m := range []Mark{{}, {Second: true}, {Holds: true, Reason: "harvest; at last"}, {Second: true, Holds: true, Reason: markFirst}} {
 		require.Equal(t, m, MarkOf(&rollout.Plan{Reason: m.String()}))

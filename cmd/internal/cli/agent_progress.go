@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// lookAtWork is how often the agent is asked how far it is.
+// workPollInterval is the interval at which the agent is polled for progress.
 const lookAtWork = 200 * time.Millisecond
 
 // AwaitWork calls ask, which starts a long operation in the agent, and shows its progress

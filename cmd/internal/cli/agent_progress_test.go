@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Whoever waits for the agent to take a large image sees how far it is, and with an agent that
-// cannot say it gets the same answer.
+// Importing a large image shows progress. With an older agent that reports no progress, the result
+// is the same.
 func TestAnImportShowsHowFarItIs(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		t.Run(fmt.Sprint("older=", older), func(t *testing.T) {

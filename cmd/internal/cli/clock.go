@@ -11,16 +11,16 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// What is signed carries the time, and robots, whose own clocks may know nothing, take it for a
-// time that has passed. So a clock that cannot be right signs nothing.
+// Signed documents carry a timestamp. Robots may have no reliable clock, and trust that this time
+// has passed. Commands therefore refuse to sign if the local clock is implausible.
 const (
 	// ClockSlack is the largest normal difference between correct clocks.
 	ClockSlack  = 10 * time.Minute
 	longestRest = node.LongestRest
-	// usualRest is how long a swarm usually goes without anything signed: trust metadata lives as
-	// long. Who signs after more hears which date that gets.
+	// usualSigningGap is the longest usual time between two signatures, which equals the lifetime
+	// of trust metadata. After a longer gap, a warning shows the date that is about to be signed.
 	usualRest = 31 * 24 * time.Hour
-	// longestUse is how old a build may be when it makes a swarm.
+	// maxBuildAge is the maximum age of a build that may create a swarm.
 	longestUse = 10 * longestRest
 )
 
@@ -36,17 +36,18 @@ var BuildTime = func() time.Time {
 	return time.Time{}
 }()
 
-// clockKept reports whether a time server or a receiver keeps this machine's clock, as far as the
-// system says.
+// clockSynchronized reports whether the system considers its clock synchronized, for example by NTP
+// or GPS.
 var clockKept = func() bool { return false }
 
-// A knownTime is a time that has surely passed, and who says so.
+// A knownTime is a time that has certainly passed, with a description of its source.
 type knownTime struct {
 	at   time.Time
 	says string
 }
 
-// latestKnownTime is the latest moment that the swarm, its documents or this build know. s may be nil.
+// latestKnownTime returns the latest of the build time, the time of the trust metadata and the time
+// of the swarm's newest order. set and s may be nil.
 func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 	m := knownTime{BuildTime, "this program was built"}
 	if set != nil && set.SignedAt().After(m.at) {
@@ -58,12 +59,12 @@ func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 	return m
 }
 
-// SigningTime returns the time to sign with, given the clock's time now. If the swarm's time is
-// later, it returns that, because documents with an earlier time would have expired. It rejects a
-// clock that is far ahead.
+// SigningTime returns the timestamp to sign with, given the local time now. If the swarm's time is
+// later, it returns the swarm's time, because documents with an earlier time would already have
+// expired. It returns an error if the local clock is far ahead.
 func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.Time, error) {
 	m := latestKnownTime(set, s)
-	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the agent on this machine knows better
+	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the local agent's time is more reliable
 		return now, wrongClock(now, s.Time, "its agent answers")
 	}
 	if !m.at.IsZero() && now.Sub(m.at) > longestRest && set != nil {
@@ -88,7 +89,7 @@ func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.T
 	return m.at, nil
 }
 
-// wrongClock refuses to sign with a clock that is ahead.
+// wrongClock returns the error for a local clock that is too far ahead to sign with.
 func wrongClock(now, known time.Time, says string) error {
 	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+FormatDay(now),
 		"this machine's clock says %s, and %s on %s: nothing was signed, for robots would believe it", FormatDay(now), says, FormatDay(known))

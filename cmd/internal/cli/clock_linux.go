@@ -4,7 +4,7 @@ import "golang.org/x/sys/unix"
 
 func init() {
 	clockKept = func() bool {
-		state, err := unix.Adjtimex(&unix.Timex{}) // which only reads
+		state, err := unix.Adjtimex(&unix.Timex{}) // a zero Timex only reads the state
 		return err == nil && state != unix.TIME_ERROR
 	}
 }

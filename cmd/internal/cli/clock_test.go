@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// What is signed carries a time that robots believe. A clock that is ahead signs nothing; one
-// that is behind signs with the swarm's time, for its own would have passed.
+// Robots trust signed timestamps. If the local clock is ahead, nothing is signed. If it is behind,
+// the swarm's time is used, because the document would otherwise have expired.
 func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	public := []envelope.Key{envelope.KeyOf(key)}
@@ -36,7 +36,7 @@ func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
 	for name, c := range map[string]struct {
 		now    time.Time
 		status *node.Status
-		want   time.Time // zero is a refusal
+		want   time.Time // zero if signing is refused
 		says   string
 	}{
 		"right, no agent":          {signed.Add(month), nil, signed.Add(month), ""},

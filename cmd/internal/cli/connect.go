@@ -106,7 +106,7 @@ func (c *Env) Socket() (string, error) {
 			return cfg.API, nil
 		}
 	}
-	if string(h) == filepath.Dir(c.Machine.Path(setup.ConfigFile)) { // the file is not for this user
+	if string(h) == filepath.Dir(c.Machine.Path(setup.ConfigFile)) { // this user cannot read the service's configuration
 		h = swarmdir.Dir(c.Machine.Path(setup.StateDir))
 	}
 	return filepath.Join(config.StateDir(string(h)), "api.sock"), nil
@@ -145,7 +145,7 @@ func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, 
 	return b, nil, err
 }
 
-// IsOnline reports whether gossip considers a member alive or only suspect.
+// IsOnline reports whether a member's gossip state is alive or suspect.
 func IsOnline(n *node.NodeView) bool {
 	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
 }

@@ -20,14 +20,15 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// remindWithin bounds what a command that has done its work waits for reminders.
+// warningsTimeout limits the time spent fetching warnings after a command has finished.
 const remindWithin = 2 * time.Second
 
-// expiryWarnings are the warnings of what comes slowly and cannot be put off for ever: who only ships
-// would not see them in status.
+// expiryWarnings are the codes of warnings about upcoming expiry. They are printed after other
+// commands, because a user who only ships releases would never see them in "starling status".
 var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
 
-// remind says what ages, and that nobody hears this node any more, behind a command that changed something at an operator's node.
+// printExpiryWarnings warns about expiring trust metadata or a revoked operator, after a command
+// that changed something through an operator's node.
 func (c *Env) remind(ctx context.Context) {
 	if c.LastClient == nil || !c.LastClient.Changed() || c.Quiet || c.JSON {
 		return
@@ -36,7 +37,7 @@ func (c *Env) remind(ctx context.Context) {
 	defer cancel()
 	defer c.LastClient.Close()
 	s, err := c.LastClient.Status(ctx)
-	if err != nil || !s.Self.Operator { // the command has done its work, and status tells
+	if err != nil || !s.Self.Operator { // the command has succeeded, and "starling status" shows the warnings too
 		return
 	}
 	for _, w := range s.Warnings {
@@ -47,7 +48,8 @@ func (c *Env) remind(ctx context.Context) {
 	}
 }
 
-// isRevoked reports whether a warning is that of a node that knows that it was revoked, or is taken for a stranger.
+// isRevoked reports whether a warning means that the node was revoked, or that other members reject
+// it as unknown.
 func isRevoked(w node.Warning) bool { return w.Code == "revoked" || w.Code == "turned_away" }
 
 // ExplainRevoked adds the cause to a command's error if this operator has been removed from the
@@ -105,8 +107,8 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	return &node.Warning{Text: "the operator's key of " + name + " has been taken out of the swarm", Next: "to come back, ask an operator for: starling operator invite " + name}
 }
 
-// ExplainUnreachable adds to an error about an unreachable agent who may connect to it and, for the
-// local service, what systemd knows.
+// ExplainUnreachable adds the likely cause to an error about an unreachable agent: missing
+// permissions or, for the local service, the state that systemd reports.
 func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 	if p.Code != api.Unreachable {
 		return p
@@ -123,5 +125,5 @@ func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 			return p
 		}
 	}
-	return cmp.Or(c.Machine.WhyUnreachable(context.Background()), p) // the command's own time may be over
+	return cmp.Or(c.Machine.WhyUnreachable(context.Background()), p) // the command's context may have expired
 }

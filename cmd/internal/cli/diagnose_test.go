@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Systemd is asked whether the robot's own socket was named or found.
+// Systemd is queried even if the local service's socket was given explicitly with --addr.
 func TestANamedSocketOfThisRobotIsSilentForTheSameReason(t *testing.T) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))

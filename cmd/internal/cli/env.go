@@ -27,12 +27,12 @@ const CallTimeout = 90 * time.Second
 type Env struct {
 	In          io.Reader
 	Out, Err    io.Writer
-	Signal      context.Context // ends when the process is interrupted
+	Signal      context.Context // canceled when the process is interrupted
 	Machine     setup.Machine   // the system that join --service and adopt change
 	Args        []string        // without the program's name
 	CommandLine string          // the command line, quoted for hints
 
-	Version         string // of the package; empty for other builds
+	Version         string // the package version; empty for other builds
 	PrometheusRules string // the alerting rules that the program embeds
 
 	// The global flags.
@@ -70,7 +70,7 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 		}
 	}
 	if err != nil && !c.began {
-		c.JSON = c.JSON || slices.Contains(args, "--json") // the flags may not have been read
+		c.JSON = c.JSON || slices.Contains(args, "--json") // the flags may not have been parsed
 	}
 	if err == nil {
 		c.remind(ctx)
@@ -78,7 +78,7 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	return c.end(c.ExplainRevoked(ctx, err))
 }
 
-// typed is the command line as it can be typed again.
+// quoteCommandLine returns the command line, quoted for a shell.
 func typed(args []string) string {
 	words := []string{"starling"}
 	for _, a := range args {
@@ -87,7 +87,8 @@ func typed(args []string) string {
 	return strings.Join(words, " ")
 }
 
-// before runs when the arguments are understood, before any command.
+// preRun runs after the arguments are parsed and before any command. It prints warnings about flags
+// and starts the timeout.
 func (c *Env) before(cmd *cobra.Command, _ []string) error {
 	if c.Timeout < 0 {
 		return fmt.Errorf("--timeout %s: want a time above zero", c.Timeout)
@@ -131,17 +132,17 @@ func UnknownCommand(cmd *cobra.Command, name string) error {
 // NotANumber matches the part of an error that comes from package strconv.
 var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
 
-// misused makes a usage error of what cobra says about arguments.
+// usageError converts one of cobra's errors about arguments into a usage problem.
 func misused(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
 	if findErr != nil {
 		cmd = root
 	}
 	text := err.Error()
-	if i := strings.IndexByte(text, '\n'); i >= 0 { // cobra's own suggestions
+	if i := strings.IndexByte(text, '\n'); i >= 0 { // drop cobra's own suggestions
 		text = text[:i]
 	}
-	if strings.Contains(text, "arg(s)") { // how many there are says less than which
+	if strings.Contains(text, "arg(s)") { // the usage line is more helpful than a count of arguments
 		text = "want: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}
 	text = NotANumber.ReplaceAllString(text, ": want a number")
@@ -177,7 +178,7 @@ func (c *Env) AddGlobalFlags(root *cobra.Command) {
 	f.StringVar(&c.PassphraseFile, "passphrase-file", "", "`file` with the passphrase of the keys (default $STARLING_PASSPHRASE, or ask)")
 }
 
-// end shows err, if any, and returns the exit code.
+// finish prints err, if any, and returns the exit code.
 func (c *Env) end(err error) int {
 	if err == nil {
 		return api.Done.Info().Exit
@@ -202,8 +203,8 @@ func (c *Env) end(err error) int {
 	return p.Code.Info().Exit
 }
 
-// CheckDashes rejects a flag whose two hyphens a chat or a word processor has turned into a dash,
-// because it would be taken for a file or a name.
+// CheckDashes rejects a flag whose two hyphens were turned into a dash by a chat program or a word
+// processor. It would otherwise be treated as a file name or another argument.
 func CheckDashes(root *cobra.Command, args []string) error {
 	cmd, _, err := root.Find(args)
 	if err != nil {

@@ -83,5 +83,5 @@ func ParseRolloutID(args []string) (uint64, error) {
 	return id, nil
 }
 
-// MaxSignedBytes bounds a file that holds a signed plan or test result.
+// MaxSignedBytes is the maximum size of a file that holds a signed plan or test result.
 const MaxSignedBytes = 1 << 20

@@ -38,7 +38,7 @@ func (c *Env) Home() (swarmdir.Dir, error) {
 		return "", err
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") { // being made, or left by who was killed meanwhile
+		if strings.HasPrefix(e.Name(), ".") { // being created, or left by a killed command
 			continue
 		}
 		if e.Type().IsRegular() { // such as builder.key
@@ -162,7 +162,7 @@ func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
 	}
 	h, err := c.Home()
 	if err != nil {
-		return nil, nil // no swarm here: nothing to compare with
+		return nil, nil // there is no local swarm to compare with
 	}
 	if _, err := os.Stat(h.Path("node", "trust")); err != nil {
 		return nil, nil

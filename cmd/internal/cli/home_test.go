@@ -28,7 +28,7 @@ func TestAFileAmongTheSwarmsIsNoDamagedOne(t *testing.T) {
 	require.ErrorContains(t, err, "no swarm in")
 }
 
-// A laptop whose disk takes nothing can stop the swarm.
+// A laptop that cannot write its counter file can still freeze updates.
 func TestCounterThatCannotBeKeptStopsNobody(t *testing.T) {
 	c := &Env{Err: io.Discard, Dir: filepath.Join(t.TempDir(), "gone")}
 	n, err := c.NewOperator(nil).Keys.NextCounter("halt", 0)

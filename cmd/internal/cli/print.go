@@ -94,7 +94,7 @@ func (c *Env) Table(rows [][]string) {
 		}
 		fmt.Fprintln(w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
 	}
-	// Writing to memory and then to the terminal: an error shows when the process ends.
+	// A write error is ignored here, as in Print.
 	_ = w.Flush()
 }
 
@@ -108,7 +108,7 @@ func (c *Env) Color(code, text string) plain.Safe {
 	return plain.Safe("\x1b[" + code + "m" + text + "\x1b[0m")
 }
 
-// The colours in use.
+// The ANSI color codes for Color.
 const (
 	Red    = "31"
 	Green  = "32"
@@ -158,8 +158,8 @@ func Query[T any](ctx context.Context, c *Env, question func(*api.Client, contex
 	return c.Result(out, func() { say(out) })
 }
 
-// FormatCounts describes how far the robots of a rollout are, who has observed that, and how old
-// the data is.
+// FormatCounts describes the progress of a rollout's robots, the node that observed it, and the age
+// of the data.
 func FormatCounts(n *node.RolloutCounts) string {
 	if n == nil {
 		return ""

@@ -10,19 +10,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// progressEvery is how often a progress line may change: often enough to be seen to
-// move, and nothing beside the work.
+// progressInterval is the minimum time between two redraws of a progress line. It is short enough
+// to look smooth, and long enough to add no noticeable cost.
 const progressEvery = 100 * time.Millisecond
 
-// Progress shows how far an operation is: as one redrawn line on a terminal, or else as a line for
-// each tenth with --verbose.
+// Progress shows the progress of an operation. On a terminal it redraws one line. Otherwise it
+// prints a line every 10 %, if --verbose is set.
 type Progress struct {
 	c     *Env
 	what  string
 	tty   bool
 	began time.Time
 	shown time.Time // when the terminal's line was last written
-	tenth int64     // the last that was told
+	tenth int64     // the last 10 % step that was printed
 }
 
 // StartProgress begins to show the progress of an operation, such as "build app 1.0". The caller
@@ -32,7 +32,7 @@ func (c *Env) StartProgress(what string) *Progress {
 	return &Progress{c: c, what: what, tty: ok && term.IsTerminal(int(f.Fd())), began: time.Now()}
 }
 
-// Update sets the number of bytes that are done.
+// Update sets the number of bytes processed so far, and the total.
 func (p *Progress) Update(done, total int64) {
 	if p.c.Quiet || p.c.JSON || total == 0 {
 		return
@@ -55,7 +55,7 @@ func (p *Progress) Done() {
 	}
 }
 
-// progressWords is "40 %  412.0 MiB of 1.0 GiB, 310.2 MiB/s".
+// formatProgress returns text such as "40 % 412.0 MiB of 1.0 GiB, 310.2 MiB/s".
 func progressWords(done, total int64, took time.Duration) string {
 	s := fmt.Sprintf("%3d %%  %s of %s", done*100/total, human.FormatBytes(done), human.FormatBytes(total))
 	if took >= time.Second {

@@ -21,8 +21,8 @@ func (c *Env) Terminal() (*os.File, bool) {
 	return f, ok && term.IsTerminal(int(f.Fd()))
 }
 
-// prompt asks at the terminal f and reads the answer. Whoever interrupts the command ends
-// it there, and gets the terminal back as it was.
+// prompt prints question and reads the answer from the terminal f. If the command is interrupted,
+// prompt restores the terminal's state and returns an error.
 func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) ([]byte, error) {
 	was, err := term.GetState(int(f.Fd()))
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) (
 		err  error
 	}
 	answered := make(chan answer, 1)
-	go func() { // after an interrupt it ends with the process: nothing else ends the read
+	go func() { // the read cannot be canceled; after an interrupt it ends with the process
 		text, err := read()
 		answered <- answer{text, err}
 	}()

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// A pausableTimeout is a context that ends after a time in which somebody who is asked something
-// may think for as long as it takes.
+// A pausableTimeout is a context with a timeout that can be suspended while the user answers a
+// prompt.
 type pausableTimeout struct {
 	context.Context
 	cancel func()
 	timer  *time.Timer
 	limit  time.Duration
-	over   atomic.Bool // the time, and not ctx, has ended it
+	over   atomic.Bool // the timer, not the parent, canceled the context
 }
 
 func withPausableTimeout(ctx context.Context, limit time.Duration) *pausableTimeout {
@@ -26,7 +26,7 @@ func withPausableTimeout(ctx context.Context, limit time.Duration) *pausableTime
 	return a
 }
 
-// Err is context.DeadlineExceeded when the time is over.
+// Err returns context.DeadlineExceeded if the timeout has expired.
 func (a *pausableTimeout) Err() error {
 	err := a.Context.Err()
 	if err != nil && a.over.Load() {
@@ -35,8 +35,7 @@ func (a *pausableTimeout) Err() error {
 	return err
 }
 
-// pause stops the time until the returned function is called, from when on the whole of it
-// is left.
+// pause stops the timer. The returned function restarts it with the full duration.
 func (a *pausableTimeout) pause() (resume func()) {
 	if a == nil || !a.timer.Stop() {
 		return func() {}
@@ -44,7 +43,7 @@ func (a *pausableTimeout) pause() (resume func()) {
 	return func() { a.timer.Reset(a.limit) }
 }
 
-// end frees what a holds.
+// stop releases the timer and the context.
 func (a *pausableTimeout) end() {
 	if a != nil {
 		a.timer.Stop()

@@ -47,8 +47,8 @@ func FileNames(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// CheckSweeps checks that write, which creates the file at path, removes the leftover called left from
-// the same directory, and no file with a similar name.
+// CheckSweeps checks that write, which creates the file at path, removes a leftover temporary file
+// named left from the same directory, and keeps files with similar names.
 func CheckSweeps(t *testing.T, path, left string, write func() error) {
 	folder := filepath.Dir(path)
 	require.NoError(t, os.MkdirAll(folder, 0o755))

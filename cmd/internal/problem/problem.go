@@ -48,8 +48,8 @@ func Make(code api.Code, next, format string, args ...any) *api.Problem {
 	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: next}
 }
 
-// causes are errors that arise here and not in the agent, which package api does
-// not know. The first match counts.
+// causes maps errors that arise in the command, which package api does not know, to codes and
+// hints. The first match wins.
 var causes = []struct {
 	err  error
 	code api.Code
@@ -78,7 +78,7 @@ func Of(err error) *api.Problem {
 	var p *api.Problem
 	if errors.As(err, &p) {
 		for _, c := range causes {
-			if p.Next == "" && errors.Is(p, c.err) { // it arose here, in the client
+			if p.Next == "" && errors.Is(p, c.err) { // the error arose in the client, not in the agent
 				told := *p
 				told.Next = c.next
 				return &told
@@ -90,7 +90,7 @@ func Of(err error) *api.Problem {
 	if errors.As(err, &faulty) {
 		return faultsProblem(faulty)
 	}
-	var damaged *bundle.DamagedError // it may wrap a cause below, of which a person can mend nothing
+	var damaged *bundle.DamagedError // it may wrap one of the causes, whose hint would be misleading
 	for _, c := range causes {
 		if errors.Is(err, c.err) && !errors.As(err, &damaged) {
 			return &api.Problem{Schema: api.ProblemSchema, Code: c.code, Reason: err.Error(), Next: c.next}
@@ -103,14 +103,15 @@ func Of(err error) *api.Problem {
 	return p
 }
 
-// Ended returns the error of a wait that ctx has ended. The text says what is still true.
+// Ended returns the error for a wait that ended because ctx is done. The message should describe
+// the state that remains.
 func Ended(ctx context.Context, format string, args ...any) error {
 	p := api.ProblemOf(ctx.Err())
 	return New(p.Code, p.Next, format, args...)
 }
 
-// faultsProblem shows what keeps trees from becoming a release: one fault as any other problem,
-// several as a list in which each has its own advice.
+// faultsProblem converts the faults that prevent a build into a problem. A single fault is shown
+// like any other problem. Several faults are shown as a list, each with its own advice.
 func faultsProblem(e *bundle.FaultsError) *api.Problem {
 	if len(e.Faults) == 1 {
 		f := &e.Faults[0]

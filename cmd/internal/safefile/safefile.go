@@ -17,11 +17,12 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// What a command replaces is written under another name beside it first. Where the power went, or
-// the command was killed, that file is left: the next command that writes the same takes it away.
+// Files are replaced by writing a temporary file in the same directory and renaming it. After a
+// power cut or a kill, the temporary file remains. The next command that writes the same path
+// removes it.
 
-// folderPause is how long a folder is waited for that somebody else has locked. None of these
-// commands keeps one, and what they write does not depend on it.
+// dirLockTimeout is how long to wait for a directory that another process has locked. Commands hold
+// the exclusive lock only briefly, and writing proceeds even without the lock.
 const folderPause = time.Second
 
 // Write replaces a file atomically, and first removes the leftovers of earlier attempts.
@@ -48,14 +49,14 @@ func Replacing(path string, temporary func(name string) string, write func() err
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), folderPause) // also for a command whose time is over
+	ctx, cancel := context.WithTimeout(context.Background(), folderPause) // independent of the command's context, which may have expired
 	defer cancel()
-	_, _ = dir.TryRLockContext(ctx, time.Millisecond) // a file system without locks, or a folder that is not there: write says so
+	_, _ = dir.TryRLockContext(ctx, time.Millisecond) // locks may be unsupported; write reports a missing directory
 	return write()
 }
 
-// sweep removes the files in dir whose names are prefix and a number, as far as this user may: what
-// is to be written does not depend on it.
+// sweep removes the files in dir whose names consist of prefix and a number. It ignores errors,
+// because the following write does not depend on it.
 func sweep(dir, prefix string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -101,13 +102,13 @@ func Create(path string, data []byte) error {
 // it to path.
 func ReplaceChecked(path string, fill func(*os.File) error, check func(path string) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return problem.New(api.Usage, "name a file: -o FILE.star", "%s is there and no file", path) // a device would be replaced
+		return problem.New(api.Usage, "name a file: -o FILE.star", "%s is there and no file", path) // the rename would replace a device file
 	}
 	return Replacing(path, PartPrefix, func() error { return fillAndCheck(path, fill, check) })
 }
 
 func fillAndCheck(path string, fill func(*os.File) error, check func(path string) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), PartPrefix(filepath.Base(path))+"*") // to be seen, should it be left
+	f, err := os.CreateTemp(filepath.Dir(path), PartPrefix(filepath.Base(path))+"*") // not hidden, so that users notice a leftover
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 )
 
-// An invite or a backup that a full stick has not taken is not there: the command can be typed again.
+// If the disk is full, no partial invite or backup remains, so the command can be repeated.
 func TestAFullStickHoldsNoHalfFile(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "256k")
 	fill()

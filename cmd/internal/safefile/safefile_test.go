@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
 )
 
-// A file is put in the place of a file only: not of a directory, and not of a device,
-// which would be gone.
+// Only a regular file may be replaced, not a directory or a device.
 func TestReplaceFile(t *testing.T) {
 	dir := t.TempDir()
 	fill := func(f *os.File) error { _, err := f.WriteString("new"); return err }
@@ -31,7 +30,8 @@ func TestReplaceFile(t *testing.T) {
 	require.Len(t, left, 1)
 }
 
-// Two commands may write the same file at once: neither takes away what the other is writing.
+// Two commands may write the same file concurrently, and neither removes the other's temporary
+// file.
 func TestACommandLeavesWhatAnotherOneIsWriting(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt.counter")
 	require.NoError(t, Replacing(path, HiddenPrefix, func() error {

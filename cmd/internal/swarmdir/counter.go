@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 )
 
-// Whatever stops, clears or steers a swarm carries a counter, and the highest wins. It is
-// the time, but never the time alone: laptops that share a key have clocks that differ.
+// Freezes, unfreezes and rollout commands carry a counter, and the highest counter wins. The
+// counter is based on the time, but also on the counters already used, because the clocks of
+// laptops that share a key may differ.
 
 // NextCounter returns a counter above known and above all that this directory has used for a kind
 // of message, or the current time if that is higher. It ignores an unreadable counter file, which
@@ -21,7 +22,7 @@ func (h Dir) NextCounter(kind string, known uint64) (uint64, error) {
 	path := h.Path("keys", kind+".counter")
 	var last uint64
 	if data, err := os.ReadFile(path); err == nil {
-		if n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64); err == nil && n <= math.MaxInt64 { // no clock gives more: it followed a thief's
+		if n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64); err == nil && n <= math.MaxInt64 { // a larger value is no timestamp; it followed a counter signed with a stolen key
 			last = n
 		}
 	}

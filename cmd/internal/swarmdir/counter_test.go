@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A counter is above all that this laptop and the swarm have seen, whatever the clocks say
-// and whatever has become of the file.
+// A new counter is above all counters that this laptop and the swarm have seen, even with skewed
+// clocks or a damaged counter file.
 func TestCounterIsAboveAllThatIsKnown(t *testing.T) {
 	h := Dir(t.TempDir())
 	require.NoError(t, os.Mkdir(h.Path("keys"), 0o700))

@@ -12,8 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A swarm's directory is there whole or not at all, and what a killed command left is in
-// nobody's way.
+// A swarm directory is created atomically, and leftovers of a killed command do not interfere.
 func TestHomeIsMadeWhole(t *testing.T) {
 	base := t.TempDir()
 	h := Dir(filepath.Join(base, "orchard"))

@@ -24,7 +24,7 @@ func (h Dir) Path(parts ...string) string {
 	return filepath.Join(append([]string{string(h)}, parts...)...)
 }
 
-// The files of a home.
+// The configuration files in a swarm directory.
 const (
 	// OperatorFile configures an operator's node.
 	OperatorFile = "operator.yaml"
@@ -46,7 +46,8 @@ func (h Dir) ConfigFile() (string, error) {
 		"%s holds no swarm: neither %s nor %s is there", h, OperatorFile, RobotFile)
 }
 
-// unconfigured says how an operator's home gets its configuration back, or else its node.
+// unconfigured returns the error for an operator's directory without a configuration file. The hint
+// explains how to recreate the file, or how to restore the node if its state is also missing.
 func (h Dir) unconfigured() error {
 	next := "starling restore " + human.ShellQuote(h.Path("keys")) + " --addr unix:SOCKET, which is that of a robot's agent"
 	if swarm, err := node.SwarmOf(h.Path("node")); err == nil {
@@ -63,10 +64,6 @@ func Base() (string, error) {
 	}
 	return filepath.Join(dir, "starling"), nil
 }
-
-// A key that is to replace another lies beside it, as ROLE.key.next, from before anybody hears of it until the
-// swarm goes by it. So whenever a command is killed, the key that counts is in one of the two files. Where ROLE.key is a
-// link, both are where that leads: a key that is kept on a stick stays there.
 
 // KeyFile returns the path of a role's key.
 func (h Dir) KeyFile(role string) string { return h.Path("keys", role+".key") }

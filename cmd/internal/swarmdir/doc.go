@@ -1,3 +1,3 @@
-// Package swarmdir knows the layout of a swarm directory, which holds a machine's keys, its
+// Package swarmdir defines the layout of a swarm directory, which holds a machine's keys, its
 // configuration and the state of its node.
 package swarmdir

@@ -28,10 +28,14 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// A bench run is made of what every swarm does. A rollout in its bench stage installs the release on
-// the bench; taking it back is the way back, the very one that the field would take; the same plan,
-// started again, installs it again and lifts the block. How far a run has come stands in the reasons
-// of these plans and words (see package bench), so it keeps no file, and goes on from any laptop.
+// A bench run uses only ordinary swarm operations:
+//
+//   1. A rollout in its bench stage installs the release on the bench robots.
+//   2. Rolling it back exercises the same rollback that production robots would use.
+//   3. Restarting the same plan reinstalls the release and unblocks it.
+//
+// The run's progress is recorded in the reasons of these plans and intents (see package bench). It
+// therefore needs no local state, and can be resumed from any laptop.
 
 // Schema identifies a Result in JSON.
 const Schema = "starling.bench/v1"
@@ -43,8 +47,8 @@ type Result struct {
 	Robots  []string         `json:"robots"`
 	Seen    []string         `json:"seen"`
 	Passed  bool             `json:"passed"`
-	Rollout uint64           `json:"rollout"` // that has the result
-	Held    bool             `json:"held"`    // it waits for a person now
+	Rollout uint64           `json:"rollout"` // the rollout that received the result
+	Held    bool             `json:"held"`    // the rollout waits to be resumed
 }
 
 // NewBench returns "starling bench".
@@ -83,25 +87,26 @@ until you resume it. Interrupted, it can be typed again.`,
 	return g
 }
 
-// A benchRun is a bench run under way. It looks, and notes what it sees, as a drill does.
+// A benchRun is a bench run in progress. Like a drill, it polls the robots and records its
+// observations.
 type benchRun struct {
 	c         *cli.Env
 	v         *operator.Operator
-	key       ed25519.PrivateKey // the operator's
+	key       ed25519.PrivateKey // the operator's key
 	component string
 	record    drill.Record // the observations
 	flags     *planflags.Flags
 	release   *manifest.Release
 
-	robots  []string          // of the bench
-	watcher *watchcmd.Watcher // shows who moves
+	robots  []string          // the bench robots
+	watcher *watchcmd.Watcher // prints the robots' progress
 
 	r     *node.RolloutView // the newest rollout of the release; nil before there is one
-	plan  *rollout.Plan     // its plan
-	draft *rolloutcmd.Plan  // the first plan, if it is this run's to start
-	// heldFor is why it was held when this run began: by one before it.
+	plan  *rollout.Plan     // the plan of r
+	draft *rolloutcmd.Plan  // the first plan, if this run must start the rollout
+	// heldFor is the reason for which an earlier run left the rollout held.
 	heldFor string
-	// blocking is set from the word that takes the release back until its next start.
+	// blocking is true from the rollback, which blocks the release, until the rollout is restarted.
 	blocking bool
 }
 
@@ -138,7 +143,8 @@ func (b *benchRun) ask() error {
 	return b.c.Confirm(fmt.Sprintf("Is the bench ready (%s)? They switch between %s and %s; the rollout %s.", b.who(), b.plan.From.Version, b.release.Version, then))
 }
 
-// play goes on from where the swarm stands. An error says that nothing can be said of the release.
+// runSteps runs the remaining steps, according to the swarm's current state. An error means that
+// the test is inconclusive, not that the release failed.
 func (b *benchRun) play(ctx context.Context) error {
 	if err := b.begin(ctx); err != nil {
 		return err
@@ -160,15 +166,16 @@ func (b *benchRun) play(ctx context.Context) error {
 	if err := b.goesBack(ctx); err != nil {
 		return err
 	}
-	// Also after a failure: that lifts the block, and robots get what they ran well with.
+	// Restart even after a failure. This unblocks the release, and robots return to a release that
+	// was healthy.
 	if err := b.startAgain(ctx, b.record.Passed); err != nil {
 		return err
 	}
 	return b.installs(ctx, " again")
 }
 
-// begin sees to it that there is a rollout in which every robot of the bench has its turn, or is on
-// the way back.
+// ensureRollout starts or restarts the rollout if necessary, so that every bench robot either gets
+// its turn to update or is rolling back.
 func (b *benchRun) begin(ctx context.Context) (err error) {
 	if b.r == nil {
 		b.r, err = rolloutcmd.Start(ctx, b.c, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
@@ -191,9 +198,9 @@ func (b *benchRun) begin(ctx context.Context) (err error) {
 	return b.startAgain(ctx, false)
 }
 
-// submit signs what was seen, and brings it to the swarm.
+// submit signs the observations as a test result and sends it to the swarm.
 func (b *benchRun) submit(ctx context.Context) error {
-	if b.record.Passed && bench.MarkOf(b.plan).Holds { // before the result, which would let it go on
+	if b.record.Passed && bench.MarkOf(b.plan).Holds { // pause first, because the result would let the rollout continue
 		if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID, Reason: bench.ReasonOver}); err != nil {
 			return err
 		}
@@ -207,8 +214,9 @@ func (b *benchRun) submit(ctx context.Context) error {
 			said = append(said, strings.TrimPrefix(line, "yes  "))
 		}
 	}
-	const maxSummary = 900 // of 1,000 bytes
-	// The swarm refuses a result that it knows. People read a failed one, which takes ReportLag to come again.
+	const maxSummary = 900 // the limit is 1,000 bytes, including the timestamp
+	// The swarm rejects a duplicate result, so the summary ends with a timestamp. Whole seconds are
+	// enough for a failed result, which users read and which cannot recur within ReportLag.
 	at := map[bool]string{true: time.RFC3339Nano, false: time.RFC3339}[r.Passed]
 	r.Summary = bench.Truncate(strings.Join(said, "; "), maxSummary) + "; " + time.Now().UTC().Format(at)
 	if _, err := reportcmd.SignAndSubmit(ctx, b.c, b.v, b.key, r); err != nil || !b.result().Held {
@@ -218,7 +226,8 @@ func (b *benchRun) submit(ctx context.Context) error {
 	return err
 }
 
-// giveUp lifts the block if the run has caused one, and says what is left.
+// abort unblocks the release if this run has blocked it, and returns an error that describes the
+// remaining state.
 func (b *benchRun) giveUp(ctx context.Context, cause error) error {
 	p := problem.Of(cause)
 	again := "starling bench run " + b.name()
@@ -257,19 +266,19 @@ func (b *benchRun) say() {
 	}
 }
 
-// name is the release as it is typed.
+// name returns the release's name as given on the command line.
 func (b *benchRun) name() string {
 	return strings.TrimPrefix(b.release.Component+"/"+b.release.Version, manifest.DefaultComponent+"/")
 }
 
 func (b *benchRun) who() string { return strings.Join(human.Shorten(b.robots, 8), " ") }
 
-// allOpened reports whether each robot of the bench has had its turn in the rollout, or has it now.
+// allOpened reports whether the rollout has allowed every bench robot to update.
 func (b *benchRun) allOpened() bool {
 	return !slices.ContainsFunc(b.robots, func(id string) bool { return !slices.Contains(b.r.Opened, id) })
 }
 
-// saw records and prints an observation.
+// observe records and prints an observation.
 func (b *benchRun) saw(good bool, format string, args ...any) {
 	if text := b.record.Add(good, format, args...); !b.c.JSON {
 		b.c.Print("%s", plain.Lines(text))

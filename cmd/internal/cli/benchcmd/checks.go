@@ -27,7 +27,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// prepare finds the rollout or drafts one, and refuses what would end badly. It changes nothing.
+// prepare finds or drafts the rollout, and checks the preconditions of the run. It changes nothing
+// in the swarm.
 func (b *benchRun) prepare(ctx context.Context, name string) error {
 	component, version, err := cli.ParseRelease(name, b.flags.Component)
 	if err != nil {
@@ -80,7 +81,8 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	return b.v.AwaitQuorum(ctx)
 }
 
-// findRollout sets r and plan, or draft and plan. passed is that the rollout is beyond its bench test.
+// findRollout sets b.plan, and either b.r or b.draft. passed reports whether the rollout is already
+// past its bench test.
 func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) (passed bool, err error) {
 	i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == b.release.Digest() })
 	last := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Component == b.component })
@@ -94,14 +96,15 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 	if err := b.v.CheckCanStart(b.component, false); err != nil {
 		return false, err
 	}
-	if i >= 0 && bench.RolledBack(&history[i]) { // it has not failed
+	if i >= 0 && bench.RolledBack(&history[i]) { // the release is blocked, but has not failed
 		b.c.Note("the plan of rollout %d, which a bench run took back, is not at hand any more: the flags here make a new one", history[i].ID)
 		b.flags.AllowBlocked, b.flags.Reason = true, cmp.Or(b.flags.Reason, "a bench run was interrupted")
 	}
 	return false, b.draftRollout(ctx)
 }
 
-// mayUse refuses a rollout that does not wait for its bench test, or waits for a person.
+// checkRollout rejects a rollout that does not wait for a bench test, or that is held for another
+// reason. passed reports whether it is already past its bench test.
 func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
 	r := b.r
 	switch stage := r.Stage; {
@@ -141,10 +144,10 @@ func (b *benchRun) hasWayBack() error {
 	return nil
 }
 
-// draftRollout makes a plan that touches the bench alone until a person resumes it.
+// draftRollout drafts a plan that affects only the bench robots until a user resumes it.
 func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	k := b.flags
-	if f := k.Cmd.Flags(); !f.Changed("prefetch") { // else the canaries' other slots would be written meanwhile
+	if f := k.Cmd.Flags(); !f.Changed("prefetch") { // otherwise prefetching would overwrite the canaries' inactive slots
 		if err := f.Set("prefetch", "stage"); err != nil {
 			return err
 		}
@@ -165,7 +168,8 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	return b.hasWayBack()
 }
 
-// findRobots sets robots: those with the label, that the release and the plan are for. All must be able to switch.
+// findRobots sets b.robots to the robots labeled role=hil that the release and the plan apply to.
+// It returns an error if any of them cannot switch now.
 func (b *benchRun) findRobots(all []node.NodeView) error {
 	var labelled []string
 	for i := range all {
@@ -207,11 +211,12 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 	return nil
 }
 
-// othersStay refuses a run whose way back would move a robot that is not on the bench. To take a rollout
-// back blocks its release, and all above the active one whose rollouts did not finish.
+// checkOthersUnaffected rejects a run whose rollback would affect a robot that is not on the bench.
+// A rollback blocks the rollout's release, and also every release newer than the active one whose
+// rollout did not complete.
 func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, release manifest.Ref, above []manifest.Ref) error {
-	moves := map[manifest.Digest]bool{} // whoever runs it would leave it
-	unsure := ""                        // one of these that robots beyond the bench may have
+	moves := map[manifest.Digest]bool{} // releases that the rollback would block
+	unsure := ""                        // a version among them that other robots may run
 	for _, l := range append(above, release) {
 		i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == l.Digest && (b.r == nil || r.ID != b.r.ID) })
 		moves[l.Digest] = l == release || i < 0 || history[i].Status != order.Finished.String()
@@ -236,8 +241,8 @@ func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, r
 	return nil
 }
 
-// spent says why the rollout, which this run has not started, cannot bring the release to every robot of the
-// bench any more; "" if it can, or has.
+// restartReason returns why an existing rollout can no longer deliver the release to every bench
+// robot. It returns "" if the rollout still can, or already has.
 func (b *benchRun) spent(ctx context.Context) (why string, err error) {
 	if b.r.Status == order.Held.String() && !strings.Contains(b.r.Reason, bench.ReasonOver) {
 		return "it has a failed result, and robots try a release once in a rollout", nil

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// The way back blocks releases. Whoever is not on the bench and runs one of them would go back too.
+// A rollback blocks releases, so robots outside the bench that run one of them would roll back too.
 func TestBenchLeavesOthersAlone(t *testing.T) {
 	name := func(version string, counter uint64) *node.ReleaseName {
 		return &node.ReleaseName{Component: "app", Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
@@ -19,7 +19,7 @@ func TestBenchLeavesOthersAlone(t *testing.T) {
 		return []node.RolloutView{{ID: 2, Release: *r, Status: status, Stage: stage}}
 	}
 	for what, c := range map[string]struct {
-		runs    *node.ReleaseName // nil is not heard
+		runs    *node.ReleaseName // nil if the robot has not reported
 		role    string
 		history []node.RolloutView
 		refused string

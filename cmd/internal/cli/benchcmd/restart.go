@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// takeBack sends the bench back, which blocks the release until startAgain.
+// rollBack rolls back the bench robots. The release stays blocked until restart is called.
 func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	if _, err := b.nextPlan(ctx, false); err != nil {
 		return fmt.Errorf("rollout %d is not taken back, for it could not be started again: %w", b.r.ID, err)
@@ -27,7 +27,7 @@ func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Once it is on its way, what has become of it must be known.
+	// Ignore cancellation from here on: once the intent is sent, its outcome must be known.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
 	defer cancel()
 	b.blocking = true
@@ -36,14 +36,14 @@ func (b *benchRun) takeBack(ctx context.Context, why string) error {
 		return err
 	}
 	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == order.RollingOff.String() })
-	if err == nil && !bench.RolledBack(b.r) { // somebody was sooner, and means it
+	if err == nil && !bench.RolledBack(b.r) { // a user rolled it back first, so the block is intended
 		b.blocking = false
 		return b.stillOurs(b.v.Status)
 	}
 	return err
 }
 
-// startAgain starts the plan again, when the rollout is over.
+// restart waits for the rollout to end, and then starts its plan again.
 func (b *benchRun) startAgain(ctx context.Context, second bool) error {
 	if _, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final }); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (b *benchRun) startAgain(ctx context.Context, second bool) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // as in takeBack
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // ignore cancellation, as in rollBack
 	defer cancel()
 	r, err := rolloutcmd.Start(ctx, b.c, b.v, p, operator.StartOptions{NoPacks: true})
 	if err == nil {
@@ -61,7 +61,7 @@ func (b *benchRun) startAgain(ctx context.Context, second bool) error {
 	return err
 }
 
-// unblock is startAgain for a run that ends early, and may not know what the swarm has decided.
+// unblock is like restart, for an aborted run that may have missed the swarm's latest decision.
 func (b *benchRun) unblock(ctx context.Context) error {
 	if err := b.v.Refresh(ctx); err != nil {
 		return err
@@ -73,7 +73,8 @@ func (b *benchRun) unblock(ctx context.Context) error {
 	return b.startAgain(ctx, false)
 }
 
-// nextPlan is the rollout's plan as it can be started now: it lasts as long again, and has the same canaries.
+// nextPlan returns a draft that repeats the rollout's plan, with the same validity period and, if
+// possible, the same canaries.
 func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, error) {
 	v := b.v
 	if err := v.Refresh(ctx); err != nil {
@@ -93,7 +94,7 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, 
 	if plan.From != b.plan.From {
 		return nil, problem.New(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "its plan was made when %s was active, now it is %s", b.plan.From, plan.From)
 	}
-	if plan.Sim { // the stage before
+	if plan.Sim { // the simulation stage has already passed
 		plan.Sim, plan.Waived = false, fmt.Sprintf("the simulation has passed in rollout %d", b.r.ID)
 	}
 	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)

@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// await looks until it is so, keeps r up to date, and shows who moves. While the rollout is to be open, it
-// is an error that somebody else has ended or paused it, or let it go on: then it is not this run's any more.
+// await polls until so returns true, while updating b.r and printing the robots' progress. If open
+// is true, it returns an error when another user ends, pauses or advances the rollout.
 func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) (bool, error) {
 	if b.watcher == nil {
 		b.watcher = watchcmd.NewSideWatcher(b.c, b.v.Client)
@@ -30,7 +30,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 			b.r = operator.LatestRollout(s, b.r.ID)
 		} else if d, err := b.v.Client.Rollout(ctx, b.r.ID); err != nil {
 			stop = err
-		} else { // it is over, and another component's is shown
+		} else { // the rollout has ended, and the status shows another component's
 			b.r.Status, b.r.Reason, b.r.Text, b.r.Final = d.Status, d.Reason, d.Text, true
 		}
 		if stop == nil {
@@ -58,16 +58,19 @@ func (b *benchRun) stillOurs(s *node.Status) error {
 	return nil
 }
 
-// turnsEnd is when the plan's deadlines have ended the turn of each robot, one after the other.
+// installDeadline returns the time by which the plan's deadlines will have expired for all bench
+// robots, if they update one after another.
 func (b *benchRun) turnsEnd() time.Time {
 	one := time.Duration(b.plan.InstallDeadlineSeconds)*time.Second + time.Duration(b.plan.SilenceDeadlineSeconds)*time.Second
 	return time.Now().Add(time.Duration(len(b.robots)) * one)
 }
 
-// installs sees every robot of the bench keep the release after its trial, or says who does not.
+// observeInstall waits for every bench robot to commit the release, and records the robots that do
+// not.
 func (b *benchRun) installs(ctx context.Context, again string) error {
-	// A stage without a batch that still waits has no result yet: it does not go on behind this run's back.
-	// Orders do not show that of a rollout beside another component's.
+	// Without an open batch, the bench stage still waits for its result, so it cannot advance
+	// unnoticed. The swarm's orders do not show that state while another component's rollout is
+	// shown, so the robots' reports are used then.
 	over := func(all []node.NodeView) bool {
 		shown := b.v.Status.Rollout != nil && b.v.Status.Rollout.ID == b.r.ID
 		return b.allOpened() && (len(b.r.Open) == 0 || !shown && b.allRun(all, b.release.Ref()))
@@ -75,15 +78,17 @@ func (b *benchRun) installs(ctx context.Context, again string) error {
 	return b.arrive(ctx, b.release.Ref(), "installed "+b.release.Version+again, b.turnsEnd(), bench.ReportGrace, true, over)
 }
 
-// goesBack sees every robot of the bench keep the release before. The rollout is over as soon as they
-// try that; their trial, which no plan rules, takes longer.
+// observeRollback waits for every bench robot to commit the previous release. The rollout ends as
+// soon as the robots start their trial of that release. The trial takes longer, and the plan's
+// deadlines do not apply to it.
 func (b *benchRun) goesBack(ctx context.Context) error {
 	b.c.Note("waiting until the bench has been well on %s for its own min_healthy, a minute unless robot.yaml says otherwise", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
 	return b.arrive(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }
 
-// arrive waits until the swarm's part is over, then for the robots' word for as long as grace, and notes it.
+// observeSwitch waits until over returns true, and then up to grace for the robots to report that
+// they run the release to. It records the outcome.
 func (b *benchRun) arrive(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
 	overAt, last := time.Time{}, []node.NodeView(nil)
 	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {
@@ -121,7 +126,8 @@ func (b *benchRun) allRun(all []node.NodeView, release manifest.Ref) bool {
 	return !slices.ContainsFunc(b.robots, func(id string) bool { return !keeps(drill.ReportOf(all, id, b.component), release) })
 }
 
-// keeps reports whether a robot runs a release after its trial, and is well. It may have come back to it from another.
+// hasCommitted reports whether a robot runs a release, has passed its trial and is healthy. The
+// robot may have rolled back to it from another release.
 func keeps(rep node.ReportView, release manifest.Ref) bool {
 	if rep.Running.Ref().Digest != release.Digest {
 		return false
@@ -132,7 +138,7 @@ func keeps(rep node.ReportView, release manifest.Ref) bool {
 	return rep.Phase == member.Committed.String() && rep.Result != member.Failed.String() && rep.Result != member.Deferred.String()
 }
 
-// failedWith reports whether a robot has given a release up, or is not well with it.
+// failedWith reports whether a robot has abandoned a release or is unhealthy with it.
 func failedWith(rep node.ReportView, release manifest.Ref) bool {
 	return rep.Release.Ref().Digest == release.Digest && rep.Result == member.Failed.String() && rep.Phase != member.Reverting.String()
 }

@@ -27,7 +27,7 @@ import (
 const (
 	draftKind   = "starling-draft"
 	draftFormat = 1
-	// maxDraftBytes holds two sets of trust metadata in base64.
+	// maxDraftBytes is large enough for two sets of trust metadata in base64.
 	maxDraftBytes = 8 << 20
 )
 
@@ -37,21 +37,22 @@ type Draft struct {
 	Kind   string `json:"kind"`
 	Format uint   `json:"format"`
 	Swarm  string `json:"swarm"`
-	// Base is the trust metadata that it was made of: who signs may have been offline for a year.
+	// Base is the trust metadata that the draft is based on. It is included because a signer may
+	// have been offline for a long time.
 	Base   []byte `json:"base"`
 	Trust  []byte `json:"trust,omitempty"`
 	Halt   []byte `json:"halt,omitempty"`
 	Report []byte `json:"report,omitempty"`
 }
 
-// whole reports whether it holds exactly one of them.
+// hasOnePayload reports whether exactly one of Trust, Halt and Report is set.
 func (d *Draft) whole() bool {
 	return min(len(d.Trust), 1)+min(len(d.Halt), 1)+min(len(d.Report), 1) == 1
 }
 
 // Review describes what a draft changes, and whose signatures it needs.
 type Review struct {
-	People *keystore.People // as they would be
+	People *keystore.People // the key holders after the change
 	change trust.Change
 	Lines  []string
 	needs  []trust.Need
@@ -127,7 +128,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 	if err != nil {
 		return nil, err
 	}
-	before.Holders = base.Keyring().Holders // the first change gives the first keys their names
+	before.Holders = base.Keyring().Holders // the first change assigns names to the initial keys
 	after := &keystore.People{Keyring: change.Keyring}
 	for k, name := range after.Holders {
 		if before.Holders[k] == "" {
@@ -137,7 +138,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 	return &Review{after, change, keystore.DescribeChange(before, change), needs}, nil
 }
 
-// needOf says which keys of a role have signed e.
+// needOf returns a role's signature requirement, with the keys that have already signed e.
 func needOf(e *envelope.Envelope, scope string, role envelope.Keys) trust.Need {
 	need := trust.Need{Keys: role}
 	for _, k := range role.Keys {
@@ -163,7 +164,7 @@ func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
 	return e, &t, nil
 }
 
-// wanted are the keys that can add what is lacking.
+// missingKeys returns the keys whose signatures could help to meet an unmet threshold.
 func (r *Review) wanted() (keys []envelope.Key) {
 	for _, n := range r.needs {
 		for _, k := range n.Keys.Keys {
@@ -255,7 +256,7 @@ func HandOver(d *Draft, r *Review, file, then string) error {
 		"nothing has changed yet: %s has %s", file, r.Missing())
 }
 
-// reviewResult is review for the result of a simulation or a bench test.
+// reviewResult implements Review for the result of a simulation or a bench test.
 func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 	e, err := envelope.Decode(d.Report, envelope.Report)
 	if err != nil {

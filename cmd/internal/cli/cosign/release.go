@@ -65,7 +65,8 @@ func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel
 	return trust.Finish(set, b, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
 }
 
-// resumed is the draft in a file if it says what fresh says, and else fresh.
+// resumeDraft returns the draft in file if it describes the same change as fresh. Otherwise it
+// returns fresh.
 func resumed(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft, error) {
 	d, err := Read(file)
 	if err != nil {

@@ -33,8 +33,9 @@ func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swar
 	return HandOver(d, r, file, "starling key publish "+human.ShellQuote(file))
 }
 
-// haltCounter is that of the newest token which the agent hands on: a stick's is ahead of the clock, and a
-// draft cannot be signed again for that. An agent that hands nothing on has 0.
+// haltCounter returns the counter of the agent's newest freeze token, or 0 if it has none. A
+// prepared freeze has a counter ahead of the clock, and a draft cannot simply be signed again with
+// a higher counter.
 func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {

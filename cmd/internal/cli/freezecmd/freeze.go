@@ -87,7 +87,7 @@ func Freeze(ctx context.Context, c *cli.Env, reason string) error {
 	if h, err := c.Home(); err == nil && safefile.Missing(h.KeyFile(trust.RoleOperator)) {
 		c.Note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
 	}
-	if _, err := v.Keys.Signer(); err != nil { // reported as it is, unlike a failure to send
+	if _, err := v.Keys.Signer(); err != nil { // return a key error directly, without reportFreeze's diagnosis
 		return err
 	}
 	out, err := v.Freeze(ctx, q)
@@ -117,10 +117,10 @@ func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 
 // reportFreeze prints the result of a freeze or an unfreeze, or why no robot has received it.
 func reportFreeze(ctx context.Context, c *cli.Env, out *node.Halting, err error) error {
-	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the local node has it
+	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the local node has received it
 	if alone || err != nil && c.LastClient == nil {
 		w := c.Revocation(ctx)
-		if c.LastClient = nil; w != nil { // nothing is left to explain
+		if c.LastClient = nil; w != nil { // keep Execute from checking for revocation again
 			return problem.New(api.Refused, w.Next, "NO ROBOT HAS HEARD IT: %s", w.Text)
 		}
 	}

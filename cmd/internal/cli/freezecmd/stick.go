@@ -28,18 +28,19 @@ const (
 	// StickSchema identifies a Stick in JSON.
 	StickSchema = "starling.freezes/v1"
 	stickDays   = 366
-	// maxStickBytes is several times what one has.
+	// maxStickBytes is several times the size of a real file.
 	maxStickBytes = 2 << 20
 )
 
-// Stick holds freezes that are signed in advance. Their counters are times, a day apart. An
-// unfreeze carries the time of its signing, and so invalidates the earlier ones.
+// Stick is a file of freezes that are signed in advance, to be kept on a USB stick. Their counters
+// are timestamps one day apart. An unfreeze carries the time of its signing, and so invalidates the
+// freezes with earlier timestamps.
 type Stick struct {
 	Schema  string    `json:"schema"`
 	About   string    `json:"about"`
 	Swarm   string    `json:"swarm"`
 	Until   time.Time `json:"until"`
-	Freezes [][]byte  `json:"freezes,omitempty"` // sealed, the lowest counter first
+	Freezes [][]byte  `json:"freezes,omitempty"` // signed tokens, in ascending order of counter
 }
 
 func prepareFreezes(c *cli.Env, path, reason string) error {
@@ -97,13 +98,14 @@ func readStick(path string) (*Stick, error) {
 	return &s, nil
 }
 
-// usedSuffix names the file beside a stick's with the counter that was used last.
+// usedSuffix is appended to a Stick's path to name the file that holds the last used counter.
 const usedSuffix = ".used"
 
-// missed is how far the swarm may have counted while this robot was out of reach: to now, or to the stick's last use.
-// What would leave no halt at all is not believed.
+// missedCounter estimates the highest counter that the swarm may have used while this robot was
+// unreachable: the current time, or the stick's last use. It ignores values that would invalidate
+// all of the stick's freezes.
 func (s *Stick) missed(path string, now time.Time) (counter uint64) {
-	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // a hint, as the clock is
+	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // only a hint, like the clock
 	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	for _, t := range []time.Time{now, time.Unix(0, used)} {
 		if t.Before(s.Until) {
@@ -113,18 +115,18 @@ func (s *Stick) missed(path string, now time.Time) (counter uint64) {
 	return counter
 }
 
-// freezeFrom gives out the lowest halt of a stick that is above all that the swarm knows. One that is damaged is
-// passed over.
+// freezeFrom sends the stick's first freeze whose counter is above all counters that the swarm
+// knows. It skips damaged entries.
 func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 	s, err := readStick(path)
 	if err != nil {
 		return err
 	}
-	if reason != "" { // no reason not to freeze
+	if reason != "" { // warn, but still freeze
 		c.Note("--reason is left out: the file has its own, which is signed")
 	}
 	var known uint64
-	if cfg, swarm, err := c.OwnNode(); err == nil && c.Addr == "" { // else the agent says both
+	if cfg, swarm, err := c.OwnNode(); err == nil && c.Addr == "" { // otherwise the agent checks the swarm and the counter
 		if swarm != s.Swarm {
 			return problem.New(api.Refused, newStick, "nothing is frozen: %s is for swarm %s, and this is %s", path, s.Swarm, swarm)
 		}

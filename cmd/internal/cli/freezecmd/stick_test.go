@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A robot that has missed the end of a freeze must not pick one below that.
+// A robot that has missed an unfreeze must not choose a freeze with a lower counter.
 func TestAStickPassesOverWhatMayHaveEnded(t *testing.T) {
 	now, path := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC), filepath.Join(t.TempDir(), "stick")
 	s := &Stick{Until: now.AddDate(0, 6, 0)}

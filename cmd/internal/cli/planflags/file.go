@@ -22,12 +22,12 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A plan may be kept as a file beside the code that it ships: its keys are the plan's flags. What is
-// typed counts more than the file, and the file more than a preset.
+// A plan can be stored in a YAML file next to the code, with the plan's flags as keys. The command
+// line overrides the file, and the file overrides a preset.
 
 // IsFile reports whether path names a YAML file with flags, rather than a signed plan.
 func IsFile(path string) bool {
-	ext := filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".txt")) // which Windows adds, and hides
+	ext := filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".txt")) // Windows may append a hidden .txt
 	return ext == ".yaml" || ext == ".yml"
 }
 
@@ -106,7 +106,7 @@ func checkList(flag string, items []string) error {
 
 var decimalComma = regexp.MustCompile(`(^|=)[-+]?\d+,\d`)
 
-// Names returns the flags of a plan. Those that a plan file may set are true.
+// Names returns the names of a plan's flags. The value is true if a plan file may set the flag.
 func Names() map[string]bool {
 	cmd := &cobra.Command{}
 	(&Flags{}).Define(cmd)
@@ -117,8 +117,8 @@ func Names() map[string]bool {
 	return out
 }
 
-// planText is a plan file with the flags as they are: those that somebody has chosen, and the others
-// as comments with what counts without them.
+// planText formats the flags as a plan file. Flags that were not set appear as comments with their
+// default values.
 func (k *Flags) planText() string {
 	var out strings.Builder
 	out.WriteString("# How releases are rolled out: starling ship PATH --version V --plan THIS-FILE\n# A flag that is typed counts more than its line here; a line with # has what counts without it.\n")

@@ -90,13 +90,13 @@ func (k *Flags) Define(cmd *cobra.Command) {
 // Plan returns the plan that the flags request, without a release or robots.
 func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p := rollout.DefaultPlan()
-	k.sortWatch() // of the command line
+	k.sortWatch() // for --watch on the command line
 	if err := k.LoadFile(k.File); err != nil {
 		return nil, err
 	}
-	k.sortWatch() // of the file
+	k.sortWatch() // for watch in the plan file
 	r := &reader{err: k.preset(), lines: k.lines}
-	if f := k.Cmd.Flags(); k.together != "" { // images come before, and a hall is seldom ready at once
+	if f := k.Cmd.Flags(); k.together != "" { // download early, and allow time for the whole group to become ready
 		if !f.Changed("prefetch") {
 			k.prefetch = "all"
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// parsePlan reads the flags of a plan.
+// parsePlan returns the plan for the given flags.
 func parsePlan(t *testing.T, args ...string) (*rollout.Plan, error) {
 	cmd, k := &cobra.Command{}, &Flags{}
 	k.Define(cmd)
@@ -61,7 +61,7 @@ func TestPlanFlags(t *testing.T) {
 	require.EqualValues(t, 0, p.WaveGate.MaxFailuresPermille)
 }
 
-// What flags were called before goes on counting, and means the same.
+// The former names of flags still work, with the same meaning.
 func TestFormerNamesOfFlags(t *testing.T) {
 	plan := func(args ...string) *rollout.Plan {
 		p, err := parsePlan(t, args...)
@@ -79,7 +79,7 @@ func TestFormerNamesOfFlags(t *testing.T) {
 	require.ErrorContains(t, err, `--watch "2 ages"`)
 }
 
-// --careful asks for days, and for a person; what is typed counts on top of it.
+// --careful sets long soak times and requires approval. Explicit flags override it.
 func TestCarefulPlans(t *testing.T) {
 	p, err := parsePlan(t, "--careful", "--batch", "3")
 	require.NoError(t, err)
@@ -173,7 +173,7 @@ func FuzzKnobs(f *testing.F) {
 	})
 }
 
-// A plan file says what its flags say: written, read and typed over.
+// A plan file that is written and read back gives the same plan, and the command line overrides it.
 func TestAPlanMayBeAFile(t *testing.T) {
 	flags := func(args ...string) *Flags {
 		cmd, k := &cobra.Command{}, &Flags{}
@@ -219,7 +219,8 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	}
 }
 
-// The plan file and the reference list flags by name, so that none follows the one that it is about.
+// The plan file and the reference sort flags by name, so no usage text may depend on the preceding
+// flag.
 func TestEveryFlagOfAPlanSpeaksForItself(t *testing.T) {
 	cmd := &cobra.Command{}
 	(&Flags{}).Define(cmd)

@@ -11,11 +11,12 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// watchFlag is --watch, which takes how long canaries are watched, and what of them: 30m, path_error_m.
+// watchFlag is the value of --watch, which takes the canaries' soak time and the metrics to watch,
+// such as "30m,path_error_m".
 type watchFlag struct {
 	time    *string
 	metrics []string
-	timed   bool         // a time was among what it was told
+	timed   bool         // a soak time was given
 	warn    func(string) // reports a replaced time; may be nil
 }
 
@@ -28,7 +29,7 @@ func (w *watchFlag) Set(text string) error {
 		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
 			w.metrics = append(w.metrics, part)
 		} else if t := strings.TrimSpace(part); len(t) > 2 && unicode.IsLetter(rune(t[0])) && strings.ContainsAny(t, "-./") {
-			w.metrics = append(w.metrics, part) // no time either: what is wrong with the name is said later
+			w.metrics = append(w.metrics, part) // not a duration either; the invalid name is reported later
 		} else {
 			rest = append(rest, part)
 		}
@@ -43,8 +44,8 @@ func (w *watchFlag) Set(text string) error {
 	return nil
 }
 
-// sortWatch hands the metrics that --watch was told to --metrics. If it was told nothing else, its time
-// is still for a file or a preset to say.
+// moveWatchMetrics moves the metrics given with --watch to --metrics. If --watch had no soak time,
+// a plan file or a preset may still set it.
 func (k *Flags) sortWatch() {
 	f, w := k.Cmd.Flags(), &k.watched
 	if len(w.metrics) == 0 {
@@ -56,7 +57,7 @@ func (k *Flags) sortWatch() {
 	f.Lookup("metrics").Changed = true
 }
 
-// metrics reads what a plan watches.
+// metrics parses the list of metrics that a plan watches.
 func (r *reader) metrics(text string) (out []rollout.Watch) {
 	for _, part := range splitList(text) {
 		if strings.TrimSpace(part) == "" {

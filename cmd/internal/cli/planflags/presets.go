@@ -7,21 +7,22 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 )
 
-// benchDefaults are the defaults of a plan's flags with --bench. Each step of the field is there,
-// and none takes longer than it must: six robots are through in about three minutes.
+// benchDefaults are the flag defaults with --bench. The plan has the same stages as in production,
+// but each is as short as possible: six robots update in about three minutes.
 var benchDefaults = map[string]string{
 	"watch": "1m", "robot-hours": "0", "wave-watch": "10s", "final-watch": "10s",
 	"min-healthy": "10s", "healthy-deadline": "3m", "silence-deadline": "5m", "install-deadline": "10m",
 }
 
-// carefulDefaults are those with --careful: for robots that a bad release could hurt, or that are
-// hard to get at. Canaries live through a day's work, and a person says that they have.
+// carefulDefaults are the flag defaults with --careful, for robots that a bad release could damage
+// or that are hard to reach. Canaries soak for a working day, and the rollout then waits for
+// approval.
 var carefulDefaults = map[string]string{
 	"canary-min": "2", "watch": "12h", "robot-hours": "48", "hold-after": "canary",
 	"waves": "5%,10%,25%,50%,100%", "batch": "10%", "wave-watch": "4h", "final-watch": "72h", "expires": "30d",
 }
 
-// preset puts in the defaults of --bench or --careful where nothing else was typed.
+// preset applies the defaults of --bench or --careful to the flags that were not set.
 func (k *Flags) preset() error {
 	defaults := map[string]string{}
 	switch {

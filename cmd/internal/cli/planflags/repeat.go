@@ -27,8 +27,8 @@ var repeatRules = map[string]flagrules.Rule{
 	"together":   flagrules.Always(flagrules.Refuse),
 }
 
-// ApplyRepeatRules decides what happens if a flag of cmd is repeated. The flags in once must not
-// be.
+// ApplyRepeatRules defines what happens if a flag of cmd is repeated. Repeating a flag listed in
+// once is an error.
 func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 	rules := maps.Clone(repeatRules)
 	for _, name := range once {
@@ -44,7 +44,8 @@ func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 	flagrules.Apply(cmd.PersistentFlags(), rules, warn)
 }
 
-// repeatedCanary joins robot names. Two label selectors could mean "and" or "or".
+// repeatedCanary joins lists of robot names. It rejects two label selectors, which could mean
+// either "and" or "or".
 func repeatedCanary(earlier, later string) flagrules.Action {
 	switch {
 	case isShare(earlier):

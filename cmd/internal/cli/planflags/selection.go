@@ -14,7 +14,7 @@ import (
 type selectionFlags struct {
 	operator.Selection // complete after parse
 
-	Requires       *releasecmd.Requirements // of the robots' drivers
+	Requires       *releasecmd.Requirements // capabilities that the robots' drivers must have
 	only, together string
 	EmptyOnly      bool // --only was given without a value, as by an unset shell variable
 }

@@ -16,7 +16,7 @@ const (
 	whenWant = "charging, still and idle, or some of them, with commas between"
 )
 
-// transfer is what a plan asks of transfers: see rollout.Transfer.
+// transfer parses --max-rate and --only-when.
 func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 	if maxRate != "" && !strings.Contains(maxRate, "=") {
 		t.UpBytesPerSec = r.rate(maxRate, maxRate)
@@ -46,7 +46,8 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 	return t
 }
 
-// rate reads "200KiB/s", which is text or a part of it; "/s" may be left out.
+// rate parses part, a rate such as "200KiB/s" in which "/s" is optional. text is the whole flag
+// value, for errors.
 func (r *reader) rate(text, part string) int64 {
 	n, err := human.Rate(part)
 	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {

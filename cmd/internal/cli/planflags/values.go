@@ -17,17 +17,18 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// A reader reads flags and keeps the first complaint.
+// A reader parses flag values and keeps the first error.
 type reader struct {
 	err   error
-	lines map[string]string // by flag, without its dashes, the line of the file that says it
+	lines map[string]string // the position in the plan file, by flag name without dashes
 }
 
 func (r *reader) bad(flag, text, want string) {
 	r.complain(flag, fmt.Sprintf("%q: want %s", text, want))
 }
 
-// unclear says what is wrong with a value, which err is about, and what is wanted; "" is what err says.
+// failParse records err if it is a parse error from package human. want describes the expected
+// format; if it is empty, the description in err is used.
 func (r *reader) unclear(flag string, err error, want string) {
 	if e, ok := errors.AsType[*human.Error](err); ok {
 		r.complain(flag, fmt.Sprintf("%q %s: want %s", e.Text, e.Why, cmp.Or(want, e.Write)))
@@ -58,7 +59,7 @@ func (r *reader) seconds(flag, text string) uint32 {
 	return uint32(s)
 }
 
-// robotHours reads a number of hours, or a time.
+// robotHours parses a number of hours or a duration, and returns seconds.
 func (r *reader) robotHours(text string) uint32 {
 	if number := human.Trim(text); strings.Trim(number, "0123456789.,") == "" && number != "" {
 		text = number + "h"
@@ -66,7 +67,7 @@ func (r *reader) robotHours(text string) uint32 {
 	return r.seconds("--robot-hours", text)
 }
 
-// permille reads "5%" or "2.5 %".
+// permille parses a percentage such as "5%" or "2.5 %".
 func (r *reader) permille(flag, text string) uint16 {
 	v, err := human.Percentage(text)
 	if err != nil {
@@ -81,7 +82,7 @@ func (r *reader) permille(flag, text string) uint16 {
 	return uint16(tenths)
 }
 
-// waves reads shares with commas between, or with semicolons where the commas are in them.
+// waves parses percentages separated by commas, or by semicolons if they contain decimal commas.
 func (r *reader) waves(text string) (out []uint16) {
 	between := ","
 	if strings.Contains(text, ";") {
@@ -97,7 +98,7 @@ func (r *reader) waves(text string) (out []uint16) {
 	return out
 }
 
-// batch reads a share or a number.
+// batch parses a percentage or a number of robots.
 func (r *reader) batch(p *rollout.Plan, text string) {
 	if strings.Contains(human.Trim(text), "%") {
 		p.BatchPermille = r.permille("--batch", text)
@@ -163,7 +164,8 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s, "", false
 }
 
-// rising refuses shares of waves that are not rising to all, in the words of the flag.
+// checkWaves returns an error unless the waves increase strictly up to 100 % and their number is
+// within the limit. flag is the value of --waves, for errors.
 func rising(flag string, waves []uint16) error {
 	for i, w := range waves {
 		if w == 0 || (i > 0 && w <= waves[i-1]) {

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// However a value is typed, it is the same plan.
+// Different spellings of a value give the same plan.
 func TestPlansAsPeopleTypeThem(t *testing.T) {
 	plan := func(args ...string) *rollout.Plan {
 		p, err := parsePlan(t, args...)

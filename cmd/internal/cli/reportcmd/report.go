@@ -71,8 +71,8 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling rollout explain") })
 }
 
-// waitsFor refuses a report that nothing waits for, in names instead of digests. The
-// voters look for themselves.
+// checkAwaited rejects a result that no rollout waits for. The voters make the same check, but this
+// error shows release names instead of digests.
 func waitsFor(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
 	about := rep.Release.Short()
 	for _, l := range v.Trust.Releases() {

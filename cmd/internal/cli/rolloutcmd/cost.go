@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// sayCost says what is to be sent, how long that takes, and whether there is a quicker
-// way.
+// printCost prints the size and duration of the transfer, and suggests a USB stick if that would be
+// faster.
 func sayCost(c *cli.Env, x *operator.Cost, star string) {
 	if x.Robots == 0 {
 		c.Print("nothing is to be sent: the robots have it")

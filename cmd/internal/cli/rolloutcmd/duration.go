@@ -11,14 +11,15 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// workingDay is how long a robot works a day, where a plan counts only that.
+// workingDay is a robot's assumed working time per day, for plans that count only time in use.
 const workingDay = 8 * time.Hour
 
-// workingDays is in how many days robots work for so long.
+// workingDays converts working time to working days, rounded up.
 func workingDays(d time.Duration) int { return int((d + workingDay - 1) / workingDay) }
 
-// earliest says when a plan that takes so long can be done if it starts now: "26h46m of work at the
-// earliest: 4 working days of 8 hours". inUse says that only hours of work count.
+// formatEarliest describes the earliest completion of a plan that takes d and starts now, such as
+// "26h46m of work at the earliest: 4 working days of 8 hours". inUse means that only working time
+// counts.
 func earliest(d time.Duration, inUse bool, now time.Time) string {
 	switch {
 	case inUse && d <= workingDay:
@@ -36,7 +37,8 @@ func earliest(d time.Duration, inUse bool, now time.Time) string {
 	return fmt.Sprintf("%s at the earliest: %s", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
 }
 
-// butSending is what to add to a time that counts no transfer, if that alone takes longer.
+// transferCaveat returns a remark to append to the estimate d, which excludes the transfer, if the
+// transfer alone takes longer than d. Otherwise it returns "".
 func butSending(d time.Duration, x *operator.Cost) string {
 	sending, qualifier := x.Duration()
 	if sending <= d {
@@ -45,13 +47,13 @@ func butSending(d time.Duration, x *operator.Cost) string {
 	return fmt.Sprintf(", but the transfer takes %s %s", qualifier, cli.FormatEstimate(sending))
 }
 
-// endsBefore warns of a plan that counts only hours of work, and ends before its last robots could
-// have their turn; else it is empty.
+// expiryWarning returns a warning if a plan that counts only working time would expire before its
+// last robots can update. Otherwise it returns "".
 func endsBefore(plan *rollout.Plan, p *rollout.Preview) string {
 	if !plan.Choice.InUse {
 		return ""
 	}
-	var opens time.Duration // of the last stage in which robots switch
+	var opens time.Duration // when the last stage that updates robots opens
 	for _, s := range p.Stages {
 		if s.Stage != order.Soak {
 			opens = s.Opens

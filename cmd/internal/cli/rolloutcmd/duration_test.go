@@ -40,7 +40,7 @@ func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
 	require.Empty(t, butSending(0, &unknown))
 }
 
-// Where only hours of work count, a plan may end before its last robots can have their turn.
+// If only working time counts, a plan may expire before its last robots can update.
 func TestAPlanThatEndsTooSoonForWorkingDays(t *testing.T) {
 	plan := &rollout.Plan{Created: 1000, Expires: 1000 + 3*24*3600, Choice: rollout.Choice{InUse: true}}
 	p := func(opens time.Duration) *rollout.Preview {

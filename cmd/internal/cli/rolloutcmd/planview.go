@@ -29,13 +29,13 @@ type PlanResult struct {
 	Robots        int                     `json:"robots"`
 	Canaries      []string                `json:"canaries"`
 	NotApplicable []string                `json:"not_applicable"`
-	Apart         []string                `json:"apart"`    // that the plan leaves out
-	Together      []string                `json:"together"` // that switch at one moment
+	Apart         []string                `json:"apart"`    // robots that the plan excludes
+	Together      []string                `json:"together"` // robots that switch simultaneously
 	BatchSize     int                     `json:"batch_size"`
 	Stages        []stageView             `json:"stages"`
 	Seconds       int64                   `json:"earliest_seconds"`
-	WorkingDays   int                     `json:"earliest_working_days,omitempty"` // of 8 hours, where only hours of work count
-	Bytes         uint64                  `json:"bytes"`                           // of all robots' images together
+	WorkingDays   int                     `json:"earliest_working_days,omitempty"` // in days of 8 hours, if only working time counts
+	Bytes         uint64                  `json:"bytes"`                           // total size of all robots' images
 	Build         *releasecmd.BuildChange `json:"build,omitempty"`
 	Cost          operator.Cost           `json:"cost"`
 	Warnings      []string                `json:"warnings"`
@@ -75,7 +75,7 @@ func (p *Plan) view(v *operator.Operator) *PlanResult {
 	return out
 }
 
-// bytes is what all robots would install together, before any delta.
+// bytes returns the total size of the images that all robots would install, ignoring deltas.
 func (p *Plan) bytes(v *operator.Operator) uint64 {
 	var sum uint64
 	for _, m := range v.Roster.Robots() {
@@ -137,8 +137,8 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	sayCost(c, &p.Cost, star)
 }
 
-// atOnce says how many robots switch together at most: the plan may allow more than there are in a stage,
-// and those that vote go alone.
+// formatConcurrency describes the largest number of robots that switch at once. It can be lower
+// than the plan's batch size, because stages may be smaller and voters switch one at a time.
 func atOnce(p *rollout.Preview) string {
 	most := 0
 	for _, s := range p.Stages {
@@ -150,7 +150,8 @@ func atOnce(p *rollout.Preview) string {
 	return fmt.Sprintf("%d at once", most)
 }
 
-// deadlineWarning is about a robot whose last word is that it has armed: the shorter deadline says what it is taken for.
+// deadlineWarning returns a warning if the install deadline is shorter than the silence deadline. A
+// robot that goes silent after arming would then be deferred before it counts as failed.
 func deadlineWarning(p *rollout.Plan) string {
 	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
 		return ""
@@ -159,7 +160,7 @@ func deadlineWarning(p *rollout.Plan) string {
 		human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), human.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// metricsWords say what a plan watches.
+// formatMetrics describes the metrics that a plan watches.
 func metricsWords(p *rollout.Plan) string {
 	var all []string
 	for _, w := range p.Metrics {

@@ -99,7 +99,8 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	return awaitLeft(ctx, c, v.Client, back.Component, back.From)
 }
 
-// watchBack shows how robots go back, until none is left that does so by itself.
+// watchRollback shows the progress of a rollback until all robots that can roll back automatically
+// have done so.
 func watchBack(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
 	if c.JSON {
 		r, err = operator.Watch(ctx, cl, r.ID, nil, nil)
@@ -115,14 +116,14 @@ func watchBack(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutV
 	if len(r.Missing) > 0 {
 		return problem.Outcome{Code: api.Missing}
 	}
-	if r.Counts == nil { // another one is shown: only robots tell whether they are back
+	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
 		return awaitLeft(ctx, c, cl, r.Component, r.Release.Ref())
 	}
 	return nil
 }
 
-// awaitLeft returns when no robot runs a release any more, but those that cannot leave it by
-// themselves: they are named.
+// awaitRolledBack waits until all robots that can roll back automatically have stopped running a
+// release. It lists the robots that still run it.
 func awaitLeft(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
 	left, err := operator.AwaitRollback(ctx, cl, component, was)
 	if err != nil {

@@ -63,7 +63,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 	}
 }
 
-// whyWords is why a rollout has its status.
+// formatReason returns the reason for a rollout's status.
 func whyWords(r *node.RolloutView) string {
 	if r.Reason == "" && r.Status == order.Finished.String() {
 		return "every stage passed"
@@ -103,7 +103,8 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 	}
 }
 
-// releaseWords are a rollout's release and the one before it, which the history does not tell.
+// formatRelease names a rollout's release and, if known, the previous release. The history does not
+// record the previous release.
 func releaseWords(r *node.RolloutView) string {
 	text := r.Component + " " + r.Release.String()
 	if r.Counts == nil {
@@ -112,7 +113,7 @@ func releaseWords(r *node.RolloutView) string {
 	return text + ", before it " + r.From.String()
 }
 
-// detail asks for a rollout with its history.
+// fetchDetail fetches the rollout that args names, with its history.
 func detail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutDetail, error) {
 	id, err := cli.ParseRolloutID(args)
 	if err != nil {
@@ -200,12 +201,12 @@ func pauseOrResume(c *cli.Env, verb rollout.Verb, short string) *cobra.Command {
 	return cmd
 }
 
-// Pause holds a rollout and prints its state. An id of 0 is the only open rollout.
+// Pause holds a rollout and prints its state. An id of 0 selects the only open rollout.
 func Pause(ctx context.Context, c *cli.Env, id uint64, reason string) error {
 	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
 }
 
-// Resume continues a held rollout and prints its state. An id of 0 is the only open rollout.
+// Resume continues a held rollout and prints its state. An id of 0 selects the only open rollout.
 func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions) error {
 	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
 }

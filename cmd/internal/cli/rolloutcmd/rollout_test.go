@@ -37,7 +37,8 @@ func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
 	require.Equal(t, "canary failed", whyWords(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
 }
 
-// While another component's rollout is shown, robots themselves say when they have gone back.
+// While the status shows another component's rollout, the robots' own reports show when they have
+// rolled back.
 func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}

@@ -64,7 +64,7 @@ them. They get the release after its end. If a canary is skipped, another robot 
 	return cmd
 }
 
-// skip takes robots out of a rollout that is under way.
+// skip excludes robots from an open rollout.
 func skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
 	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
 		return problem.New(api.Refused, fmt.Sprintf("starling rollout resume %d goes on without those that had their time; to be able to skip: %s", r.ID, operator.UpgradeHint),

@@ -56,7 +56,7 @@ carries it through by itself, also when this laptop is gone.`,
 	return cmd
 }
 
-// NoteFrozen warns that no robot will take a release while updates are frozen.
+// NoteFrozen warns, if updates are frozen, that no robot will install the release yet.
 func NoteFrozen(c *cli.Env, v *operator.Operator) {
 	if v.Status.Halted {
 		c.Note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.Status.Halt)

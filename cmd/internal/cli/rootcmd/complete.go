@@ -14,13 +14,13 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// completeWithin is how long a shell waits for the agent's names.
+// completionTimeout is how long shell completion waits for the agent.
 const completeWithin = 2 * time.Second
 
-// A nameSource lists what may stand in a place of a command line.
+// A nameSource lists the completions for an argument or a flag.
 type nameSource func(context.Context, *api.Client) ([]string, error)
 
-// argumentNames go by the word in a command's Use, flagNames by a flag's name.
+// argumentNames is keyed by the placeholder in a command's Use line, and flagNames by flag name.
 var (
 	argumentNames = map[string]nameSource{
 		"NODE": cli.MemberNames, "ROBOT": cli.MemberNames, "RELEASE": releaseNames, "VERSION": releaseNames, "OLD": releaseNames, "NEW": releaseNames,
@@ -29,7 +29,8 @@ var (
 	flagNames = map[string]nameSource{"component": componentNames, "to": releaseNames, "fallback": releaseNames, "needs": releaseNames, "only": cli.MemberNames}
 )
 
-// completeNames lets shells complete what the agent knows.
+// completeNames registers shell completion for the arguments and flags of cmd, with names from the
+// agent.
 func completeNames(c *cli.Env, cmd *cobra.Command) {
 	if places := strings.Fields(cmd.Use)[1:]; len(places) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
@@ -44,13 +45,14 @@ func completeNames(c *cli.Env, cmd *cobra.Command) {
 	for name, source := range flagNames {
 		if cmd.Flags().Lookup(name) != nil {
 			if err := cmd.RegisterFlagCompletionFunc(name, complete(c, source)); err != nil {
-				panic(err) // it is there, and has none yet
+				panic(err) // unreachable: the flag exists and has no completion yet
 			}
 		}
 	}
 }
 
-// complete offers names, the last of a list too. Where there are none the shell offers files.
+// complete returns a function that completes a name, or the last item of a comma-separated list. If
+// no name matches, the shell offers files.
 func complete(c *cli.Env, source nameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, begun string) (out []string, _ cobra.ShellCompDirective) {
 		cl, err := c.Client()

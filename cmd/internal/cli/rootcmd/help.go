@@ -23,14 +23,14 @@ func WriteExitCodes(w io.Writer) {
 	fmt.Fprintf(w, "\nMore may be added; an unknown one is a failure.\n")
 }
 
-// exitCodesCommand is a topic of help, and no command.
+// exitCodesCommand returns the help topic "exit-codes", which is not runnable.
 func exitCodesCommand() *cobra.Command {
 	var table strings.Builder
 	WriteExitCodes(&table)
 	return &cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: "Every command ends with one of these:\n\n" + table.String()}
 }
 
-// helpCommand is "starling help TOPIC".
+// helpCommand returns "starling help".
 func helpCommand(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",

@@ -59,7 +59,7 @@ func manPage(cmd *cobra.Command, date string) string {
 
 type roff struct{ strings.Builder }
 
-// roffLine is the longest line of running text that mandoc likes.
+// roffLine is the maximum length of a text line, to avoid style warnings from mandoc.
 const roffLine = 76
 
 func roffText(text string) string {

@@ -74,7 +74,7 @@ The way in:
 // onceFlags may be given only once: a user who repeats one of them expects both values to count.
 var onceFlags = []string{"adopt", "check", "group", "model", "replaces", "role", "settings", "site"}
 
-// eachCommand visits cmd and all below it that help shows.
+// eachCommand calls visit for cmd and for all its subcommands that appear in help.
 func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	visit(cmd)
 	for _, sub := range cmd.Commands() {

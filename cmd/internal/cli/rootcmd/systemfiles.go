@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// systemFilesCommand is for whoever makes packages.
+// systemFilesCommand returns the hidden command "starling system-files", which is used to build
+// packages.
 func systemFilesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "system-files ROOT DATE",

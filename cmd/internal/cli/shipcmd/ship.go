@@ -76,7 +76,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		if err != nil {
 			return err
 		}
-		// What would stop it later is found before anything is signed.
+		// Detect invalid input before anything is signed.
 		if spec, err = o.Spec(args); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if err != nil {
 		return err
 	}
-	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // a build may take long
+	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // check before the build, which may be slow
 		return err
 	}
 	o.Carry = func(s *bundle.Spec) (func(), error) { return releasecmd.CarryOver(ctx, c, h, v, s) }
@@ -154,8 +154,8 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	return watchcmd.OutcomeOf(r)
 }
 
-// awaitTurn returns when a rollout of what o names could begin, with the date to sign it with
-// and what mayShip returns.
+// awaitReady waits until a rollout of the release that o describes could start. It returns the
+// result of checkCanShip and the timestamp to sign with.
 func awaitTurn(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
 	if before, err = mayShip(ctx, v, o, replace); err != nil {
 		return before, now, err
@@ -175,8 +175,9 @@ func awaitTurn(ctx context.Context, c *cli.Env, v *operator.Operator, o *release
 	return before, now, err
 }
 
-// mayShip finds what would refuse the rollout after everything was signed. It returns the
-// release if an earlier ship has signed it and was ended before its rollout; else zero.
+// checkCanShip detects problems that would otherwise reject the rollout only after signing. If an
+// earlier ship command signed the release but was interrupted before the rollout, it returns that
+// release. Otherwise it returns the zero value.
 func mayShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
 	if err := v.CheckCanStart(o.Component, replace); err != nil {
 		return before, err
@@ -209,7 +210,7 @@ func mayShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags
 	return l.Ref, nil
 }
 
-// shipFirst makes the release what robots run first.
+// shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
 func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags) error {
 	if err := c.Confirm(fmt.Sprintf("Sign %s %s as what this swarm starts with?", o.Component, o.Version)); err != nil {
 		return err
@@ -262,13 +263,13 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 	return nil
 }
 
-// startTime is how long ship waits for the first generation: the operator's node starts it
-// half a minute after enough robots are there.
+// bootstrapTimeout is how long ship waits for the swarm to bootstrap. The operator's node
+// bootstraps it 30 seconds after enough robots have joined.
 const startTime = 2 * time.Minute
 
-// awaitStart returns when the swarm has started, if robots run the programs that they had
-// before Starling. What a swarm starts with all robots install at once; there a release must
-// come to a canary first. s is the status now, all are those from here on.
+// awaitBootstrap waits for the swarm to bootstrap if any robot runs an adopted program. All robots
+// install a swarm's initial release at once, but a release that replaces adopted programs must go
+// to a canary first. s is the current status, and all yields the following ones.
 func awaitStart(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
 	if s.Order != nil || s.Adopted == 0 {
 		return nil

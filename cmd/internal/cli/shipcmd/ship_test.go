@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Adopted programs are not replaced on all robots at once, as is what a swarm starts with.
+// Ship waits for the bootstrap, because an initial release would replace adopted programs on all
+// robots at once.
 func TestAdoptedProgramsWaitForTheStart(t *testing.T) {
 	started := &node.Status{Order: &node.OrderView{}}
 	waiting := &node.Status{Adopted: 2, Quorum: node.Quorum{Text: "3 have joined"}}
