@@ -13,7 +13,7 @@ import (
 
 // agentReturning starts a fake agent that responds to each request with the JSON of answer's
 // result. It returns the socket's path.
-func agentThat(t *testing.T, answer func(*http.Request) any) string {
+func agentReturning(t *testing.T, answer func(*http.Request) any) string {
 	return agentServing(t, func(w http.ResponseWriter, r *http.Request) {
 		require.NoError(t, json.NewEncoder(w).Encode(answer(r)))
 	})

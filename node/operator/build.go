@@ -113,7 +113,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 				out.Bytes += int64(e.Bytes)
 			}
 		}
-		unheeded, err := unsettled(found, v)
+		unheeded, err := inspectSettings(found, v)
 		if err != nil {
 			return nil, err
 		}
@@ -132,9 +132,9 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			}
 			continue
 		}
-		odd, system := command(found, v, all)
+		odd, system := inspectCommand(found, v, all)
 		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
-		v.Run = inWorkspace(found, v.Run)
+		v.Run = wrapForColcon(found, v.Run)
 	}
 	return out, nil
 }

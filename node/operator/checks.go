@@ -97,7 +97,7 @@ func checkFallback(active, to *manifest.Release) error {
 }
 
 // checkTransferLevel rejects transfer limits if the swarm's feature level does not support them.
-func transferFits(v *Operator, p *rollout.Plan) error {
+func checkTransferLevel(v *Operator, p *rollout.Plan) error {
 	if o := v.Status.Order; !p.Transfer.IsZero() && o != nil && o.Level < rollout.TransferLevel {
 		return problem(api.Refused, "update all machines, and starling status says for whom the level waits; until then plan without --max-rate and --only-when, or set transfer in each robot's configuration",
 			"limits for transfers need feature level %d, swarm %s is at %d: some of its machines may run an older starling", rollout.TransferLevel, v.Status.Swarm, o.Level)
@@ -109,11 +109,11 @@ func transferFits(v *Operator, p *rollout.Plan) error {
 // selection, or for a plan that watches metrics. [Operator.Plan] makes the same check; call
 // CheckLevel to fail early, before a long build.
 func (v *Operator) CheckLevel(s Selection, watchesMetrics bool) error {
-	return cmp.Or(s.checkLevel(v.Status), metricsReadBy(watchesMetrics, v.Status))
+	return cmp.Or(s.checkLevel(v.Status), checkMetricsLevel(watchesMetrics, v.Status))
 }
 
 // checkMetricsLevel rejects a plan that watches metrics if some members may be too old to read it.
-func metricsReadBy(watches bool, s *node.Status) error {
+func checkMetricsLevel(watches bool, s *node.Status) error {
 	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
 		return nil
 	}
@@ -128,13 +128,13 @@ func isAgent(rel *manifest.Release) bool {
 // withAgentReports adds placeholder reports for the agent component, which robots do not report
 // before its first rollout. A robot that responded to the disk space query for the release has the
 // component, and an offline robot may have it.
-func (p *Draft) withAgents(all *node.Nodes) *node.Nodes {
+func (p *Draft) withAgentReports(all *node.Nodes) *node.Nodes {
 	if !isAgent(p.Release) {
 		return all
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		if n.State != gossip.Alive.String() || slices.ContainsFunc(p.room.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
+		if n.State != gossip.Alive.String() || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: manifest.AgentComponent})
 		}
 	}
@@ -143,11 +143,11 @@ func (p *Draft) withAgents(all *node.Nodes) *node.Nodes {
 
 // checkAgentComponent rejects a release that uses the component name "agent" for other software, in
 // a swarm where that component is Starling itself.
-func (p *Draft) mistakenAgent(ctx context.Context, v *Operator, all *node.Nodes) error {
+func (p *Draft) checkAgentComponent(ctx context.Context, v *Operator, all *node.Nodes) error {
 	if p.Release.Component != manifest.AgentComponent || isAgent(p.Release) {
 		return nil
 	}
-	theirs := len(p.room.Robots) == 0 || slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+	theirs := len(p.diskSpace.Robots) == 0 || slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
 		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
 			return r.Component == manifest.AgentComponent && r.Running.Ref().Digest != robot.Packaged.Digest
 		})

@@ -125,7 +125,7 @@ func lowerRate(a, b int64) int64 {
 // costOf estimates the network traffic of the rollout. If the agent does not have the manifests of
 // a robot's current release, the robot is assumed to download the whole image.
 func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
-	missing, whole, err := p.missing(ctx, v)
+	missing, whole, err := p.missingBytes(ctx, v)
 	if err != nil {
 		return Cost{}, err
 	}
@@ -135,7 +135,7 @@ func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost,
 		if w == nil || p.Preview.Apart.Has(int(m.Index)) {
 			continue
 		}
-		switch runs := running(all, m.Index, p.Plan.Component, p.Plan.From.Digest); {
+		switch runs := runningRelease(all, m.Index, p.Plan.Component, p.Plan.From.Digest); {
 		case runs == p.Plan.Release.Digest:
 		case runs == p.Plan.From.Digest && !runs.IsZero():
 			lacks = append(lacks, missing[w.Name])
@@ -151,7 +151,7 @@ func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost,
 // missingBytes returns, for each variant, the bytes that a robot on the previous release must
 // download. whole is true if that release's manifests are unavailable, so that full image sizes are
 // returned.
-func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
+func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
 	bytes = map[string]int64{}
 	for _, w := range p.Release.Variants {
 		bytes[w.Name] = int64(w.Bytes)
@@ -189,7 +189,7 @@ func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int6
 
 // runningRelease returns the release of a component that a robot last reported as running, or
 // active if there is no such report.
-func running(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
+func runningRelease(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
 	for _, w := range all.Nodes {
 		if w.Index != i {
 			continue

@@ -68,22 +68,22 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 
 // An unmetNeed is a dependency of a release, with the robots that do not currently satisfy it. The
 // release's own component is treated as a dependency too, satisfied by any counter.
-type shortage struct {
-	need    manifest.Need
-	old     []string // robots that run an older release, as the swarm does
-	behind  []string // robots that run an older release, but will catch up with the swarm
-	without []string // robots that do not have the component
-	agent   bool     // the release updates Starling itself
-	line    string   // the component's entry in robot.yaml, if it needs more than a name
+type unmetNeed struct {
+	need       manifest.Need
+	old        []string // robots that run an older release, as the swarm does
+	behind     []string // robots that run an older release, but will catch up with the swarm
+	without    []string // robots that do not have the component
+	agent      bool     // the release updates Starling itself
+	configHint string   // the component's entry in robot.yaml, if it needs more than a name
 }
 
 // unmetNeeds returns the dependencies of rel that some robots do not satisfy. lack is the set of
 // those robots. stuck is the subset that needs another rollout or manual intervention.
-func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []shortage, lack, stuck member.Set) {
+func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
-		s := shortage{need: n, agent: isAgent(rel)}
+		s := unmetNeed{need: n, agent: isAgent(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
-			s.line = ": " + n.Component + ": {driver: data}"
+			s.configHint = ": " + n.Component + ": {driver: data}"
 		}
 		r := v.Swarm().OpenRollout(n.Component)
 		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the needed release is active or is being rolled out
@@ -119,7 +119,7 @@ func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []short
 }
 
 // restrictToRobots removes all other robots from lacks, and drops the entries that become empty.
-func among(lacks []shortage, robots []string) (out []shortage) {
+func restrictToRobots(lacks []unmetNeed, robots []string) (out []unmetNeed) {
 	other := func(id string) bool { return !slices.Contains(robots, id) }
 	for _, s := range lacks {
 		s.old, s.behind, s.without = slices.DeleteFunc(s.old, other), slices.DeleteFunc(s.behind, other), slices.DeleteFunc(s.without, other)
@@ -131,13 +131,13 @@ func among(lacks []shortage, robots []string) (out []shortage) {
 }
 
 // warnings returns messages that name the robots that cannot update, and the remedy.
-func (s *shortage) warnings(v *Operator, rel *manifest.Release) (out []string) {
+func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) {
 	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
 	if s.need.Component == rel.Component {
-		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.first(v))}
+		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.remedy(v))}
 	}
 	if len(s.old) > 0 {
-		out = append(out, fmt.Sprintf("%s %s needs %s, and will wait on %s; %s", rel.Component, rel.Version, what, who(s.old), s.first(v)))
+		out = append(out, fmt.Sprintf("%s %s needs %s, and will wait on %s; %s", rel.Component, rel.Version, what, who(s.old), s.remedy(v)))
 	}
 	if len(s.behind) > 0 {
 		out = append(out, fmt.Sprintf("%s %s needs %s, and will wait on %s until they have caught up with the swarm", rel.Component, rel.Version, what, who(s.behind)))
@@ -149,12 +149,12 @@ func (s *shortage) warnings(v *Operator, rel *manifest.Release) (out []string) {
 }
 
 // remedy returns a hint on how to satisfy the dependency.
-func (s *shortage) first(v *Operator) string {
+func (s *unmetNeed) remedy(v *Operator) string {
 	if s.need.Counter == 0 && s.agent {
 		return "install the package there once, and have systemd run it: sudo starling join FILE --service"
 	}
 	if s.need.Counter == 0 {
-		return "add it to components in their robot.yaml" + s.line
+		return "add it to components in their robot.yaml" + s.configHint
 	}
 	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)
@@ -165,8 +165,8 @@ func (s *shortage) first(v *Operator) string {
 // checkNeedsDelivered rejects a plan while another rollout is still delivering a dependency to some
 // of its robots. The stages would complete without those robots, which would then update
 // unmonitored.
-func needsHere(v *Operator, p *Draft) error {
-	for _, s := range p.lacks {
+func checkNeedsDelivered(v *Operator, p *Draft) error {
+	for _, s := range p.unmet {
 		r := v.Swarm().OpenRollout(s.need.Component)
 		if r == nil || len(s.behind) == 0 || v.Swarm().Active(s.need.Component).Counter >= s.need.Counter {
 			continue
@@ -179,7 +179,7 @@ func needsHere(v *Operator, p *Draft) error {
 
 // checkNeedsSatisfiable rejects a plan if all its robots lack a dependency that they will not
 // receive automatically.
-func needsFit(v *Operator, p *Draft) error {
+func checkNeedsSatisfiable(v *Operator, p *Draft) error {
 	robots := 0
 	for _, s := range p.Preview.Stages {
 		for _, i := range s.Robots.All() {
@@ -189,11 +189,11 @@ func needsFit(v *Operator, p *Draft) error {
 			robots++
 		}
 	}
-	if robots == 0 || len(p.lacks) == 0 {
+	if robots == 0 || len(p.unmet) == 0 {
 		return nil
 	}
 	var why []string
-	for _, s := range p.lacks {
+	for _, s := range p.unmet {
 		who := strings.Join(human.Shorten(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8), " ")
 		if s.need.Component == p.Release.Component {
 			why = append(why, fmt.Sprintf("there is no component %s on %s", s.need.Component, who))
@@ -201,5 +201,5 @@ func needsFit(v *Operator, p *Draft) error {
 		}
 		why = append(why, fmt.Sprintf("it needs %s, which %s lack", DescribeNeed(v.Trust, s.need), who))
 	}
-	return problem(api.Refused, p.lacks[0].first(v), "no robot could switch to %s %s now: %s", p.Release.Component, p.Release.Version, strings.Join(why, ", and "))
+	return problem(api.Refused, p.unmet[0].remedy(v), "no robot could switch to %s %s now: %s", p.Release.Component, p.Release.Version, strings.Join(why, ", and "))
 }

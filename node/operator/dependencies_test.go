@@ -30,9 +30,9 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 		}
 	}
 	said := func() []string {
-		p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
 		divide(t, v, p, all)
-		require.NoError(t, needsFit(v, p))
+		require.NoError(t, checkNeedsSatisfiable(v, p))
 		for _, i := range []int{4, 5, 6} {
 			require.False(t, p.Preview.Canaries.Has(i), "a canary that waits would keep everybody waiting")
 		}
@@ -49,7 +49,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	// switch.
 	v.Status.Components, v.Status.Beside = nil, []node.RolloutView{{ID: 7, Component: "models", Release: node.ReleaseName{Counter: 21}}}
 	said()
-	err := needsHere(v, p)
+	err := checkNeedsDelivered(v, p)
 	require.ErrorContains(t, err, "app 1.1 needs models with counter 21, which rollout 7 still brings to r05 r06")
 	require.Equal(t, "starling rollout wait 7, and then this again; or begin with robots that have it: --only", api.ProblemOf(err).Next)
 	v.Status.Beside = nil
@@ -59,8 +59,8 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	for i := range all.Nodes {
 		all.Nodes[i].Reports = nil
 	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
-	err = needsFit(v, p)
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+	err = checkNeedsSatisfiable(v, p)
 	require.ErrorContains(t, err, "no robot could switch to app 1.1 now: it needs models with counter 21, which r01 r02 r03")
 	require.Equal(t, "ship models first: starling ship PATH --component models --version V", api.ProblemOf(err).Next)
 }
@@ -77,20 +77,20 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 		}
 		all.Nodes[i].Reports = []node.ReportView{{Component: has}} // nothing is installed yet
 	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
 	divide(t, v, p, all)
-	require.NoError(t, needsFit(v, p))
+	require.NoError(t, checkNeedsSatisfiable(v, p))
 	require.False(t, p.Preview.Canaries.Has(5) || p.Preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
 	require.Contains(t, p.Warnings(v), "no component app on r06 r07: their batches wait for them in vain; leave them out (--only, or variants), or add it to components in their robot.yaml")
-	p.lacks = among(p.lacks, []string{"r01", "r07"})
-	require.Equal(t, []string{"r07"}, p.lacks[0].without, "the others do not take part")
-	require.Empty(t, among(p.lacks, []string{"r01"}))
+	p.unmet = restrictToRobots(p.unmet, []string{"r01", "r07"})
+	require.Equal(t, []string{"r07"}, p.unmet[0].without, "the others do not take part")
+	require.Empty(t, restrictToRobots(p.unmet, []string{"r01"}))
 
 	for i := range all.Nodes {
 		all.Nodes[i].Reports[0].Component = "maps"
 	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
-	require.ErrorContains(t, needsFit(v, p), "no robot could switch to app 1.1 now: there is no component app on r01 r02 r03")
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+	require.ErrorContains(t, checkNeedsSatisfiable(v, p), "no robot could switch to app 1.1 now: there is no component app on r01 r02 r03")
 }
 
 // Older versions of Starling cannot read a release with dependencies.

@@ -13,35 +13,35 @@ import (
 
 // queryDiskSpace queries whether the robots have enough disk space for the release. It sends the
 // query only once per draft.
-func (p *Draft) askRoom(ctx context.Context, v *Operator) error {
-	if p.room.Schema == "" {
+func (p *Draft) queryDiskSpace(ctx context.Context, v *Operator) error {
+	if p.diskSpace.Schema == "" {
 		room, err := v.Client.Room(ctx, p.Release)
 		if err != nil {
 			return err
 		}
-		p.room = *room
+		p.diskSpace = *room
 	}
 	return nil
 }
 
 // markFullDisks marks robots without enough disk space as unready, so that they update last.
-func (p *Draft) fullGoLate(v *Operator) {
-	for _, r := range p.room.Robots {
+func (p *Draft) markFullDisks(v *Operator) {
+	for _, r := range p.diskSpace.Robots {
 		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
-			p.lack = p.lack.With(int(m.Index))
+			p.unready = p.unready.With(int(m.Index))
 		}
 	}
 }
 
 // diskSpaceWarning returns a warning that names the plan's robots without enough disk space, and
 // the remedy. It returns "" if there are none.
-func (p *Draft) roomWarning(v *Operator) string {
+func (p *Draft) diskSpaceWarning(v *Operator) string {
 	var full []string
 	var lack int64
 	reserved := false // a robot would have enough space without its configured reserve
 	awaited := false  // other robots must switch at the same time as an affected robot
-	for _, r := range p.room.Robots {
-		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.takes(int(m.Index)) {
+	for _, r := range p.diskSpace.Robots {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.includes(int(m.Index)) {
 			full = append(full, string(r.ID))
 			lack, reserved = max(lack, r.LackBytes), reserved || r.LackBytes < r.ReserveBytes
 			awaited = awaited || p.Plan.Choice.Together.Has(int(m.Index))
@@ -70,6 +70,6 @@ func (p *Draft) roomWarning(v *Operator) string {
 }
 
 // includes reports whether the robot with index i takes part in the plan.
-func (p *Draft) takes(i int) bool {
+func (p *Draft) includes(i int) bool {
 	return slices.ContainsFunc(p.Preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
 }

@@ -16,10 +16,10 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 	v := &Operator{Roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: "r01", Index: 1}, {ID: "r02", Index: 2}, {ID: "r03", Index: 3}}}}
 	const mib = 1 << 20
 	draft := func(lacks ...int64) *Draft {
-		p := &Draft{Plan: &rollout.Plan{InstallDeadlineSeconds: 24 * 3600}, Release: &manifest.Release{Version: "1.5.0"}, room: node.Room{Schema: node.RoomSchema}}
+		p := &Draft{Plan: &rollout.Plan{InstallDeadlineSeconds: 24 * 3600}, Release: &manifest.Release{Version: "1.5.0"}, diskSpace: node.Room{Schema: node.RoomSchema}}
 		p.Preview = &rollout.Preview{Robots: 2, Stages: []rollout.StagePreview{{Robots: member.Set(nil).With(1)}, {Robots: member.Set(nil).With(2)}}}
 		for i, lack := range lacks { // the last response is from a robot that is not in the roster
-			p.room.Robots = append(p.room.Robots, node.RobotRoom{ID: member.ID([]string{"r01", "r02", "r03", "gone"}[i]), LackBytes: lack, ReserveBytes: 64 * mib})
+			p.diskSpace.Robots = append(p.diskSpace.Robots, node.RobotRoom{ID: member.ID([]string{"r01", "r02", "r03", "gone"}[i]), LackBytes: lack, ReserveBytes: 64 * mib})
 		}
 		return p
 	}
@@ -37,14 +37,14 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := draft(tt.lacks...)
-			require.NoError(t, p.askRoom(t.Context(), v))
-			p.fullGoLate(v)
-			require.Equal(t, tt.late, p.lack.All())
-			require.Equal(t, tt.want, p.roomWarning(v))
+			require.NoError(t, p.queryDiskSpace(t.Context(), v))
+			p.markFullDisks(v)
+			require.Equal(t, tt.late, p.unready.All())
+			require.Equal(t, tt.want, p.diskSpaceWarning(v))
 		})
 	}
 
 	p := draft(310 * mib)
 	p.Plan.Choice.Together = member.Set(nil).With(1).With(2)
-	require.Contains(t, p.roomWarning(v), "; until then those that switch together wait, up to 24h (--install-deadline)")
+	require.Contains(t, p.diskSpaceWarning(v), "; until then those that switch together wait, up to 24h (--install-deadline)")
 }

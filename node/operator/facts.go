@@ -17,13 +17,13 @@ import (
 
 // maxFactWarnings is the maximum number of separate warnings about robots that differ from the
 // canaries. Further robots are summarized in one warning.
-const maxUnlike = 3
+const maxFactWarnings = 3
 
 // queryRobots queries disk space and system facts concurrently, so that unreachable robots cause
 // only one timeout.
-func (p *Draft) askRobots(ctx context.Context, v *Operator) error {
+func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
-	g.Go(func() error { return p.askRoom(ctx, v) })
+	g.Go(func() error { return p.queryDiskSpace(ctx, v) })
 	if p.facts == nil {
 		g.Go(func() (err error) {
 			p.facts, err = v.Client.Facts(ctx)
@@ -44,12 +44,12 @@ func (p *Draft) factWarnings(v *Operator) []string {
 	if p.facts == nil {
 		return nil
 	}
-	return unlikeByFacts(p.facts, v.Roster.Names(p.Preview.Canaries), later)
+	return factMismatchWarnings(p.facts, v.Roster.Names(p.Preview.Canaries), later)
 }
 
 // factMismatchWarnings compares each robot in others with the most similar canary, and returns one
 // warning per distinct set of differences. Robots that have not reported their facts are ignored.
-func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) {
+func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []string) {
 	of := func(name string) map[string]string { return facts.Robots[member.ID(name)] }
 	silent := slices.DeleteFunc(slices.Clone(canaries), func(name string) bool { return of(name) != nil })
 	canaries = slices.DeleteFunc(slices.Sorted(slices.Values(canaries)), func(name string) bool { return of(name) == nil })
@@ -58,7 +58,7 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 	for _, name := range slices.Sorted(slices.Values(others)) {
 		var least []string
 		for i, canary := range canaries {
-			if d := differences(of(name), of(canary), canary); i == 0 || len(d) < len(least) {
+			if d := factDifferences(of(name), of(canary), canary); i == 0 || len(d) < len(least) {
 				least = d
 			}
 		}
@@ -78,7 +78,7 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 		if len(robots[way]) == 1 {
 			verb, which = "resembles", "it"
 		}
-		if i < maxUnlike {
+		if i < maxFactWarnings {
 			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", strings.Join(human.Shorten(robots[way], 8), " "), verb, heard, way, which))
 		} else {
 			rest = append(rest, robots[way]...)
@@ -92,7 +92,7 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 
 // factDifferences describes the facts that both a robot and the canary called name report, but with
 // different values.
-func differences(robot, canary map[string]string, name string) (out []string) {
+func factDifferences(robot, canary map[string]string, name string) (out []string) {
 	for _, fact := range slices.Sorted(maps.Keys(robot)) {
 		if theirs, known := canary[fact]; known && theirs != robot[fact] {
 			out = append(out, fmt.Sprintf("%s %q, and on %s %q", fact, robot[fact], name, theirs))

@@ -16,13 +16,13 @@ import (
 // inspectCommand checks the command that robots will run. If the variant has no command, it looks
 // for a file named "run" in the image and records it in v. It returns warnings about the image and
 // about dependencies on the robot's system. The latter are complete only if all is true.
-func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
+func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
 	if e := found.File("run"); len(v.Run) == 0 && e != nil && e.Kind == manifest.File {
 		v.Run = []string{"run"}
 	}
 	if len(v.Run) == 0 {
 		w := bundle.Warning{Name: "variant " + v.Name, What: "names no command to run, so robots must know it from their configuration: run, unit, or driver: data for files without a program", Advice: "--run COMMAND names one"}
-		if at := named(found, "run"); strings.Count(at, "/") == 1 {
+		if at := findByBaseName(found, "run"); strings.Count(at, "/") == 1 {
 			w.What, w.Advice = "names no command to run, and the file run lies in a folder", "--run "+human.ShellQuote(at)
 		}
 		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
@@ -38,14 +38,14 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 	case filepath.IsAbs(run):
 	case strings.Contains(run, "/") || found.File(run) != nil:
 		if odd = found.Runs(run, platform); len(odd) == 0 {
-			odd, system = fromSystem(found, run, platform, all)
+			odd, system = systemDependencies(found, run, platform, all)
 		}
 	default: // the command is looked up in the robot's PATH
 		if _, err := exec.LookPath(run); err == nil || !all {
 			break
 		}
 		w := bundle.Warning{Name: run, What: "is to be run, and is neither in the image nor a command of this machine", Advice: "see that all robots have it"}
-		if at := named(found, run); at != "" {
+		if at := findByBaseName(found, run); at != "" {
 			w.What, w.Advice, w.Fails = "is to be run, and lies elsewhere in the image", "--run "+human.ShellQuote(at), true
 		}
 		system = append(system, w)
@@ -55,7 +55,7 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 
 // findByBaseName returns the path of the least deeply nested file with this name, or "" if the
 // image has none.
-func named(found *bundle.Found, name string) (at string) {
+func findByBaseName(found *bundle.Found, name string) (at string) {
 	for i := range found.Entries {
 		e := &found.Entries[i]
 		if e.Kind == manifest.File && path.Base(e.Path) == name && (at == "" || strings.Count(e.Path, "/") < strings.Count(at, "/")) {
@@ -71,7 +71,7 @@ const colconMark = ".colcon_install_layout"
 // wrapForColcon wraps run in a shell that first sources setup.sh, if the image is a colcon
 // workspace. It overrides the prefix, because setup.sh contains the build path, which differs from
 // the path on robots.
-func inWorkspace(found *bundle.Found, run []string) []string {
+func wrapForColcon(found *bundle.Found, run []string) []string {
 	has := func(name string) bool {
 		e := found.File(name)
 		return e != nil && e.Kind == manifest.File

@@ -16,13 +16,13 @@ import (
 )
 
 // hostLibraries lists the shared libraries that are installed on this machine.
-type machineFiles struct {
+type hostLibraries struct {
 	libraries map[string]string // paths by name; nil if unknown
 }
 
 // loadHostLibraries reads the dynamic loader's cache and the directories in LD_LIBRARY_PATH.
-func systemHere() machineFiles {
-	m := machineFiles{}
+func loadHostLibraries() hostLibraries {
+	m := hostLibraries{}
 	ldconfig := "/sbin/ldconfig" // /sbin is not in most users' PATH
 	if found, err := exec.LookPath("ldconfig"); err == nil {
 		ldconfig = found
@@ -51,13 +51,13 @@ func systemHere() machineFiles {
 }
 
 // lacks reports whether the library is known to be missing on this machine.
-func (m machineFiles) lacks(library string) bool {
+func (m hostLibraries) lacks(library string) bool {
 	return m.libraries != nil && m.libraries[library] == ""
 }
 
 // packages returns the Debian packages that provide the libraries on this machine, as far as dpkg
 // knows them.
-func (m machineFiles) packages(libraries []string) []string {
+func (m hostLibraries) packages(libraries []string) []string {
 	args := []string{"-S"}
 	for _, name := range libraries {
 		if m.libraries[name] != "" {
@@ -84,7 +84,7 @@ var usualInterpreters = []string{"sh", "bash", "dash", "env", "perl", "python3"}
 // systemDependencies checks what a command and the image's other programs require from the robot's
 // system. fails lists problems that will prevent the command from running. needs lists what robots
 // must provide, and is complete only if all is true.
-func fromSystem(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
+func systemDependencies(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
 	program := found.Program(command)
 	here := runtime.GOOS + "/" + runtime.GOARCH
 	if program.Platform != "" && program.Platform != here && platform == "" {
@@ -105,9 +105,9 @@ func fromSystem(found *bundle.Found, command, platform string, all bool) (fails,
 	if len(own)+len(others) == 0 {
 		return fails, needs
 	}
-	machine := systemHere()
+	machine := loadHostLibraries()
 	if program.Platform != "" && !program.RunsOn(here) {
-		machine = machineFiles{} // this machine's libraries are for another platform
+		machine = hostLibraries{} // this machine's libraries are for another platform
 	}
 	var names []string
 	by := ""

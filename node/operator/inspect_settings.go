@@ -16,7 +16,7 @@ import (
 var SettingsFiles = []string{"starling-release.yaml", "starling-release.yml"}
 
 // inspectSettings returns warnings about settings of a variant that will not work as intended.
-func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning, err error) {
+func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning, err error) {
 	if v.Settings == nil {
 		for _, name := range SettingsFiles {
 			if found.File(name) != nil && bundle.IsArchive(v.Path) {

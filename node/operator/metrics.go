@@ -14,27 +14,27 @@ import (
 
 // knownMetrics holds the robots that responded to a metrics query, and the names of all their
 // metrics.
-type measuredBy struct{ robots, names []string }
+type knownMetrics struct{ robots, names []string }
 
 // lacks returns the plan's metrics that none of the robots has.
-func (m *measuredBy) lacks(p *rollout.Plan) []rollout.Watch {
+func (m *knownMetrics) lacks(p *rollout.Plan) []rollout.Watch {
 	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
 }
 
 // These limit the total duration of the metrics queries and the number of responding robots.
-const measuredWithin, mostMeasured = 3 * time.Second, 8
+const metricsQueryTimeout, maxMetricsQueries = 3 * time.Second, 8
 
 // queryMetrics queries robots until every metric of the plan has been found. It is not an error if
 // no robot responds; the draft then has no warnings about metrics.
-func (p *Draft) askMeasured(ctx context.Context, v *Operator) {
+func (p *Draft) queryMetrics(ctx context.Context, v *Operator) {
 	if p.measured != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, measuredWithin)
+	ctx, cancel := context.WithTimeout(ctx, metricsQueryTimeout)
 	defer cancel()
-	m := &measuredBy{}
-	for _, name := range v.Roster.Names(taking(p.Preview)) {
-		if len(m.lacks(p.Plan)) == 0 || len(m.robots) == mostMeasured || ctx.Err() != nil {
+	m := &knownMetrics{}
+	for _, name := range v.Roster.Names(participants(p.Preview)) {
+		if len(m.lacks(p.Plan)) == 0 || len(m.robots) == maxMetricsQueries || ctx.Err() != nil {
 			return
 		}
 		if answer, err := v.Client.Metrics(ctx, member.ID(name), false); err == nil {

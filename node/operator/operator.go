@@ -97,7 +97,7 @@ func (v *Operator) readStarters(ctx context.Context) {
 
 // starterPrefix returns a message prefix that names the operator who started a rollout, or "" if
 // the operator is unknown.
-func (v *Operator) whoWasFirst(id uint64) string {
+func (v *Operator) starterPrefix(id uint64) string {
 	if v.startedBy[id] == "" {
 		return ""
 	}
@@ -162,7 +162,7 @@ func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.
 }
 
 // previousVersion returns the version before the active one, or a placeholder, for use in a hint.
-func (v *Operator) previous() string {
+func (v *Operator) previousVersion() string {
 	for _, s := range v.Status.Components {
 		if s.Previous != nil {
 			return s.Previous.Version
@@ -190,10 +190,10 @@ func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
 
 // currentRollout returns the rollout with this id from the snapshot. An id of 0 selects the only
 // open rollout, or the last rollout if none is open.
-func (v *Operator) current(id uint64) (*node.RolloutView, error) {
+func (v *Operator) currentRollout(id uint64) (*node.RolloutView, error) {
 	r, o := v.Status.Rollout, v.Status.Order
 	if r == nil && o != nil && o.Generation > 1 {
-		return nil, problem(api.Usage, "starling rollout start RELEASE; to go back from what is active: starling rollback --to "+v.previous(), "no rollout was started since the swarm started anew (start %d)", o.Generation)
+		return nil, problem(api.Usage, "starling rollout start RELEASE; to go back from what is active: starling rollback --to "+v.previousVersion(), "no rollout was started since the swarm started anew (start %d)", o.Generation)
 	}
 	if r == nil {
 		return nil, problem(api.Usage, "starling rollout start RELEASE", "no rollout was ever started in swarm %s", v.Status.Swarm)
@@ -215,7 +215,7 @@ func (v *Operator) current(id uint64) (*node.RolloutView, error) {
 // the only open rollout, or the last rollout if none is open. FindRollout also searches the node's
 // history, because after a restart the status may show only another component's rollout.
 func (v *Operator) FindRollout(ctx context.Context, id uint64) (*node.RolloutView, error) {
-	r, err := v.current(id)
+	r, err := v.currentRollout(id)
 	if err == nil || id == 0 {
 		return r, err
 	}

@@ -41,7 +41,7 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 	if r.Final || r.Status == order.RollingOff.String() {
 		return nil, problem(api.Refused, NextStep(r), "nothing to %s: %s", in.Verb, r.Text)
 	}
-	if in.Verb == rollout.VerbResume && !withoutCanary && passesCanary(r) {
+	if in.Verb == rollout.VerbResume && !withoutCanary && skipsCanary(r) {
 		return nil, problem(api.Refused, fmt.Sprintf("why: starling rollout explain; to take it back: starling rollback; to go on all the same: starling rollout resume %d --without-canary", r.ID),
 			"no canary could switch to %s %s yet, and to resume would bring it to all others unproven", r.Component, &r.Release)
 	}
@@ -58,7 +58,7 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 // skipsCanary reports whether resuming a rollout would end its canary stage without any canary
 // having run the release. This happens if all canaries were deferred, because resuming stops
 // waiting for them.
-func passesCanary(r *node.RolloutView) bool {
+func skipsCanary(r *node.RolloutView) bool {
 	n := r.Counts
 	return r.Stage == order.Canary.String() && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
 }
@@ -79,7 +79,7 @@ var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {order.Held.Strin
 
 // intentVisibleTimeout is how long to wait for a pause or resume to appear in the status while
 // another rollout is open. The swarm's orders may keep showing only the other rollout.
-const showTime = 3 * time.Second
+const intentVisibleTimeout = 3 * time.Second
 
 // AwaitIntent waits until the node has seen a submitted intent take effect, and returns the
 // affected rollout. An intent is a signed operator command, such as a pause; see [Operator.Submit].
@@ -88,7 +88,7 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 	mayHide := in.Verb != rollout.VerbRollback && (len(open) != 1 || open[0].ID != in.Rollout)
 	if mayHide {
 		var cancel context.CancelFunc
-		look, cancel = context.WithTimeout(ctx, showTime)
+		look, cancel = context.WithTimeout(ctx, intentVisibleTimeout)
 		defer cancel()
 	}
 	var last *node.RolloutView
@@ -114,7 +114,7 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 		}
 	}
 	if ctx.Err() != nil || last == nil || !mayHide {
-		return nil, ended(ctx, unheard)
+		return nil, ended(ctx, decisionNotReceived)
 	}
 	last.Status = statusAfter[in.Verb][0]
 	last.Text = fmt.Sprintf("rollout %d of %s %s is %s, says the swarm; status shows it when the other one has ended", last.ID, last.Component, &last.Release, last.Status)
@@ -122,4 +122,4 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 }
 
 // decisionNotReceived is the error text for a decision that does not reach the agent in time.
-const unheard = "the swarm has decided, but this node has not heard of it yet: starling status"
+const decisionNotReceived = "the swarm has decided, but this node has not heard of it yet: starling status"

@@ -71,7 +71,7 @@ func TestAWordIsHeardOfTheRolloutItIsAbout(t *testing.T) {
 // The laptop was offline, and the swarm's orders have since shown only another component's rollout.
 func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 	past := node.RolloutView{ID: 25, Component: "app", Status: "running"}
-	path := agentThat(t, func(*http.Request) any { return node.RolloutDetail{RolloutView: past} })
+	path := agentReturning(t, func(*http.Request) any { return node.RolloutDetail{RolloutView: past} })
 	cl := api.Dial(path)
 	defer cl.Close()
 	v := &Operator{Client: cl, Status: &node.Status{
@@ -100,6 +100,6 @@ func TestResumeMindsTheCanary(t *testing.T) {
 		{node.RolloutView{Stage: "canary", Counts: &node.RolloutCounts{}}, false}, // no canary has had its turn
 		{node.RolloutView{Stage: "canary"}, false},
 	} {
-		require.Equal(t, tt.want, passesCanary(&tt.r), "%+v", tt.r)
+		require.Equal(t, tt.want, skipsCanary(&tt.r), "%+v", tt.r)
 	}
 }

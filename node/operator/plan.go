@@ -29,14 +29,14 @@ type Draft struct {
 	star      string // the .star file, while the release is not published
 	repeats   bool   // the draft comes from Replan
 
-	away     []string    // robots of the plan that are offline
-	loose    member.Set  // pinned robots that may be too old to respect pins
-	lacks    []shortage  // dependencies of the release that some robots lack
-	lack     member.Set  // robots that lack a dependency or disk space; they update last
-	stuck    member.Set  // robots whose missing dependency will not arrive automatically
-	room     node.Room   // free disk space; zero until the robots have been queried
-	facts    *node.Facts // nil until the robots have been queried
-	measured *measuredBy // nil unless the plan watches metrics
+	offline     []string      // robots of the plan that are offline
+	ignoresPins member.Set    // pinned robots that may be too old to respect pins
+	unmet       []unmetNeed   // dependencies of the release that some robots lack
+	unready     member.Set    // robots that lack a dependency or disk space; they update last
+	stuck       member.Set    // robots whose missing dependency will not arrive automatically
+	diskSpace   node.Room     // free disk space; zero until the robots have been queried
+	facts       *node.Facts   // nil until the robots have been queried
+	measured    *knownMetrics // nil unless the plan watches metrics
 }
 
 // A PlanRequest describes the rollout to plan. Exactly one of Version, File and Signed must be set.
@@ -142,20 +142,20 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.askRobots(ctx, v); err != nil {
+	if err := p.queryRobots(ctx, v); err != nil {
 		return nil, err
 	}
-	if err := p.mistakenAgent(ctx, v, all); err != nil {
+	if err := p.checkAgentComponent(ctx, v, all); err != nil {
 		return nil, err
 	}
 	if p.Plan.Release.Counter > p.Plan.From.Counter { // a downgrade does not wait for dependencies
-		p.lacks, p.lack, p.stuck = shortages(v, p.Release, p.withAgents(all))
+		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, p.withAgentReports(all))
 	}
-	p.fullGoLate(v)
+	p.markFullDisks(v)
 	planner, isNew := p.planner(ctx, v, all), p.Preview == nil && p.sealed == nil
 	switch {
 	case isNew:
-		if err = metricsReadBy(len(p.Plan.Metrics) > 0, v.Status); err == nil {
+		if err = checkMetricsLevel(len(p.Plan.Metrics) > 0, v.Status); err == nil {
 			err = planner.Choose(p.Plan)
 		}
 	case p.Plan.Choice.Replaces != 0 && p.sealed == nil:
@@ -182,13 +182,13 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.lacks = among(p.lacks, v.Roster.Names(taking(p.Preview)))
-	p.askMeasured(ctx, v)
-	if err := errors.Join(checkFitsSwarm(v, p), needsFit(v, p), needsHere(v, p), transferFits(v, p.Plan)); err != nil {
+	p.unmet = restrictToRobots(p.unmet, v.Roster.Names(participants(p.Preview)))
+	p.queryMetrics(ctx, v)
+	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan)); err != nil {
 		return nil, err
 	}
-	p.away = away(all, p.Preview)
-	p.loose = loose(v.Swarm().pinned(p.Plan.Component), all)
+	p.offline = offlineRobots(all, p.Preview)
+	p.ignoresPins = robotsIgnoringPins(v.Swarm().pinned(p.Plan.Component), all)
 	p.Cost, err = p.costOf(ctx, v, all)
 	return p, err
 }
@@ -196,7 +196,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 // planner returns the Planner for a draft. all is the agent's view of the members.
 func (p *Draft) planner(ctx context.Context, v *Operator, all *node.Nodes) *Planner {
 	return &Planner{
-		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.lack,
+		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.unready,
 		PlanOf: func(r *node.RolloutView) (*rollout.Plan, error) { return v.FetchPlan(ctx, r) },
 	}
 }

@@ -121,12 +121,12 @@ func TestWhoResemblesNoCanary(t *testing.T) {
 	require.Equal(t, []string{
 		`r11 resembles no canary: kernel "5.4", and on c2 "6.6"; name it as a canary (--canary)`,
 		`r12 r13 resemble no canary: firmware "c", and on c1 "a"; name one of them as a canary (--canary)`,
-	}, unlikeByFacts(facts, []string{"c2", "c1"}, []string{"like", "part", "silent", "r13", "r12", "r11"}))
-	many := unlikeByFacts(facts, []string{"c1", "c3"}, []string{"r11", "r12", "r14", "r15"})
-	require.Len(t, many, maxUnlike+1)
+	}, factMismatchWarnings(facts, []string{"c2", "c1"}, []string{"like", "part", "silent", "r13", "r12", "r11"}))
+	many := factMismatchWarnings(facts, []string{"c1", "c3"}, []string{"r11", "r12", "r14", "r15"})
+	require.Len(t, many, maxFactWarnings+1)
 	require.Contains(t, many[0], "resembles no canary that has answered (c3 did not)")
-	require.Contains(t, many[maxUnlike], "no canary resembles r15 either")
-	require.Empty(t, unlikeByFacts(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
+	require.Contains(t, many[maxFactWarnings], "no canary resembles r15 either")
+	require.Empty(t, factMismatchWarnings(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
 }
 
 // A robot below the feature level that guarantees support for pins may update despite its pin.
@@ -138,5 +138,5 @@ func TestWhoMayIgnoreItsPin(t *testing.T) {
 		{ID: "r04", Index: 4, Level: 2},
 	}}
 	pinned := member.Set(nil).With(1).With(2).With(3)
-	require.Equal(t, []int{1}, loose(pinned, all).All())
+	require.Equal(t, []int{1}, robotsIgnoringPins(pinned, all).All())
 }

@@ -73,7 +73,7 @@ const (
 	// publishTries is the maximum number of attempts to publish when other changes conflict.
 	publishTries = 4
 	// catchUpTimeout is how long to wait for the agent to receive a conflicting change.
-	newsTime = 15 * time.Second
+	catchUpTimeout = 15 * time.Second
 )
 
 // PublishChange signs a message that activates new trust metadata or a new roster, and sends it to
@@ -179,7 +179,7 @@ func (v *Operator) Overtaken(ctx context.Context, err error) bool {
 	if !isStale(err) {
 		return false
 	}
-	short, cancel := context.WithTimeout(ctx, newsTime)
+	short, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()

@@ -13,9 +13,9 @@ import (
 const (
 	// quorumTimeout is how long to wait for voters that this machine does not see yet. An agent
 	// that has just started discovers them one by one.
-	quorumTime = 15 * time.Second
+	quorumTimeout = 15 * time.Second
 	// diagnoseTimeout limits the status request that finds out why a proposal timed out.
-	askTime = 2 * time.Second
+	diagnoseTimeout = 2 * time.Second
 )
 
 // AwaitQuorum waits briefly until the node sees a quorum of voters. Call it before signing a
@@ -25,11 +25,11 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	if v.Status.Order == nil || v.Status.Quorum.OK {
 		return nil
 	}
-	if !mayCome(&v.Status.Quorum) {
+	if !quorumPossible(&v.Status.Quorum) {
 		return noQuorum(v.Status, "nothing was done")
 	}
 	v.notify("waiting for deciding robots: %s", v.Status.Quorum.Text)
-	short, cancel := context.WithTimeout(ctx, quorumTime)
+	short, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	for s, err := range v.Client.Watch(short) {
 		if err != nil {
@@ -47,7 +47,7 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
 // Voters that have failed or left are not expected to return within seconds.
-func mayCome(q *node.Quorum) bool {
+func quorumPossible(q *node.Quorum) bool {
 	n := q.Alive
 	for _, w := range q.Voters {
 		if !w.Alive && w.State == "unheard" {
@@ -74,7 +74,7 @@ func (v *Operator) Propose(ctx context.Context, d *rollout.Decision) (*api.Outco
 		}
 		return out, err
 	}
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime) // ctx may have expired
+	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), diagnoseTimeout) // ctx may have expired
 	defer cancel()
 	if s, askErr := v.Client.Status(short); askErr == nil && !s.Quorum.OK {
 		return nil, noQuorum(s, "it is not decided, and may still be when enough of them are back")

@@ -26,10 +26,10 @@ func TestOnlyVotersThatMayComeAreWaitedFor(t *testing.T) {
 		}
 		return out
 	}
-	require.True(t, mayCome(q("alive", "unheard", "unheard", "unheard")))
-	require.True(t, mayCome(q("alive", "alive", "dead", "unheard")))
-	require.False(t, mayCome(q("alive", "alive", "dead", "left")))
-	require.False(t, mayCome(q("alive", "dead", "dead", "unheard")))
+	require.True(t, quorumPossible(q("alive", "unheard", "unheard", "unheard")))
+	require.True(t, quorumPossible(q("alive", "alive", "dead", "unheard")))
+	require.False(t, quorumPossible(q("alive", "alive", "dead", "left")))
+	require.False(t, quorumPossible(q("alive", "dead", "dead", "unheard")))
 }
 
 // The swarm identifies robots by index, but errors show their names.

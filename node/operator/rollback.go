@@ -43,13 +43,13 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	id, to := q.ID, q.Version
 	r, err := v.FindRollout(ctx, id)
 	if v.Status.Rollout == nil && id == 0 && to != "" {
-		r, err = v.before(ctx, q, err)
+		r, err = v.earlierGenerationRollout(ctx, q, err)
 	}
 	if err != nil {
-		return nil, v.stillActive(ctx, id, err)
+		return nil, v.explainStillActive(ctx, id, err)
 	}
 	if id == 0 && to == "" {
-		if err := v.newest(ctx, r); err != nil {
+		if err := v.checkIsLatest(ctx, r); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +61,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		return nil, problem(api.Refused, next,
 			"rollout %d of %s %s is reverted already: %s", r.ID, r.Component, &r.Release, r.Text)
 	}
-	if to == "" && r.Final && v.first(r.Component) {
+	if to == "" && r.Final && v.isFirstRelease(r.Component) {
 		next := "on each robot, back to the program it had before: starling rollback --local; or ship a better release: starling ship"
 		if r.Component == manifest.AgentComponent {
 			next = "ship the older package: starling ship --component agent FILE.deb --version V; or on each robot: starling rollback --local --component agent"
@@ -91,7 +91,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, in.To.Version)
 		}
 		if v.Status.Rollout == nil {
-			return nil, forgotten(all, comp, was)
+			return nil, rebootstrapError(all, comp, was)
 		}
 	}
 	if beyond {
@@ -119,7 +119,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 // release was. It returns the names of the robots that still run that release.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
-	if err := await(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
+	if err := awaitRobots(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
 		return nil, err
 	}
 	all, err := cl.Nodes(ctx)
@@ -137,7 +137,7 @@ func AwaitRollback(ctx context.Context, cl *api.Client, component string, was ma
 
 // checkIsLatest returns an error if another component's rollout started after r, because a rollback
 // without an ID would then be ambiguous.
-func (v *Operator) newest(ctx context.Context, r *node.RolloutView) error {
+func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest
 
 // rebootstrapError returns the error for rolling back a release that robots installed before the
 // swarm was re-bootstrapped. The voters can block a release only if they know its rollout.
-func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
+func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) error {
 	var names []string
 	for i := range all.Nodes {
 		if n := &all.Nodes[i]; !n.Revoked && n.Runs(component, release.Digest) {
@@ -185,7 +185,7 @@ func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
 // explainStillActive returns an error that explains how to roll back a rollout that has ended,
 // whose release is still active, and that another component's rollout has followed. In all other
 // cases it returns the original error, none.
-func (v *Operator) stillActive(ctx context.Context, id uint64, none error) error {
+func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error) error {
 	if id == 0 {
 		return none
 	}
@@ -204,7 +204,7 @@ func (v *Operator) stillActive(ctx context.Context, id uint64, none error) error
 // earlierGenerationRollout returns a placeholder for the rollouts before the last re-bootstrap, so
 // that the releases that they activated can still be rolled back. If there were no such rollouts,
 // it returns the original error, none.
-func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
+func (v *Operator) earlierGenerationRollout(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, err
@@ -219,7 +219,7 @@ func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*
 }
 
 // isFirstRelease reports whether a component has an active release but no previous release.
-func (v *Operator) first(component string) bool {
+func (v *Operator) isFirstRelease(component string) bool {
 	return slices.ContainsFunc(v.Status.Components, func(s node.SwarmComponent) bool {
 		return s.Name == component && s.Active != nil && s.Previous == nil
 	})
@@ -235,5 +235,5 @@ func (v *Operator) awaitActive(ctx context.Context, component string, to manifes
 			return nil
 		}
 	}
-	return ended(ctx, unheard)
+	return ended(ctx, decisionNotReceived)
 }

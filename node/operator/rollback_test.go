@@ -29,7 +29,7 @@ func TestAboveTheActiveRelease(t *testing.T) {
 // release.
 func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
 	grip := node.ReleaseName{Component: "arm", Version: "3.0", Digest: manifest.Sum([]byte("3.0"))}
-	path := agentThat(t, func(*http.Request) any {
+	path := agentReturning(t, func(*http.Request) any {
 		return node.RolloutDetail{RolloutView: node.RolloutView{ID: 13, Component: "arm", Release: grip, Status: "done", Final: true}}
 	})
 	cl := api.Dial(path)
@@ -38,12 +38,12 @@ func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
 		Rollout:    &node.RolloutView{ID: 17, Component: "app", Status: "done", Final: true},
 		Components: []node.SwarmComponent{{Name: "app"}, {Name: "arm", Active: &grip, Previous: &node.ReleaseName{Component: "arm", Version: "1.0"}}},
 	}}
-	_, none := v.current(13)
-	err := v.stillActive(t.Context(), 13, none)
+	_, none := v.currentRollout(13)
+	err := v.explainStillActive(t.Context(), 13, none)
 	require.ErrorContains(t, err, "arm 3.0 is still active")
 	require.Equal(t, "starling rollback --to arm/1.0", api.ProblemOf(err).Next)
 	v.Status.Components = v.Status.Components[:1]
-	require.Equal(t, none, v.stillActive(t.Context(), 13, none))
+	require.Equal(t, none, v.explainStillActive(t.Context(), 13, none))
 }
 
 // A rollback without an ID applies to the last rollout, and fails if that is ambiguous.
@@ -60,7 +60,7 @@ func TestRollbackAsksWhichRollout(t *testing.T) {
 		}))
 		defer cl.Close()
 		v := &Operator{Client: cl, Status: &node.Status{Components: []node.SwarmComponent{{Name: "app", Previous: &before}}}}
-		err := v.newest(t.Context(), &models)
+		err := v.checkIsLatest(t.Context(), &models)
 		if len(all) == 1 {
 			require.NoError(t, err)
 			continue

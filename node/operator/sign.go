@@ -126,7 +126,7 @@ const counterTries = 4
 
 // highestCounterPattern extracts the highest counter from a rejection. Rejections are plain text,
 // and may come from nodes of any version.
-var highest = regexp.MustCompile(`(?:has used|known is) ([0-9]+)`)
+var highestCounterPattern = regexp.MustCompile(`(?:has used|known is) ([0-9]+)`)
 
 // StaleCounter reports whether err rejects a message because its counter was not the highest, and
 // returns the highest counter that the swarm knows.
@@ -135,7 +135,7 @@ func StaleCounter(err error, counter uint64) (uint64, bool) {
 	if !errors.As(err, &p) || !(strings.Contains(p.Reason, rollout.ErrReplay.Error()) || strings.Contains(p.Reason, halt.ErrOld.Error())) {
 		return 0, false
 	}
-	if m := highest.FindStringSubmatch(p.Reason); m != nil {
+	if m := highestCounterPattern.FindStringSubmatch(p.Reason); m != nil {
 		if n, err := strconv.ParseUint(m[1], 10, 64); err == nil {
 			return n, true
 		}

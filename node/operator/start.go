@@ -92,10 +92,10 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see rollBackReplaced
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
-				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
+				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
 		case r.Component == component && (!replace || r.Status == order.RollingOff.String()):
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or end it with the new one: --replace; or take it back: starling rollback %d", r.ID, r.ID),
-				"%srollout %d of %s %s is %s, and a component has one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status)
+				"%srollout %d of %s %s is %s, and a component has one at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, r.Status)
 		}
 	}
 	return nil
@@ -185,7 +185,7 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 		case a.packs.Making:
 			v.notify("a pack from %s is being made meanwhile: robots that still fetch when it is ready take it", a.packs.From)
 		default:
-			if words := packWords(a.packs); words != "" {
+			if words := formatPackSavings(a.packs); words != "" {
 				v.notify("%s", words)
 			}
 		}
@@ -193,7 +193,7 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 }
 
 // formatPackSavings returns one line on the traffic that the packs save, or "" if they save none.
-func packWords(packs *node.Packs) string {
+func formatPackSavings(packs *node.Packs) string {
 	var out []string
 	for _, p := range packs.Packs {
 		if p.Fetch < p.Wire {
@@ -226,7 +226,7 @@ func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutVie
 	if err != nil {
 		return nil, v.explainLostRace(ctx, p, err)
 	}
-	return v.until(ctx, func(r *node.RolloutView) bool { return r.Plan == in.Plan.String() })
+	return v.awaitRollout(ctx, func(r *node.RolloutView) bool { return r.Plan == in.Plan.String() })
 }
 
 // explainLostRace returns an error that names the other operator if the swarm rejected a start
@@ -238,14 +238,14 @@ func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error)
 	short, cancel := context.WithTimeout(ctx, 3*time.Second) // the agent learns of the rollout later than the voters
 	defer cancel()
 	theirs := func(r *node.RolloutView) bool { return !r.Final && LatestRollout(v.Status, r.ID) == nil }
-	if _, err := v.until(short, theirs); err != nil || v.Refresh(ctx) != nil {
+	if _, err := v.awaitRollout(short, theirs); err != nil || v.Refresh(ctx) != nil {
 		return refusal
 	}
 	return cmp.Or(v.CheckCanStart(p.Plan.Component, false), refusal)
 }
 
 // awaitRollout waits until the agent reports a rollout for which is returns true.
-func (v *Operator) until(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
+func (v *Operator) awaitRollout(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
 	for s, err := range v.Client.Watch(ctx) {
 		if err != nil {
 			return nil, err
@@ -259,5 +259,5 @@ func (v *Operator) until(ctx context.Context, is func(*node.RolloutView) bool) (
 			}
 		}
 	}
-	return nil, ended(ctx, unheard)
+	return nil, ended(ctx, decisionNotReceived)
 }

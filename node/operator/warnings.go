@@ -24,23 +24,23 @@ func (p *Draft) Warnings(v *Operator) []string {
 	for _, w := range p.Preview.Warnings {
 		out = append(out, rollout.Named(w, v.Roster))
 	}
-	for i := range p.lacks {
-		out = append(out, p.lacks[i].warnings(v, p.Release)...)
+	for i := range p.unmet {
+		out = append(out, p.unmet[i].warnings(v, p.Release)...)
 	}
-	if w := p.roomWarning(v); w != "" {
+	if w := p.diskSpaceWarning(v); w != "" {
 		out = append(out, w)
 	}
-	if len(p.away) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.away, 8), " "), p.patience(v.Roster)))
+	if len(p.offline) > 0 {
+		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.offline, 8), " "), p.describeOfflineWait(v.Roster)))
 	}
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(human.Shorten(unlike, 8), " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
-	if pins := v.Roster.Names(v.Swarm().pinned(p.Plan.Component).Minus(p.loose)); len(pins) > 0 {
+	if pins := v.Roster.Names(v.Swarm().pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(human.Shorten(pins, 8), " ")))
 	}
-	if pins := v.Roster.Names(p.loose); len(pins) > 0 {
+	if pins := v.Roster.Names(p.ignoresPins); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(human.Shorten(pins, 8), " ")))
 	}
 	out = append(out, p.metricWarnings()...)
@@ -48,7 +48,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 }
 
 // participants returns the robots that take part in a plan.
-func taking(p *rollout.Preview) member.Set {
+func participants(p *rollout.Preview) member.Set {
 	in := member.Set(nil)
 	for _, st := range p.Stages {
 		for _, i := range st.Robots.All() {
@@ -59,8 +59,8 @@ func taking(p *rollout.Preview) member.Set {
 }
 
 // offlineRobots returns the names of the plan's robots that are offline, as seen by this machine.
-func away(all *node.Nodes, p *rollout.Preview) []string {
-	in := taking(p)
+func offlineRobots(all *node.Nodes, p *rollout.Preview) []string {
+	in := participants(p)
 	var out []string
 	for _, w := range all.Nodes {
 		if in.Has(int(w.Index)) && !isOnline(&w) {
@@ -71,9 +71,9 @@ func away(all *node.Nodes, p *rollout.Preview) []string {
 }
 
 // describeOfflineWait describes the longest time that a batch waits for the offline robots.
-func (p *Draft) patience(roster *member.Roster) string {
+func (p *Draft) describeOfflineWait(roster *member.Roster) string {
 	var waits uint32
-	for _, name := range p.away {
+	for _, name := range p.offline {
 		if m := roster.ByID(member.ID(name)); m != nil {
 			waits = max(waits, p.Plan.SecondsWaitedFor(m.Index))
 		}
@@ -120,7 +120,7 @@ const pinLevel = 3
 func MayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < pinLevel }
 
 // robotsIgnoringPins returns the pinned robots that may be too old to respect pins.
-func loose(pinned member.Set, all *node.Nodes) (out member.Set) {
+func robotsIgnoringPins(pinned member.Set, all *node.Nodes) (out member.Set) {
 	for i := range all.Nodes {
 		if w := &all.Nodes[i]; pinned.Has(int(w.Index)) && MayIgnorePins(w) {
 			out = out.With(int(w.Index))

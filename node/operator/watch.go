@@ -22,13 +22,13 @@ import (
 // If show is not nil, Watch calls it at each change and at least once a second. An error from show
 // ends the watch.
 func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
-	for s, err := range repeated(ctx, cl.Watch) {
+	for s, err := range repeatStatus(ctx, cl.Watch) {
 		if err != nil {
 			return nil, err
 		}
 		r := LatestRollout(s, id)
 		if r == nil && id == 0 {
-			_, err := (&Operator{Status: s}).current(0)
+			_, err := (&Operator{Status: s}).currentRollout(0)
 			return nil, err
 		}
 		if r != nil {
@@ -57,11 +57,11 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 
 // statusRepeatInterval is the longest time between two updates of a watch. The status contains only
 // counts of robots, so it does not change when a robot moves from one step to the next.
-const repeatAfter = time.Second
+const statusRepeatInterval = time.Second
 
 // repeatStatus yields the statuses from watch. Whenever none arrives for statusRepeatInterval, it
 // yields the last status again with an updated time.
-func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.Status, error]) iter.Seq2[*node.Status, error] {
+func repeatStatus(ctx context.Context, watch func(context.Context) iter.Seq2[*node.Status, error]) iter.Seq2[*node.Status, error] {
 	type news struct {
 		status *node.Status
 		err    error
@@ -97,7 +97,7 @@ func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.S
 					return
 				}
 			}
-			again = time.After(repeatAfter)
+			again = time.After(statusRepeatInterval)
 		}
 	}
 }
@@ -105,9 +105,9 @@ func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.S
 const (
 	// settleTimeout is how long to wait for pending robots while none of them makes progress. It is
 	// longer than a voter's turn to update.
-	settleFor = 20 * time.Minute
+	settleTimeout = 20 * time.Minute
 	// settlePollInterval is the interval at which pending robots are polled.
-	settleLook = time.Second
+	settlePollInterval = time.Second
 )
 
 // settle waits until all robots that can act on a rollout's result have done so. It does not wait
@@ -119,15 +119,15 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	}
 	arrived := map[string]bool{}
 	shown, followed := true, false // the latest status shows r; a later rollout of the component exists
-	err := await(ctx, cl, func(n *node.NodeView) bool {
+	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
 		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == order.Finished.String())
-		if !followed && r.Status != order.Finished.String() && triesAnother(n, r) {
+		if !followed && r.Status != order.Finished.String() && inRollbackTrial(n, r) {
 			return true
 		}
 		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.Status == order.Finished.String() && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
 	}, func(s *node.Status) error {
-		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, isFollowed(s, r)
+		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, hasSuccessor(s, r)
 		if !shown {
 			return nil
 		}
@@ -146,18 +146,18 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 }
 
 // hasSuccessor reports whether a later rollout of the same component has started.
-func isFollowed(s *node.Status, r *node.RolloutView) bool {
+func hasSuccessor(s *node.Status, r *node.RolloutView) bool {
 	later := func(o *node.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }
 	return s.Rollout == nil || later(s.Rollout) || slices.ContainsFunc(s.Open(), later)
 }
 
 // awaitRobots polls until coming returns false for every robot that follows the swarm, or until
 // there has been no progress for settleTimeout. It calls seen with the status at each poll.
-func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool, seen func(*node.Status) error) error {
-	look := time.NewTicker(settleLook)
+func awaitRobots(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool, seen func(*node.Status) error) error {
+	look := time.NewTicker(settlePollInterval)
 	defer look.Stop()
 	last := 0
-	for moved := time.Now(); time.Since(moved) < settleFor; {
+	for moved := time.Now(); time.Since(moved) < settleTimeout; {
 		s, err := cl.Status(ctx)
 		if err == nil {
 			err = seen(s)
@@ -171,7 +171,7 @@ func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool
 		}
 		var names []string
 		for i := range all.Nodes {
-			if n := &all.Nodes[i]; acts(n) && coming(n) {
+			if n := &all.Nodes[i]; followsSwarm(n) && coming(n) {
 				names = append(names, string(n.ID))
 			}
 		}
@@ -192,7 +192,7 @@ func await(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool
 
 // followsSwarm reports whether a robot can be expected to act on the swarm's decisions soon and
 // without intervention.
-func acts(n *node.NodeView) bool {
+func followsSwarm(n *node.NodeView) bool {
 	return isOnline(n) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
 }
 
@@ -213,7 +213,7 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 
 // inRollbackTrial reports whether a robot that is rolling back has not yet committed the earlier
 // release.
-func triesAnother(n *node.NodeView, r *node.RolloutView) bool {
+func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == r.Component && rep.Phase == member.Trial.String() && rep.Release != nil && rep.Release.Digest != r.Release.Digest
 	})

@@ -107,7 +107,7 @@ func TestAQuietWatchLooksEverySecond(t *testing.T) {
 		}
 		var at []time.Duration
 		var last error
-		for s, err := range repeated(t.Context(), watch) {
+		for s, err := range repeatStatus(t.Context(), watch) {
 			if last = err; err == nil {
 				at = append(at, s.Time.Sub(began))
 			}
@@ -116,7 +116,7 @@ func TestAQuietWatchLooksEverySecond(t *testing.T) {
 		require.Equal(t, gone, last)
 
 		began = time.Now()
-		for range repeated(t.Context(), watch) {
+		for range repeatStatus(t.Context(), watch) {
 			break
 		}
 		require.Zero(t, time.Since(began), "who has seen enough does not wait for the watch")

@@ -10,7 +10,7 @@ import (
 )
 
 // workPollInterval is the interval at which the agent is polled for progress.
-const lookAtWork = 200 * time.Millisecond
+const workPollInterval = 200 * time.Millisecond
 
 // AwaitWork calls ask, which starts a long operation in the agent, and shows its progress
 // meanwhile. kind and name are those of a node.Work. An older agent reports no progress.
@@ -44,7 +44,7 @@ func (c *Env) showWork(ctx context.Context, cl *api.Client, kind, name string) {
 	}
 	p := c.StartProgress(what)
 	defer p.Done()
-	again := time.NewTicker(lookAtWork)
+	again := time.NewTicker(workPollInterval)
 	defer again.Stop()
 	for {
 		select {

@@ -15,13 +15,13 @@ import (
 // has passed. Commands therefore refuse to sign if the local clock is implausible.
 const (
 	// ClockSlack is the largest normal difference between correct clocks.
-	ClockSlack  = 10 * time.Minute
-	longestRest = node.LongestRest
+	ClockSlack    = 10 * time.Minute
+	maxSigningGap = node.LongestRest
 	// usualSigningGap is the longest usual time between two signatures, which equals the lifetime
 	// of trust metadata. After a longer gap, a warning shows the date that is about to be signed.
-	usualRest = 31 * 24 * time.Hour
+	usualSigningGap = 31 * 24 * time.Hour
 	// maxBuildAge is the maximum age of a build that may create a swarm.
-	longestUse = 10 * longestRest
+	maxBuildAge = 10 * maxSigningGap
 )
 
 // BuildTime is the commit time of this program's source, or zero. No correct clock is earlier.
@@ -38,12 +38,12 @@ var BuildTime = func() time.Time {
 
 // clockSynchronized reports whether the system considers its clock synchronized, for example by NTP
 // or GPS.
-var clockKept = func() bool { return false }
+var clockSynchronized = func() bool { return false }
 
 // A knownTime is a time that has certainly passed, with a description of its source.
 type knownTime struct {
-	at   time.Time
-	says string
+	at     time.Time
+	source string
 }
 
 // latestKnownTime returns the latest of the build time, the time of the trust metadata and the time
@@ -67,20 +67,20 @@ func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.T
 	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the local agent's time is more reliable
 		return now, wrongClock(now, s.Time, "its agent answers")
 	}
-	if !m.at.IsZero() && now.Sub(m.at) > longestRest && set != nil {
-		return now, wrongClock(now, m.at, "it was known last that "+m.says)
+	if !m.at.IsZero() && now.Sub(m.at) > maxSigningGap && set != nil {
+		return now, wrongClock(now, m.at, "it was known last that "+m.source)
 	}
 	if m.at.Sub(now) <= ClockSlack {
-		if !c.dated && set != nil && now.Sub(m.at) > usualRest && !clockKept() {
-			c.dated = true
-			c.Note("warning: this machine's clock says %s, nothing keeps it right, and it was known last that %s on %s", FormatDay(now), m.says, FormatDay(m.at))
+		if !c.clockWarned && set != nil && now.Sub(m.at) > usualSigningGap && !clockSynchronized() {
+			c.clockWarned = true
+			c.Note("warning: this machine's clock says %s, nothing keeps it right, and it was known last that %s on %s", FormatDay(now), m.source, FormatDay(m.at))
 			c.Note("→ if that is not today's date: Ctrl-C, set the clock with sudo timedatectl set-time DATE, and type it again")
 		}
 		return now, nil
 	}
-	if !c.dated {
-		c.dated = true
-		c.Note("warning: this machine's clock says %s, and %s on %s: signing with the later time", FormatDay(now), m.says, FormatDay(m.at))
+	if !c.clockWarned {
+		c.clockWarned = true
+		c.Note("warning: this machine's clock says %s, and %s on %s: signing with the later time", FormatDay(now), m.source, FormatDay(m.at))
 		c.Note("→ set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today %s", FormatDay(now))
 	}
 	if s != nil && s.Order != nil && s.Order.Time.Equal(m.at) {
@@ -98,7 +98,7 @@ func wrongClock(now, known time.Time, says string) error {
 // CheckClock refuses to create a swarm if the clock is implausible for a program that was built at
 // built.
 func CheckClock(now, built time.Time) error {
-	if built.IsZero() || (now.After(built.Add(-ClockSlack)) && now.Sub(built) < longestUse) {
+	if built.IsZero() || (now.After(built.Add(-ClockSlack)) && now.Sub(built) < maxBuildAge) {
 		return nil
 	}
 	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true", "this machine's clock says %s, and this program was built on %s: nothing was made", FormatDay(now), FormatDay(built))

@@ -29,9 +29,9 @@ func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
 	order := func(at time.Time, age time.Duration) *node.Status {
 		return &node.Status{Time: at, Self: node.Self{Operator: true}, Order: &node.OrderView{Time: at, AgeSeconds: int64(age.Seconds())}}
 	}
-	old, kept := BuildTime, clockKept
-	BuildTime, clockKept = time.Time{}, func() bool { return false }
-	defer func() { BuildTime, clockKept = old, kept }()
+	old, kept := BuildTime, clockSynchronized
+	BuildTime, clockSynchronized = time.Time{}, func() bool { return false }
+	defer func() { BuildTime, clockSynchronized = old, kept }()
 	month := 30 * 24 * time.Hour
 	for name, c := range map[string]struct {
 		now    time.Time

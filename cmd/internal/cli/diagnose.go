@@ -21,7 +21,7 @@ import (
 )
 
 // warningsTimeout limits the time spent fetching warnings after a command has finished.
-const remindWithin = 2 * time.Second
+const warningsTimeout = 2 * time.Second
 
 // expiryWarnings are the codes of warnings about upcoming expiry. They are printed after other
 // commands, because a user who only ships releases would never see them in "starling status".
@@ -29,11 +29,11 @@ var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
 
 // printExpiryWarnings warns about expiring trust metadata or a revoked operator, after a command
 // that changed something through an operator's node.
-func (c *Env) remind(ctx context.Context) {
+func (c *Env) printExpiryWarnings(ctx context.Context) {
 	if c.LastClient == nil || !c.LastClient.Changed() || c.Quiet || c.JSON {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	ctx, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
 	defer c.LastClient.Close()
 	s, err := c.LastClient.Status(ctx)
@@ -80,7 +80,7 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 		return nil
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	ctx, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
 	v := &operator.Operator{Client: cl}
 	if v.Status, err = cl.Status(ctx); err != nil {

@@ -48,17 +48,17 @@ type Env struct {
 	FlagWarnings []string    // warnings about repeated flags
 	LastClient   *api.Client // the last connection to the agent; nil if there was none
 
-	began bool             // the arguments are valid, and the command has started
-	time  *pausableTimeout // nil if the command has no time limit
-	keys  *keystore.Store  // nil until it is needed
-	dated bool             // the warning about the clock has been printed
+	began       bool             // the arguments are valid, and the command has started
+	time        *pausableTimeout // nil if the command has no time limit
+	keys        *keystore.Store  // nil until it is needed
+	clockWarned bool             // the warning about the clock has been printed
 }
 
 // Execute runs the command that Args names, prints its error if it fails, and returns the exit code.
 func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	args := c.Args
-	c.CommandLine = typed(args)
-	defer func() { c.time.end() }()
+	c.CommandLine = quoteCommandLine(args)
+	defer func() { c.time.stop() }()
 	root.SetArgs(args)
 	root.SetIn(c.In)
 	root.SetOut(c.Out)
@@ -66,20 +66,20 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	err := CheckDashes(root, args)
 	if err == nil {
 		if err = root.ExecuteContext(ctx); err != nil && !c.began {
-			err = misused(err, root, args)
+			err = usageError(err, root, args)
 		}
 	}
 	if err != nil && !c.began {
 		c.JSON = c.JSON || slices.Contains(args, "--json") // the flags may not have been parsed
 	}
 	if err == nil {
-		c.remind(ctx)
+		c.printExpiryWarnings(ctx)
 	}
-	return c.end(c.ExplainRevoked(ctx, err))
+	return c.finish(c.ExplainRevoked(ctx, err))
 }
 
 // quoteCommandLine returns the command line, quoted for a shell.
-func typed(args []string) string {
+func quoteCommandLine(args []string) string {
 	words := []string{"starling"}
 	for _, a := range args {
 		words = append(words, human.ShellQuote(a))
@@ -89,7 +89,7 @@ func typed(args []string) string {
 
 // preRun runs after the arguments are parsed and before any command. It prints warnings about flags
 // and starts the timeout.
-func (c *Env) before(cmd *cobra.Command, _ []string) error {
+func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 	if c.Timeout < 0 {
 		return fmt.Errorf("--timeout %s: want a time above zero", c.Timeout)
 	}
@@ -133,7 +133,7 @@ func UnknownCommand(cmd *cobra.Command, name string) error {
 var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
 
 // usageError converts one of cobra's errors about arguments into a usage problem.
-func misused(err error, root *cobra.Command, args []string) error {
+func usageError(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
 	if findErr != nil {
 		cmd = root
@@ -165,7 +165,7 @@ func Group(use, short string, sub ...*cobra.Command) *cobra.Command {
 
 // AddGlobalFlags defines the flags of all commands, and the hook that applies them.
 func (c *Env) AddGlobalFlags(root *cobra.Command) {
-	root.PersistentPreRunE = c.before
+	root.PersistentPreRunE = c.preRun
 	f := root.PersistentFlags()
 	f.StringVar(&c.Dir, "dir", "", "the swarm's `directory` (default $STARLING_HOME, or the only one in the user's configuration)")
 	f.StringVar(&c.Addr, "addr", "", "the agent's socket, unix:PATH (default node/api.sock in the directory)")
@@ -179,7 +179,7 @@ func (c *Env) AddGlobalFlags(root *cobra.Command) {
 }
 
 // finish prints err, if any, and returns the exit code.
-func (c *Env) end(err error) int {
+func (c *Env) finish(err error) int {
 	if err == nil {
 		return api.Done.Info().Exit
 	}

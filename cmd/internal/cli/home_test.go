@@ -37,6 +37,6 @@ func TestCounterThatCannotBeKeptStopsNobody(t *testing.T) {
 }
 
 func TestOnlyRootChangesServices(t *testing.T) {
-	err := setup.Machine{Root: t.TempDir(), UID: 1000}.CheckCanChange(typed([]string{"join", "my invite.json", "--service"}))
+	err := setup.Machine{Root: t.TempDir(), UID: 1000}.CheckCanChange(quoteCommandLine([]string{"join", "my invite.json", "--service"}))
 	require.ErrorContains(t, err, "only root may; next: sudo starling join 'my invite.json' --service")
 }

@@ -12,7 +12,7 @@ import (
 
 // progressInterval is the minimum time between two redraws of a progress line. It is short enough
 // to look smooth, and long enough to add no noticeable cost.
-const progressEvery = 100 * time.Millisecond
+const progressInterval = 100 * time.Millisecond
 
 // Progress shows the progress of an operation. On a terminal it redraws one line. Otherwise it
 // prints a line every 10 %, if --verbose is set.
@@ -39,12 +39,12 @@ func (p *Progress) Update(done, total int64) {
 	}
 	now := time.Now()
 	switch {
-	case p.tty && (now.Sub(p.shown) >= progressEvery || done == total):
+	case p.tty && (now.Sub(p.shown) >= progressInterval || done == total):
 		p.shown = now
-		fmt.Fprintf(p.c.Err, "\r%s  %s\x1b[K", human.Printable(p.what), progressWords(done, total, now.Sub(p.began)))
+		fmt.Fprintf(p.c.Err, "\r%s  %s\x1b[K", human.Printable(p.what), formatProgress(done, total, now.Sub(p.began)))
 	case !p.tty && p.c.verbose && done*10/total > p.tenth:
 		p.tenth = done * 10 / total
-		fmt.Fprintf(p.c.Err, "%s  %s\n", human.Printable(p.what), progressWords(done, total, now.Sub(p.began)))
+		fmt.Fprintf(p.c.Err, "%s  %s\n", human.Printable(p.what), formatProgress(done, total, now.Sub(p.began)))
 	}
 }
 
@@ -56,7 +56,7 @@ func (p *Progress) Done() {
 }
 
 // formatProgress returns text such as "40 % 412.0 MiB of 1.0 GiB, 310.2 MiB/s".
-func progressWords(done, total int64, took time.Duration) string {
+func formatProgress(done, total int64, took time.Duration) string {
 	s := fmt.Sprintf("%3d %%  %s of %s", done*100/total, human.FormatBytes(done), human.FormatBytes(total))
 	if took >= time.Second {
 		s += fmt.Sprintf(", %s/s", human.FormatBytes(int64(float64(done)/took.Seconds())))

@@ -29,5 +29,5 @@ func TestProgressInAPipe(t *testing.T) {
 			require.Equal(t, c.want, out.String())
 		})
 	}
-	require.Equal(t, " 25 %  512.0 MiB of 2.0 GiB, 256.0 MiB/s", progressWords(512<<20, 2<<30, 2*time.Second))
+	require.Equal(t, " 25 %  512.0 MiB of 2.0 GiB, 256.0 MiB/s", formatProgress(512<<20, 2<<30, 2*time.Second))
 }

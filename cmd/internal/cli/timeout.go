@@ -10,17 +10,17 @@ import (
 // prompt.
 type pausableTimeout struct {
 	context.Context
-	cancel func()
-	timer  *time.Timer
-	limit  time.Duration
-	over   atomic.Bool // the timer, not the parent, canceled the context
+	cancel  func()
+	timer   *time.Timer
+	limit   time.Duration
+	expired atomic.Bool // the timer, not the parent, canceled the context
 }
 
 func withPausableTimeout(ctx context.Context, limit time.Duration) *pausableTimeout {
 	a := &pausableTimeout{limit: limit}
 	a.Context, a.cancel = context.WithCancel(ctx)
 	a.timer = time.AfterFunc(limit, func() {
-		a.over.Store(true)
+		a.expired.Store(true)
 		a.cancel()
 	})
 	return a
@@ -29,7 +29,7 @@ func withPausableTimeout(ctx context.Context, limit time.Duration) *pausableTime
 // Err returns context.DeadlineExceeded if the timeout has expired.
 func (a *pausableTimeout) Err() error {
 	err := a.Context.Err()
-	if err != nil && a.over.Load() {
+	if err != nil && a.expired.Load() {
 		return context.DeadlineExceeded
 	}
 	return err
@@ -44,7 +44,7 @@ func (a *pausableTimeout) pause() (resume func()) {
 }
 
 // stop releases the timer and the context.
-func (a *pausableTimeout) end() {
+func (a *pausableTimeout) stop() {
 	if a != nil {
 		a.timer.Stop()
 		a.cancel()

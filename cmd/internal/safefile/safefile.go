@@ -23,7 +23,7 @@ import (
 
 // dirLockTimeout is how long to wait for a directory that another process has locked. Commands hold
 // the exclusive lock only briefly, and writing proceeds even without the lock.
-const folderPause = time.Second
+const dirLockTimeout = time.Second
 
 // Write replaces a file atomically, and first removes the leftovers of earlier attempts.
 func Write(path string, data []byte, mode fs.FileMode) error {
@@ -49,7 +49,7 @@ func Replacing(path string, temporary func(name string) string, write func() err
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), folderPause) // independent of the command's context, which may have expired
+	ctx, cancel := context.WithTimeout(context.Background(), dirLockTimeout) // independent of the command's context, which may have expired
 	defer cancel()
 	_, _ = dir.TryRLockContext(ctx, time.Millisecond) // locks may be unsupported; write reports a missing directory
 	return write()

@@ -117,66 +117,66 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 	if b.r != nil && b.r.Stage != order.HIL.String() && b.r.Stage != order.Verify.String() && !bench.RolledBack(b.r) {
 		return b.c.Result(b.result(), func() { b.c.Print("nothing to do, it has passed its bench test: %s", b.r.Text) })
 	}
-	if err := b.ask(); err != nil {
+	if err := b.confirm(); err != nil {
 		return err
 	}
-	err := b.play(ctx)
+	err := b.runSteps(ctx)
 	if err == nil {
 		err = b.submit(ctx)
 	}
 	if err != nil {
-		return b.giveUp(ctx, err)
+		return b.abort(ctx, err)
 	}
-	if err := b.c.Result(b.result(), b.say); err != nil || b.record.Passed {
+	if err := b.c.Result(b.result(), b.printResult); err != nil || b.record.Passed {
 		return err
 	}
 	return problem.Outcome{Code: api.Failed}
 }
 
-func (b *benchRun) ask() error {
+func (b *benchRun) confirm() error {
 	then := "is held until you resume it"
 	if b.draft != nil && !b.c.JSON {
 		rolloutcmd.PrintPlan(b.c, b.v, b.draft)
 	} else if b.draft == nil && !bench.MarkOf(b.plan).Holds {
 		then = "goes on to the other robots if they pass"
 	}
-	return b.c.Confirm(fmt.Sprintf("Is the bench ready (%s)? They switch between %s and %s; the rollout %s.", b.who(), b.plan.From.Version, b.release.Version, then))
+	return b.c.Confirm(fmt.Sprintf("Is the bench ready (%s)? They switch between %s and %s; the rollout %s.", b.robotList(), b.plan.From.Version, b.release.Version, then))
 }
 
 // runSteps runs the remaining steps, according to the swarm's current state. An error means that
 // the test is inconclusive, not that the release failed.
-func (b *benchRun) play(ctx context.Context) error {
-	if err := b.begin(ctx); err != nil {
+func (b *benchRun) runSteps(ctx context.Context) error {
+	if err := b.ensureRollout(ctx); err != nil {
 		return err
 	}
 	if bench.MarkOf(b.plan).Second && !bench.RolledBack(b.r) {
-		b.saw(true, "a run before has installed %s, and seen the way back to %s", b.release.Version, b.plan.From.Version)
-		return b.installs(ctx, " again")
+		b.observe(true, "a run before has installed %s, and seen the way back to %s", b.release.Version, b.plan.From.Version)
+		return b.observeInstall(ctx, " again")
 	}
 	if bench.RolledBack(b.r) {
-		b.saw(true, "a run before has installed %s on %s", b.release.Version, b.who())
+		b.observe(true, "a run before has installed %s on %s", b.release.Version, b.robotList())
 	} else {
-		if err := b.installs(ctx, ""); err != nil || !b.record.Passed {
+		if err := b.observeInstall(ctx, ""); err != nil || !b.record.Passed {
 			return err
 		}
-		if err := b.takeBack(ctx, bench.ReasonRollback); err != nil {
+		if err := b.rollBack(ctx, bench.ReasonRollback); err != nil {
 			return err
 		}
 	}
-	if err := b.goesBack(ctx); err != nil {
+	if err := b.observeRollback(ctx); err != nil {
 		return err
 	}
 	// Restart even after a failure. This unblocks the release, and robots return to a release that
 	// was healthy.
-	if err := b.startAgain(ctx, b.record.Passed); err != nil {
+	if err := b.restart(ctx, b.record.Passed); err != nil {
 		return err
 	}
-	return b.installs(ctx, " again")
+	return b.observeInstall(ctx, " again")
 }
 
 // ensureRollout starts or restarts the rollout if necessary, so that every bench robot either gets
 // its turn to update or is rolling back.
-func (b *benchRun) begin(ctx context.Context) (err error) {
+func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 	if b.r == nil {
 		b.r, err = rolloutcmd.Start(ctx, b.c, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
 		return err
@@ -185,17 +185,17 @@ func (b *benchRun) begin(ctx context.Context) (err error) {
 		if strings.Contains(b.r.Reason, bench.ReasonRollback) && b.allOpened() {
 			return nil
 		}
-		return b.startAgain(ctx, false)
+		return b.restart(ctx, false)
 	}
-	why, err := b.spent(ctx)
+	why, err := b.restartReason(ctx)
 	if err != nil || why == "" {
 		return err
 	}
 	b.c.Note("rollout %d is started again first: %s", b.r.ID, why)
-	if err := b.takeBack(ctx, bench.ReasonRestart); err != nil {
+	if err := b.rollBack(ctx, bench.ReasonRestart); err != nil {
 		return err
 	}
-	return b.startAgain(ctx, false)
+	return b.restart(ctx, false)
 }
 
 // submit signs the observations as a test result and sends it to the swarm.
@@ -228,7 +228,7 @@ func (b *benchRun) submit(ctx context.Context) error {
 
 // abort unblocks the release if this run has blocked it, and returns an error that describes the
 // remaining state.
-func (b *benchRun) giveUp(ctx context.Context, cause error) error {
+func (b *benchRun) abort(ctx context.Context, cause error) error {
 	p := problem.Of(cause)
 	again := "starling bench run " + b.name()
 	if ctx.Err() != nil {
@@ -252,7 +252,7 @@ func (b *benchRun) result() Result {
 	return Result{Schema, name, append([]string{}, b.robots...), b.record.Seen, b.record.Passed, b.r.ID, held}
 }
 
-func (b *benchRun) say() {
+func (b *benchRun) printResult() {
 	switch r := b.result(); {
 	case !r.Passed:
 		b.c.Print("bench run: FAILED; rollout %d has the signed result, and is held", r.Rollout)
@@ -271,7 +271,7 @@ func (b *benchRun) name() string {
 	return strings.TrimPrefix(b.release.Component+"/"+b.release.Version, manifest.DefaultComponent+"/")
 }
 
-func (b *benchRun) who() string { return strings.Join(human.Shorten(b.robots, 8), " ") }
+func (b *benchRun) robotList() string { return strings.Join(human.Shorten(b.robots, 8), " ") }
 
 // allOpened reports whether the rollout has allowed every bench robot to update.
 func (b *benchRun) allOpened() bool {
@@ -279,7 +279,7 @@ func (b *benchRun) allOpened() bool {
 }
 
 // observe records and prints an observation.
-func (b *benchRun) saw(good bool, format string, args ...any) {
+func (b *benchRun) observe(good bool, format string, args ...any) {
 	if text := b.record.Add(good, format, args...); !b.c.JSON {
 		b.c.Print("%s", plain.Lines(text))
 	}

@@ -62,7 +62,7 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 			above = append(above, o.Ref)
 		}
 	}
-	if err := cmp.Or(b.findRobots(all.Nodes), b.othersStay(all.Nodes, history.Rollouts, l.Ref, above)); err != nil {
+	if err := cmp.Or(b.findRobots(all.Nodes), b.checkOthersUnaffected(all.Nodes, history.Rollouts, l.Ref, above)); err != nil {
 		return err
 	}
 	if b.v.Status.Halted {
@@ -91,7 +91,7 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 		if b.plan, err = b.v.FetchPlan(ctx, b.r); err != nil {
 			return false, err
 		}
-		return b.mayUse(ctx)
+		return b.checkRollout(ctx)
 	}
 	if err := b.v.CheckCanStart(b.component, false); err != nil {
 		return false, err
@@ -105,7 +105,7 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 
 // checkRollout rejects a rollout that does not wait for a bench test, or that is held for another
 // reason. passed reports whether it is already past its bench test.
-func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
+func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 	r := b.r
 	switch stage := r.Stage; {
 	case bench.RolledBack(r):
@@ -133,10 +133,10 @@ func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
 	if err := b.flags.Demand.Check(b.component, releasecmd.FetchBuild(ctx, b.c, b.v, b.release)); err != nil {
 		return false, err
 	}
-	return false, b.hasWayBack()
+	return false, b.checkCanRollBack()
 }
 
-func (b *benchRun) hasWayBack() error {
+func (b *benchRun) checkCanRollBack() error {
 	if b.plan.From.IsZero() {
 		return problem.New(api.Refused, "roll it out without a bench run; if its rollout waits for a result, try it by hand, then: starling report sign "+b.name()+" --stage bench --by BENCH",
 			"%s is the first release of %s: there is none before it to go back to", b.release.Version, b.component)
@@ -165,7 +165,7 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	if b.plan = b.draft.Plan; b.plan.Sim {
 		return problem.New(api.Refused, "starling rollout start "+b.name()+" --sim --bench-result; bring that result; then type this again", "the plan waits for a simulation before its bench test")
 	}
-	return b.hasWayBack()
+	return b.checkCanRollBack()
 }
 
 // findRobots sets b.robots to the robots labeled role=hil that the release and the plan apply to.
@@ -214,7 +214,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 // checkOthersUnaffected rejects a run whose rollback would affect a robot that is not on the bench.
 // A rollback blocks the rollout's release, and also every release newer than the active one whose
 // rollout did not complete.
-func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, release manifest.Ref, above []manifest.Ref) error {
+func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.RolloutView, release manifest.Ref, above []manifest.Ref) error {
 	moves := map[manifest.Digest]bool{} // releases that the rollback would block
 	unsure := ""                        // a version among them that other robots may run
 	for _, l := range append(above, release) {
@@ -243,11 +243,11 @@ func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, r
 
 // restartReason returns why an existing rollout can no longer deliver the release to every bench
 // robot. It returns "" if the rollout still can, or already has.
-func (b *benchRun) spent(ctx context.Context) (why string, err error) {
+func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
 	if b.r.Status == order.Held.String() && !strings.Contains(b.r.Reason, bench.ReasonOver) {
 		return "it has a failed result, and robots try a release once in a rollout", nil
 	}
-	_, err = b.await(ctx, b.turnsEnd(), true, func(all []node.NodeView) bool {
+	_, err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {
 		if i := slices.IndexFunc(b.r.Open, func(id string) bool { return !slices.Contains(b.robots, id) }); i >= 0 {
 			why = "it waits for " + b.r.Open[i] + ", which is not on the bench any more"
 			return true

@@ -37,7 +37,7 @@ func TestBenchLeavesOthersAlone(t *testing.T) {
 			n.Reports = []node.ReportView{{Component: "app", Running: c.runs}}
 		}
 		b := &benchRun{component: "app", release: &manifest.Release{Component: "app", Version: "1.5"}}
-		err := b.othersStay([]node.NodeView{n}, c.history, tried.Ref(), []manifest.Ref{between.Ref(), tried.Ref()})
+		err := b.checkOthersUnaffected([]node.NodeView{n}, c.history, tried.Ref(), []manifest.Ref{between.Ref(), tried.Ref()})
 		if c.refused == "" {
 			require.NoError(t, err, what)
 		} else {

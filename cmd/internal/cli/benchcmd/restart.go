@@ -17,11 +17,11 @@ import (
 )
 
 // rollBack rolls back the bench robots. The release stays blocked until restart is called.
-func (b *benchRun) takeBack(ctx context.Context, why string) error {
+func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	if _, err := b.nextPlan(ctx, false); err != nil {
 		return fmt.Errorf("rollout %d is not taken back, for it could not be started again: %w", b.r.ID, err)
 	}
-	if err := b.stillOurs(b.v.Status); err != nil {
+	if err := b.checkStillWaiting(b.v.Status); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -38,13 +38,13 @@ func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == order.RollingOff.String() })
 	if err == nil && !bench.RolledBack(b.r) { // a user rolled it back first, so the block is intended
 		b.blocking = false
-		return b.stillOurs(b.v.Status)
+		return b.checkStillWaiting(b.v.Status)
 	}
 	return err
 }
 
 // restart waits for the rollout to end, and then starts its plan again.
-func (b *benchRun) startAgain(ctx context.Context, second bool) error {
+func (b *benchRun) restart(ctx context.Context, second bool) error {
 	if _, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final }); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (b *benchRun) unblock(ctx context.Context) error {
 		b.r = r
 		return nil
 	}
-	return b.startAgain(ctx, false)
+	return b.restart(ctx, false)
 }
 
 // nextPlan returns a draft that repeats the rollout's plan, with the same validity period and, if

@@ -37,7 +37,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 			stop = b.watcher.Show(ctx, s, b.r)
 		}
 		if stop == nil && open {
-			stop = b.stillOurs(s)
+			stop = b.checkStillWaiting(s)
 		}
 		return stop != nil || so(all)
 	})
@@ -47,7 +47,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 	return done, err
 }
 
-func (b *benchRun) stillOurs(s *node.Status) error {
+func (b *benchRun) checkStillWaiting(s *node.Status) error {
 	r := b.r
 	switch {
 	case s.Halted:
@@ -60,14 +60,14 @@ func (b *benchRun) stillOurs(s *node.Status) error {
 
 // installDeadline returns the time by which the plan's deadlines will have expired for all bench
 // robots, if they update one after another.
-func (b *benchRun) turnsEnd() time.Time {
+func (b *benchRun) installDeadline() time.Time {
 	one := time.Duration(b.plan.InstallDeadlineSeconds)*time.Second + time.Duration(b.plan.SilenceDeadlineSeconds)*time.Second
 	return time.Now().Add(time.Duration(len(b.robots)) * one)
 }
 
 // observeInstall waits for every bench robot to commit the release, and records the robots that do
 // not.
-func (b *benchRun) installs(ctx context.Context, again string) error {
+func (b *benchRun) observeInstall(ctx context.Context, again string) error {
 	// Without an open batch, the bench stage still waits for its result, so it cannot advance
 	// unnoticed. The swarm's orders do not show that state while another component's rollout is
 	// shown, so the robots' reports are used then.
@@ -75,21 +75,21 @@ func (b *benchRun) installs(ctx context.Context, again string) error {
 		shown := b.v.Status.Rollout != nil && b.v.Status.Rollout.ID == b.r.ID
 		return b.allOpened() && (len(b.r.Open) == 0 || !shown && b.allRun(all, b.release.Ref()))
 	}
-	return b.arrive(ctx, b.release.Ref(), "installed "+b.release.Version+again, b.turnsEnd(), bench.ReportGrace, true, over)
+	return b.observeSwitch(ctx, b.release.Ref(), "installed "+b.release.Version+again, b.installDeadline(), bench.ReportGrace, true, over)
 }
 
 // observeRollback waits for every bench robot to commit the previous release. The rollout ends as
 // soon as the robots start their trial of that release. The trial takes longer, and the plan's
 // deadlines do not apply to it.
-func (b *benchRun) goesBack(ctx context.Context) error {
+func (b *benchRun) observeRollback(ctx context.Context) error {
 	b.c.Note("waiting until the bench has been well on %s for its own min_healthy, a minute unless robot.yaml says otherwise", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
-	return b.arrive(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
+	return b.observeSwitch(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }
 
 // observeSwitch waits until over returns true, and then up to grace for the robots to report that
 // they run the release to. It records the outcome.
-func (b *benchRun) arrive(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
+func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
 	overAt, last := time.Time{}, []node.NodeView(nil)
 	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {
 		if last = all; !over(all) {
@@ -100,7 +100,7 @@ func (b *benchRun) arrive(ctx context.Context, to manifest.Ref, what string, lat
 		}
 		decided := !slices.ContainsFunc(b.robots, func(id string) bool {
 			rep := drill.ReportOf(all, id, b.component)
-			return !keeps(rep, to) && !failedWith(rep, to)
+			return !hasCommitted(rep, to) && !failedWith(rep, to)
 		})
 		return b.allRun(all, to) || decided && time.Since(overAt) > bench.ReportLag || time.Since(overAt) > grace
 	})
@@ -108,27 +108,27 @@ func (b *benchRun) arrive(ctx context.Context, to manifest.Ref, what string, lat
 		return err
 	}
 	if b.allRun(last, to) && !overAt.IsZero() {
-		b.saw(true, "the bench (%s) has %s, and is well", b.who(), what)
+		b.observe(true, "the bench (%s) has %s, and is well", b.robotList(), what)
 		return nil
 	}
 	if b.allRun(last, to) {
 		return problem.New(api.TimedOut, "starling rollout explain; then type this again", "the bench has %s, and the swarm does not go on: %s", what, b.r.Text)
 	}
 	for _, id := range b.robots {
-		if rep := drill.ReportOf(last, id, b.component); !keeps(rep, to) {
-			b.saw(false, "%s has not %s: %s", id, what, reportWords(rep))
+		if rep := drill.ReportOf(last, id, b.component); !hasCommitted(rep, to) {
+			b.observe(false, "%s has not %s: %s", id, what, formatReport(rep))
 		}
 	}
 	return nil
 }
 
 func (b *benchRun) allRun(all []node.NodeView, release manifest.Ref) bool {
-	return !slices.ContainsFunc(b.robots, func(id string) bool { return !keeps(drill.ReportOf(all, id, b.component), release) })
+	return !slices.ContainsFunc(b.robots, func(id string) bool { return !hasCommitted(drill.ReportOf(all, id, b.component), release) })
 }
 
 // hasCommitted reports whether a robot runs a release, has passed its trial and is healthy. The
 // robot may have rolled back to it from another release.
-func keeps(rep node.ReportView, release manifest.Ref) bool {
+func hasCommitted(rep node.ReportView, release manifest.Ref) bool {
 	if rep.Running.Ref().Digest != release.Digest {
 		return false
 	}
@@ -143,7 +143,7 @@ func failedWith(rep node.ReportView, release manifest.Ref) bool {
 	return rep.Release.Ref().Digest == release.Digest && rep.Result == member.Failed.String() && rep.Phase != member.Reverting.String()
 }
 
-func reportWords(rep node.ReportView) string {
+func formatReport(rep node.ReportView) string {
 	switch {
 	case rep.Phase == "":
 		return "it is off, or not heard"

@@ -46,7 +46,7 @@ type Draft struct {
 }
 
 // hasOnePayload reports whether exactly one of Trust, Halt and Report is set.
-func (d *Draft) whole() bool {
+func (d *Draft) hasOnePayload() bool {
 	return min(len(d.Trust), 1)+min(len(d.Halt), 1)+min(len(d.Report), 1) == 1
 }
 
@@ -71,7 +71,7 @@ func Read(file string) (*Draft, error) {
 	}
 	var d Draft
 	switch err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), &d); {
-	case err != nil || d.Kind != draftKind || d.Format == draftFormat && !d.whole():
+	case err != nil || d.Kind != draftKind || d.Format == draftFormat && !d.hasOnePayload():
 		return nil, problem.New(api.Usage, "copy it again, whole", "%s is no draft, or only a part of one", file)
 	case d.Format != draftFormat:
 		return nil, problem.New(api.Refused, "update starling on this machine", "%s has format %d, and this build reads %d", file, d.Format, draftFormat)
@@ -165,7 +165,7 @@ func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
 }
 
 // missingKeys returns the keys whose signatures could help to meet an unmet threshold.
-func (r *Review) wanted() (keys []envelope.Key) {
+func (r *Review) missingKeys() (keys []envelope.Key) {
 	for _, n := range r.needs {
 		for _, k := range n.Keys.Keys {
 			if !n.Met() && !slices.Contains(n.Signed, k) && !slices.Contains(keys, k) {
@@ -195,7 +195,7 @@ func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err err
 	if len(d.Trust) == 0 {
 		role = trust.RoleOperator
 	}
-	keys, err := c.Keys().OpenAmong(h, role, r.wanted())
+	keys, err := c.Keys().OpenAmong(h, role, r.missingKeys())
 	if err != nil || len(keys) == 0 {
 		return false, err
 	}

@@ -43,7 +43,7 @@ func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel
 	d := New(swarm, set)
 	d.Trust = fresh.Encode()
 	if !safefile.Missing(path) {
-		if d, err = resumed(c, path, d, set); err != nil {
+		if d, err = resumeDraft(c, path, d, set); err != nil {
 			return nil, err
 		}
 	}
@@ -67,7 +67,7 @@ func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel
 
 // resumeDraft returns the draft in file if it describes the same change as fresh. Otherwise it
 // returns fresh.
-func resumed(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft, error) {
+func resumeDraft(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft, error) {
 	d, err := Read(file)
 	if err != nil {
 		return nil, err

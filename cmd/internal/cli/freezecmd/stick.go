@@ -104,7 +104,7 @@ const usedSuffix = ".used"
 // missedCounter estimates the highest counter that the swarm may have used while this robot was
 // unreachable: the current time, or the stick's last use. It ignores values that would invalidate
 // all of the stick's freezes.
-func (s *Stick) missed(path string, now time.Time) (counter uint64) {
+func (s *Stick) missedCounter(path string, now time.Time) (counter uint64) {
 	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // only a hint, like the clock
 	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	for _, t := range []time.Time{now, time.Unix(0, used)} {
@@ -132,7 +132,7 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 		}
 		known = halt.Load(filepath.Join(cfg.Dir, "halt")).Counter()
 	}
-	known = max(known, s.missed(path, time.Now()))
+	known = max(known, s.missedCounter(path, time.Now()))
 	why := "is used up"
 	for _, sealed := range s.Freezes {
 		var t halt.Token

@@ -90,11 +90,11 @@ func (k *Flags) Define(cmd *cobra.Command) {
 // Plan returns the plan that the flags request, without a release or robots.
 func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p := rollout.DefaultPlan()
-	k.sortWatch() // for --watch on the command line
+	k.moveWatchMetrics() // for --watch on the command line
 	if err := k.LoadFile(k.File); err != nil {
 		return nil, err
 	}
-	k.sortWatch() // for watch in the plan file
+	k.moveWatchMetrics() // for watch in the plan file
 	r := &reader{err: k.preset(), lines: k.lines}
 	if f := k.Cmd.Flags(); k.together != "" { // download early, and allow time for the whole group to become ready
 		if !f.Changed("prefetch") {
@@ -125,7 +125,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	}
 	p.Waves = r.waves(k.waves)
 	if r.err == nil {
-		r.err = rising(k.waves, p.Waves)
+		r.err = checkWaves(k.waves, p.Waves)
 	}
 	r.batch(&p, k.batch)
 	p.MinHealthySeconds, p.HealthyDeadlineSeconds = r.seconds("--min-healthy", k.minHealthy), r.seconds("--healthy-deadline", k.healthyDeadline)

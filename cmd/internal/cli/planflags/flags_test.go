@@ -230,7 +230,7 @@ func TestEveryFlagOfAPlanSpeaksForItself(t *testing.T) {
 }
 
 func TestWavesMustGrowToAll(t *testing.T) {
-	require.NoError(t, rising("", []uint16{100, 500, 1000}))
+	require.NoError(t, checkWaves("", []uint16{100, 500, 1000}))
 	for want, waves := range map[string][]uint16{
 		"20 % cannot follow 50 %":     {500, 200, 1000},
 		"10 % cannot follow 10 %":     {100, 100, 1000},
@@ -238,6 +238,6 @@ func TestWavesMustGrowToAll(t *testing.T) {
 		"or 50 % of the robots would": {500},
 		"17 waves, the limit is 16":   {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 1000},
 	} {
-		require.ErrorContains(t, rising("x", waves), want)
+		require.ErrorContains(t, checkWaves("x", waves), want)
 	}
 }

@@ -46,7 +46,7 @@ func (w *watchFlag) Set(text string) error {
 
 // moveWatchMetrics moves the metrics given with --watch to --metrics. If --watch had no soak time,
 // a plan file or a preset may still set it.
-func (k *Flags) sortWatch() {
+func (k *Flags) moveWatchMetrics() {
 	f, w := k.Cmd.Flags(), &k.watched
 	if len(w.metrics) == 0 {
 		return

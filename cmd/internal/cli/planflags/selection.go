@@ -37,7 +37,7 @@ func (w *selectionFlags) parse(r *reader, canary string) {
 
 func (r *reader) selector(flag, text string) operator.Selector {
 	s, err := operator.ParseSelector(text)
-	r.unclear(flag, err, "")
+	r.failParse(flag, err, "")
 	return s
 }
 

@@ -27,7 +27,7 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 			way, rate, _ := strings.Cut(part, "=")
 			to := ways[human.Word(way)]
 			if to == nil || *to != 0 {
-				r.bad("--max-rate", maxRate, rateWant)
+				r.failValue("--max-rate", maxRate, rateWant)
 				return t
 			}
 			*to = r.rate(maxRate, rate)
@@ -40,7 +40,7 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 		}
 		var err error
 		if t.OnlyWhen, err = rollout.ConditionsOf(names); err != nil {
-			r.bad("--only-when", onlyWhen, whenWant)
+			r.failValue("--only-when", onlyWhen, whenWant)
 		}
 	}
 	return t
@@ -51,9 +51,9 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 func (r *reader) rate(text, part string) int64 {
 	n, err := human.Rate(part)
 	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {
-		r.unclear("--max-rate", err, rateWant)
+		r.failParse("--max-rate", err, rateWant)
 	} else if n < rollout.MinRateBytesPerSec {
-		r.bad("--max-rate", text, rateWant)
+		r.failValue("--max-rate", text, rateWant)
 		return 0
 	}
 	return n

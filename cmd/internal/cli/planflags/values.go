@@ -23,19 +23,19 @@ type reader struct {
 	lines map[string]string // the position in the plan file, by flag name without dashes
 }
 
-func (r *reader) bad(flag, text, want string) {
-	r.complain(flag, fmt.Sprintf("%q: want %s", text, want))
+func (r *reader) failValue(flag, text, want string) {
+	r.fail(flag, fmt.Sprintf("%q: want %s", text, want))
 }
 
 // failParse records err if it is a parse error from package human. want describes the expected
 // format; if it is empty, the description in err is used.
-func (r *reader) unclear(flag string, err error, want string) {
+func (r *reader) failParse(flag string, err error, want string) {
 	if e, ok := errors.AsType[*human.Error](err); ok {
-		r.complain(flag, fmt.Sprintf("%q %s: want %s", e.Text, e.Why, cmp.Or(want, e.Write)))
+		r.fail(flag, fmt.Sprintf("%q %s: want %s", e.Text, e.Why, cmp.Or(want, e.Write)))
 	}
 }
 
-func (r *reader) complain(flag, text string) {
+func (r *reader) fail(flag, text string) {
 	if r.err != nil {
 		return
 	}
@@ -48,12 +48,12 @@ func (r *reader) complain(flag, text string) {
 func (r *reader) seconds(flag, text string) uint32 {
 	d, err := human.Duration(text)
 	if err != nil {
-		r.unclear(flag, err, "")
+		r.failParse(flag, err, "")
 		return 0
 	}
 	s := math.Ceil(d.Seconds())
 	if d < 0 || s > math.MaxUint32 {
-		r.bad(flag, text, "a time such as 90s, 2h or 14d")
+		r.failValue(flag, text, "a time such as 90s, 2h or 14d")
 		return 0
 	}
 	return uint32(s)
@@ -71,12 +71,12 @@ func (r *reader) robotHours(text string) uint32 {
 func (r *reader) permille(flag, text string) uint16 {
 	v, err := human.Percentage(text)
 	if err != nil {
-		r.unclear(flag, err, "")
+		r.failParse(flag, err, "")
 		return 0
 	}
 	tenths := math.Round(v * 10)
 	if v < 0 || v > 100 || math.Abs(tenths-v*10) > 1e-9 {
-		r.bad(flag, text, "a share of 0% to 100%, to a tenth")
+		r.failValue(flag, text, "a share of 0% to 100%, to a tenth")
 		return 0
 	}
 	return uint16(tenths)
@@ -91,7 +91,7 @@ func (r *reader) waves(text string) (out []uint16) {
 	shares := strings.Split(text, between)
 	for i, w := range shares {
 		if i+1 < len(shares) && human.Trim(w) != "" && !strings.Contains(w, "%") {
-			r.bad("--waves", text, fmt.Sprintf("a %% behind each share, and a point within one: %s%%,%s or %[1]s.%[2]s", human.Trim(w), human.Trim(shares[i+1])))
+			r.failValue("--waves", text, fmt.Sprintf("a %% behind each share, and a point within one: %s%%,%s or %[1]s.%[2]s", human.Trim(w), human.Trim(shares[i+1])))
 		}
 		out = append(out, r.permille("--waves", w))
 	}
@@ -106,7 +106,7 @@ func (r *reader) batch(p *rollout.Plan, text string) {
 	}
 	n, err := strconv.ParseUint(human.Trim(text), 10, 16)
 	if err != nil || n == 0 {
-		r.bad("--batch", text, "a share such as 25%, or a number of robots above 0")
+		r.failValue("--batch", text, "a share such as 25%, or a number of robots above 0")
 		return
 	}
 	p.BatchPermille, p.BatchMax = 0, uint16(n)
@@ -127,7 +127,7 @@ func (r *reader) floors(text string) (out []rollout.Floor) {
 		least, badCount := strconv.ParseUint(strings.TrimSpace(count), 10, 16)
 		labels, err := human.Labels(label)
 		if badCount != nil || err != nil || len(labels) != 1 {
-			r.bad("--floor", text, "LABEL=VALUE:N, such as role=fire:2, with one label for each count; put a value with a comma in double quotes")
+			r.failValue("--floor", text, "LABEL=VALUE:N, such as role=fire:2, with one label for each count; put a value with a comma in double quotes")
 			return nil
 		}
 		for key, value := range labels {
@@ -145,14 +145,14 @@ func (r *reader) holdAfter(p *rollout.Plan, stage string) {
 	case "wave":
 		p.WaveGate.OnPass = rollout.Hold
 	default:
-		r.bad("--hold-after", stage, "canary or wave")
+		r.failValue("--hold-after", stage, "canary or wave")
 	}
 }
 
 func choose[T any](r *reader, flag, text string, from map[string]T) T {
 	v, ok := from[human.Word(text)]
 	if !ok {
-		r.bad(flag, text, strings.Join(slices.Sorted(maps.Keys(from)), ", "))
+		r.failValue(flag, text, strings.Join(slices.Sorted(maps.Keys(from)), ", "))
 	}
 	return v
 }
@@ -166,10 +166,10 @@ func cutLast(s, sep string) (before, after string, found bool) {
 
 // checkWaves returns an error unless the waves increase strictly up to 100 % and their number is
 // within the limit. flag is the value of --waves, for errors.
-func rising(flag string, waves []uint16) error {
+func checkWaves(flag string, waves []uint16) error {
 	for i, w := range waves {
 		if w == 0 || (i > 0 && w <= waves[i-1]) {
-			return problem.Usage(fmt.Sprintf("--waves %s: each share counts the waves before it, so they must grow: %s cannot follow %s", flag, cli.FormatPermille(int(w)), before(waves, i)))
+			return problem.Usage(fmt.Sprintf("--waves %s: each share counts the waves before it, so they must grow: %s cannot follow %s", flag, cli.FormatPermille(int(w)), previousWave(waves, i)))
 		}
 	}
 	if last := waves[len(waves)-1]; last != 1000 {
@@ -181,7 +181,7 @@ func rising(flag string, waves []uint16) error {
 	return nil
 }
 
-func before(waves []uint16, i int) string {
+func previousWave(waves []uint16, i int) string {
 	if i == 0 {
 		return "the start"
 	}

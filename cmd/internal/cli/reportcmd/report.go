@@ -61,7 +61,7 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Note("%s result by %s on %s: %d of %d runs failed; %s", sight.StageWords(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
-	if err := waitsFor(ctx, v, r, path); err != nil {
+	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err
 	}
 	out, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data})
@@ -73,7 +73,7 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 
 // checkAwaited rejects a result that no rollout waits for. The voters make the same check, but this
 // error shows release names instead of digests.
-func waitsFor(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
+func checkAwaited(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
 	about := rep.Release.Short()
 	for _, l := range v.Trust.Releases() {
 		if l.Ref.Digest == rep.Release {

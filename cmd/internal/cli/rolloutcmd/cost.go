@@ -11,13 +11,13 @@ import (
 
 // printCost prints the size and duration of the transfer, and suggests a USB stick if that would be
 // faster.
-func sayCost(c *cli.Env, x *operator.Cost, star string) {
+func printCost(c *cli.Env, x *operator.Cost, star string) {
 	if x.Robots == 0 {
 		c.Print("nothing is to be sent: the robots have it")
 		return
 	}
-	c.Print("to send: %s, before it is compressed and packed: %d robots lack up to %s each%s", human.FormatBytes(x.Total), x.Robots, human.FormatBytes(x.Most), wholeWords(x))
-	c.Print("transfer time: %s", transferTimeWords(x))
+	c.Print("to send: %s, before it is compressed and packed: %d robots lack up to %s each%s", human.FormatBytes(x.Total), x.Robots, human.FormatBytes(x.Most), wholeImageNote(x))
+	c.Print("transfer time: %s", formatTransferTime(x))
 	if d, _ := x.Duration(); time.Duration(x.StickSeconds)*time.Second < d {
 		c.Print("%s a USB stick is faster: about %s for a person who goes to %d robots with %s", c.Color(cli.Yellow, "!"),
 			human.FormatDuration(time.Duration(x.StickSeconds)*time.Second), x.Robots, star)
@@ -25,14 +25,14 @@ func sayCost(c *cli.Env, x *operator.Cost, star string) {
 	}
 }
 
-func wholeWords(x *operator.Cost) string {
+func wholeImageNote(x *operator.Cost) string {
 	if x.Whole {
 		return " (what they run is not known here, so all of it counts)"
 	}
 	return ""
 }
 
-func transferTimeWords(x *operator.Cost) string {
+func formatTransferTime(x *operator.Cost) string {
 	d, qualifier := x.Duration()
 	if x.Links == 0 {
 		text := "unknown, no link speed has been measured yet"

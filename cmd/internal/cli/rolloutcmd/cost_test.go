@@ -13,7 +13,7 @@ import (
 func TestWhatIsSaidOfTheCost(t *testing.T) {
 	say := func(x operator.Cost) string {
 		var out bytes.Buffer
-		sayCost(&cli.Env{Out: &out}, &x, "nav-2.0.star")
+		printCost(&cli.Env{Out: &out}, &x, "nav-2.0.star")
 		return out.String()
 	}
 	require.Equal(t, "nothing is to be sent: the robots have it\n", say(operator.Cost{}))

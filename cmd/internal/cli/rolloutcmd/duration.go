@@ -20,7 +20,7 @@ func workingDays(d time.Duration) int { return int((d + workingDay - 1) / workin
 // formatEarliest describes the earliest completion of a plan that takes d and starts now, such as
 // "26h46m of work at the earliest: 4 working days of 8 hours". inUse means that only working time
 // counts.
-func earliest(d time.Duration, inUse bool, now time.Time) string {
+func formatEarliest(d time.Duration, inUse bool, now time.Time) string {
 	switch {
 	case inUse && d <= workingDay:
 		return human.FormatDuration(d) + " of work at the earliest"
@@ -39,7 +39,7 @@ func earliest(d time.Duration, inUse bool, now time.Time) string {
 
 // transferCaveat returns a remark to append to the estimate d, which excludes the transfer, if the
 // transfer alone takes longer than d. Otherwise it returns "".
-func butSending(d time.Duration, x *operator.Cost) string {
+func transferCaveat(d time.Duration, x *operator.Cost) string {
 	sending, qualifier := x.Duration()
 	if sending <= d {
 		return ""
@@ -49,7 +49,7 @@ func butSending(d time.Duration, x *operator.Cost) string {
 
 // expiryWarning returns a warning if a plan that counts only working time would expire before its
 // last robots can update. Otherwise it returns "".
-func endsBefore(plan *rollout.Plan, p *rollout.Preview) string {
+func expiryWarning(plan *rollout.Plan, p *rollout.Preview) string {
 	if !plan.Choice.InUse {
 		return ""
 	}

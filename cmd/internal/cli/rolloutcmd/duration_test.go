@@ -26,18 +26,18 @@ func TestWhenAPlanCanBeDone(t *testing.T) {
 		{8 * time.Hour, true, "8h of work at the earliest"},
 		{26*time.Hour + 46*time.Minute, true, "26h46m of work at the earliest: 4 working days of 8 hours"},
 	} {
-		require.Equal(t, tt.want, earliest(tt.takes, tt.inUse, now))
+		require.Equal(t, tt.want, formatEarliest(tt.takes, tt.inUse, now))
 	}
 }
 
 func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
 	slow := operator.Cost{Limit: 100 << 10, MinSeconds: 10_485}
-	require.Equal(t, ", but the transfer takes at least 2h55m", butSending(5*time.Minute, &slow))
-	require.Empty(t, butSending(4*time.Hour, &slow))
+	require.Equal(t, ", but the transfer takes at least 2h55m", transferCaveat(5*time.Minute, &slow))
+	require.Empty(t, transferCaveat(4*time.Hour, &slow))
 	measured := operator.Cost{Rate: 100 << 10, Links: 1, Seconds: 11_535}
-	require.Equal(t, ", but the transfer takes about 3h12m", butSending(5*time.Minute, &measured))
+	require.Equal(t, ", but the transfer takes about 3h12m", transferCaveat(5*time.Minute, &measured))
 	unknown := operator.Cost{Shared: true}
-	require.Empty(t, butSending(0, &unknown))
+	require.Empty(t, transferCaveat(0, &unknown))
 }
 
 // If only working time counts, a plan may expire before its last robots can update.
@@ -46,8 +46,8 @@ func TestAPlanThatEndsTooSoonForWorkingDays(t *testing.T) {
 	p := func(opens time.Duration) *rollout.Preview {
 		return &rollout.Preview{Stages: []rollout.StagePreview{{Stage: order.Canary}, {Stage: order.Wave, Opens: opens}, {Stage: order.Soak, Opens: 100 * time.Hour}}}
 	}
-	require.Empty(t, endsBefore(plan, p(31*time.Hour)))
-	require.Equal(t, "the last robots have their turn after 4 working days of 8 hours at the earliest, and the plan ends after 3 days: --expires 8d", endsBefore(plan, p(33*time.Hour)))
+	require.Empty(t, expiryWarning(plan, p(31*time.Hour)))
+	require.Equal(t, "the last robots have their turn after 4 working days of 8 hours at the earliest, and the plan ends after 3 days: --expires 8d", expiryWarning(plan, p(33*time.Hour)))
 	plan.Choice.InUse = false
-	require.Empty(t, endsBefore(plan, p(33*time.Hour)))
+	require.Empty(t, expiryWarning(plan, p(33*time.Hour)))
 }

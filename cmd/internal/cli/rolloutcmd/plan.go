@@ -34,7 +34,7 @@ func (p *Plan) allWarnings(v *operator.Operator) []string {
 		out = append(out, "--only is empty, so all robots take part")
 	}
 	out = append(out, p.Warnings(v)...)
-	out = append(out, planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan), endsBefore(p.Plan, p.Preview))
+	out = append(out, planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan), expiryWarning(p.Plan, p.Preview))
 	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
 }
 

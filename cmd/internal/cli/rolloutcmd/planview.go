@@ -98,7 +98,7 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 		from = "nothing"
 	}
 	c.Print("%s %s → %s   %d robots, %s, %s in all (each robot fetches only what it lacks)",
-		p.Plan.Component, from, p.Plan.Release.Version, p.Preview.Robots, atOnce(p.Preview), human.FormatBytes(int64(p.bytes(v))))
+		p.Plan.Component, from, p.Plan.Release.Version, p.Preview.Robots, formatConcurrency(p.Preview), human.FormatBytes(int64(p.bytes(v))))
 	releasecmd.PrintBuild(c, p.Built, releasecmd.PlanDependencies)
 	rows := [][]string{{"STAGE", "ROBOTS", "BATCHES", "MAY FAIL", "WATCHED FOR", "OPENS AFTER", "NAMES"}}
 	if p.Plan.Sim {
@@ -120,12 +120,12 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	if t := p.Plan.Choice.Together; t.Count() > 0 {
 		c.Print("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.Roster.Names(t), 8), " "))
 	}
-	c.Print("done after %s%s; the plan ends %s", earliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), butSending(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
+	c.Print("done after %s%s; the plan ends %s", formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), transferCaveat(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
 	if !p.Plan.Transfer.IsZero() {
 		c.Print("images, while it is open: %s", p.Plan.Transfer)
 	}
 	if len(p.Plan.Metrics) > 0 {
-		c.Print("%s", metricsWords(p.Plan))
+		c.Print("%s", formatMetrics(p.Plan))
 	}
 	for _, w := range p.allWarnings(v) {
 		c.Print("%s %s", c.Color(cli.Yellow, "!"), w)
@@ -134,12 +134,12 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	if star == "" {
 		star = p.Plan.Component + "-" + p.Plan.Release.Version + ".star"
 	}
-	sayCost(c, &p.Cost, star)
+	printCost(c, &p.Cost, star)
 }
 
 // formatConcurrency describes the largest number of robots that switch at once. It can be lower
 // than the plan's batch size, because stages may be smaller and voters switch one at a time.
-func atOnce(p *rollout.Preview) string {
+func formatConcurrency(p *rollout.Preview) string {
 	most := 0
 	for _, s := range p.Stages {
 		most = max(most, s.Largest)
@@ -161,7 +161,7 @@ func deadlineWarning(p *rollout.Plan) string {
 }
 
 // formatMetrics describes the metrics that a plan watches.
-func metricsWords(p *rollout.Plan) string {
+func formatMetrics(p *rollout.Plan) string {
 	var all []string
 	for _, w := range p.Metrics {
 		all = append(all, w.String())

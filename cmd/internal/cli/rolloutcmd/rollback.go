@@ -39,7 +39,7 @@ needs no key, no agreement and no network.`,
 				if to != "" || len(args) > 0 {
 					return problem.Usage("--local goes back one step; it takes neither --to nor a rollout")
 				}
-				return rollbackHere(cmd.Context(), c, component, reason)
+				return rollbackLocal(cmd.Context(), c, component, reason)
 			}
 			id, err := cli.ParseRolloutID(args)
 			if err != nil {
@@ -58,7 +58,7 @@ needs no key, no agreement and no network.`,
 	return cmd
 }
 
-func rollbackHere(ctx context.Context, c *cli.Env, component, reason string) error {
+func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) error {
 	return cli.Query(ctx, c, func(cl *api.Client, ctx context.Context) (*node.ComponentView, error) {
 		return cl.Rollback(ctx, component, reason)
 	}, func(out *node.ComponentView) {
@@ -90,18 +90,18 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	case back.Rollout != nil && detach:
 		return printState(c, back.Rollout)
 	case back.Rollout != nil:
-		return watchBack(ctx, c, v.Client, back.Rollout)
+		return watchRollback(ctx, c, v.Client, back.Rollout)
 	}
 	err = c.Result(v.Status, func() { c.Print("%s %s is active; robots go back to it", back.Component, back.To.Version) })
 	if err != nil || detach {
 		return err
 	}
-	return awaitLeft(ctx, c, v.Client, back.Component, back.From)
+	return awaitRolledBack(ctx, c, v.Client, back.Component, back.From)
 }
 
 // watchRollback shows the progress of a rollback until all robots that can roll back automatically
 // have done so.
-func watchBack(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
+func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
 	if c.JSON {
 		r, err = operator.Watch(ctx, cl, r.ID, nil, nil)
 	} else {
@@ -117,14 +117,14 @@ func watchBack(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutV
 		return problem.Outcome{Code: api.Missing}
 	}
 	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
-		return awaitLeft(ctx, c, cl, r.Component, r.Release.Ref())
+		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
 	}
 	return nil
 }
 
 // awaitRolledBack waits until all robots that can roll back automatically have stopped running a
 // release. It lists the robots that still run it.
-func awaitLeft(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
+func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
 	left, err := operator.AwaitRollback(ctx, cl, component, was)
 	if err != nil {
 		return err

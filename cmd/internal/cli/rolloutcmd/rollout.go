@@ -51,7 +51,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "WHY"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
-					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, sight.StageWords(r.Stage, r.Wave), whyWords(r)})
+					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, sight.StageWords(r.Stage, r.Wave), formatReason(r)})
 				}
 				c.Table(rows)
 				c.Print("%d were ever started, as %s knows", all.Started-min(skipped, all.Started), all.SeenBy)
@@ -64,7 +64,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 }
 
 // formatReason returns the reason for a rollout's status.
-func whyWords(r *node.RolloutView) string {
+func formatReason(r *node.RolloutView) string {
 	if r.Reason == "" && r.Status == order.Finished.String() {
 		return "every stage passed"
 	}
@@ -80,14 +80,14 @@ func rolloutShow(c *cli.Env) *cobra.Command {
   starling rollout show 3 --json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := detail(cmd.Context(), c, args)
+			r, err := fetchDetail(cmd.Context(), c, args)
 			if err != nil {
 				return err
 			}
 			return c.Result(r, func() {
 				c.Print("%s", r.Text)
 				c.Table([][]string{
-					{"release", releaseWords(&r.RolloutView)},
+					{"release", formatRelease(&r.RolloutView)},
 					{"status", r.Status + ", stage " + sight.StageWords(r.Stage, r.Wave)},
 					{"switching", cli.OrDash(strings.Join(r.Open, " "))},
 					{"robots", cli.OrDash(cli.FormatCounts(r.Counts))},
@@ -105,7 +105,7 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 
 // formatRelease names a rollout's release and, if known, the previous release. The history does not
 // record the previous release.
-func releaseWords(r *node.RolloutView) string {
+func formatRelease(r *node.RolloutView) string {
 	text := r.Component + " " + r.Release.String()
 	if r.Counts == nil {
 		return text
@@ -114,7 +114,7 @@ func releaseWords(r *node.RolloutView) string {
 }
 
 // fetchDetail fetches the rollout that args names, with its history.
-func detail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutDetail, error) {
+func fetchDetail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutDetail, error) {
 	id, err := cli.ParseRolloutID(args)
 	if err != nil {
 		return nil, err

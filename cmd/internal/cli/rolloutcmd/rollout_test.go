@@ -26,15 +26,15 @@ func TestTheHistoryDoesNotTellWhichWave(t *testing.T) {
 
 func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
 	r := &node.RolloutView{Component: "arm", Release: node.ReleaseName{Version: "2.0"}}
-	require.Equal(t, "arm 2.0", releaseWords(r))
+	require.Equal(t, "arm 2.0", formatRelease(r))
 	r.Counts = &node.RolloutCounts{}
-	require.Equal(t, "arm 2.0, before it nothing", releaseWords(r))
+	require.Equal(t, "arm 2.0, before it nothing", formatRelease(r))
 }
 
 func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
-	require.Equal(t, "every stage passed", whyWords(&node.RolloutView{Status: "done"}))
-	require.Equal(t, "-", whyWords(&node.RolloutView{Status: "running"}))
-	require.Equal(t, "canary failed", whyWords(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
+	require.Equal(t, "every stage passed", formatReason(&node.RolloutView{Status: "done"}))
+	require.Equal(t, "-", formatReason(&node.RolloutView{Status: "running"}))
+	require.Equal(t, "canary failed", formatReason(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
 }
 
 // While the status shows another component's rollout, the robots' own reports show when they have
@@ -69,7 +69,7 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	c := &cli.Env{Out: &out, Err: &errOut}
 	r, err := (&operator.Operator{Client: cl, Status: &shown}).AwaitIntent(t.Context(), rollout.Intent{Verb: rollout.VerbRollback, Rollout: 12})
 	require.NoError(t, err)
-	require.NoError(t, watchBack(t.Context(), c, cl, r))
+	require.NoError(t, watchRollback(t.Context(), c, cl, r))
 	require.Equal(t, "no robot runs 1.1 any more\n", errOut.String())
 	require.Greater(t, looks, 3)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // completionTimeout is how long shell completion waits for the agent.
-const completeWithin = 2 * time.Second
+const completionTimeout = 2 * time.Second
 
 // A nameSource lists the completions for an argument or a flag.
 type nameSource func(context.Context, *api.Client) ([]string, error)
@@ -60,7 +60,7 @@ func complete(c *cli.Env, source nameSource) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		defer cl.Close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		all, err := source(ctx, cl)
 		if err != nil {

@@ -100,7 +100,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		return err
 	}
 	o.Robots = v.Roster.Robots()
-	before, now, err := awaitTurn(ctx, c, v, o, k.Replace)
+	before, now, err := awaitReady(ctx, c, v, o, k.Replace)
 	if err != nil {
 		return err
 	}
@@ -156,12 +156,12 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 
 // awaitReady waits until a rollout of the release that o describes could start. It returns the
 // result of checkCanShip and the timestamp to sign with.
-func awaitTurn(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
-	if before, err = mayShip(ctx, v, o, replace); err != nil {
+func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
+	if before, err = checkCanShip(ctx, v, o, replace); err != nil {
 		return before, now, err
 	}
 	if v.Status.Order == nil {
-		if err := awaitStart(ctx, c, v.Status, v.Client.Watch); err != nil {
+		if err := awaitBootstrap(ctx, c, v.Status, v.Client.Watch); err != nil {
 			return before, now, err
 		}
 		if err := v.Refresh(ctx); err != nil {
@@ -178,7 +178,7 @@ func awaitTurn(ctx context.Context, c *cli.Env, v *operator.Operator, o *release
 // checkCanShip detects problems that would otherwise reject the rollout only after signing. If an
 // earlier ship command signed the release but was interrupted before the rollout, it returns that
 // release. Otherwise it returns the zero value.
-func mayShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
+func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
 	if err := v.CheckCanStart(o.Component, replace); err != nil {
 		return before, err
 	}
@@ -265,17 +265,17 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 
 // bootstrapTimeout is how long ship waits for the swarm to bootstrap. The operator's node
 // bootstraps it 30 seconds after enough robots have joined.
-const startTime = 2 * time.Minute
+const bootstrapTimeout = 2 * time.Minute
 
 // awaitBootstrap waits for the swarm to bootstrap if any robot runs an adopted program. All robots
 // install a swarm's initial release at once, but a release that replaces adopted programs must go
 // to a canary first. s is the current status, and all yields the following ones.
-func awaitStart(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
+func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
 	if s.Order != nil || s.Adopted == 0 {
 		return nil
 	}
 	c.Note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin", s.Quorum.Text)
-	short, cancel := context.WithTimeout(ctx, startTime)
+	short, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for now, err := range all(short) {
 		if err != nil {

@@ -29,10 +29,10 @@ func TestAdoptedProgramsWaitForTheStart(t *testing.T) {
 		}
 	}
 	c := &cli.Env{Quiet: true}
-	require.NoError(t, awaitStart(t.Context(), c, &node.Status{}, nil), "new robots run nothing that it could take the place of")
-	require.NoError(t, awaitStart(t.Context(), c, started, nil))
-	require.NoError(t, awaitStart(t.Context(), c, waiting, then(waiting, started)))
-	err := awaitStart(t.Context(), c, waiting, then(waiting, waiting))
+	require.NoError(t, awaitBootstrap(t.Context(), c, &node.Status{}, nil), "new robots run nothing that it could take the place of")
+	require.NoError(t, awaitBootstrap(t.Context(), c, started, nil))
+	require.NoError(t, awaitBootstrap(t.Context(), c, waiting, then(waiting, started)))
+	err := awaitBootstrap(t.Context(), c, waiting, then(waiting, waiting))
 	require.ErrorContains(t, err, "3 have joined")
 	require.Equal(t, api.NoQuorum, api.ProblemOf(err).Code)
 }
