@@ -24,15 +24,16 @@ type Backup struct {
 	Format uint            `cbor:"0,keyasint"`
 	Swarm  string          `cbor:"1,keyasint"`
 	Root   manifest.Digest `cbor:"2,keyasint"`
-	// Owner and Operator are key files, sealed under the passphrase of the backup; Owner is empty
-	// if that key was elsewhere.
+	// Owner and Operator are key files, sealed under the passphrase of the backup. Owner is empty
+	// if the laptop did not have that key.
 	Owner    []byte `cbor:"3,keyasint"`
 	Operator []byte `cbor:"4,keyasint"`
-	// Spare is the seed of the node that waits to take the place of Replaces.
+	// Spare is the key seed of the spare node, which takes over from the member Replaces on
+	// restore.
 	Spare    []byte    `cbor:"5,keyasint"`
 	Replaces member.ID `cbor:"6,keyasint"`
 	Config   string    `cbor:"7,keyasint"` // operator.yaml
-	// Documents are those of a node.Handover, from the time Made (Unix seconds).
+	// Documents are the swarm's documents from a node.Handover, as of Made (Unix seconds).
 	Documents []byte `cbor:"8,keyasint"`
 	Made      int64  `cbor:"9,keyasint"`
 }
@@ -58,7 +59,7 @@ func (s *Store) BackupPassphrase(file string, ask func() ([]byte, error)) ([]byt
 	}
 	p, err := s.givenPassphrase()
 	if err == nil && p == nil {
-		return ask() // which says that there is no terminal
+		return ask() // fails with an error about the missing terminal
 	}
 	return p, err
 }
@@ -68,7 +69,7 @@ func (s *Store) BackupPassphrase(file string, ask func() ([]byte, error)) ([]byt
 func (s *Store) SpareKey(h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	path := h.KeyFile(trust.RoleSpare)
 	if safefile.Missing(path) {
-		p, err := s.passphraseOf(h)
+		p, err := s.operatorPassphrase(h)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +78,7 @@ func (s *Store) SpareKey(h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	return s.Open(h, trust.RoleSpare)
 }
 
-// OpenBackup reads and decrypts a backup. secret names the file with its passphrase, and may be
+// OpenBackup reads and decrypts a backup. secret is the path of a passphrase file, and may be
 // empty.
 func (s *Store) OpenBackup(file, secret string) (*Backup, error) {
 	data, err := bounded.ReadFile(file, "a backup", trust.MaxBackupBytes)
@@ -114,7 +115,7 @@ func Save(h swarmdir.Dir, role string, data []byte) error {
 	return safefile.Write(h.KeyFile(role), data, 0o600)
 }
 
-// Copy copies into h the keys of another directory that h lacks.
+// Copy copies the owner and operator keys from another directory into h, unless h has them.
 func Copy(h swarmdir.Dir, from swarmdir.Dir) error {
 	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
 		data, err := ReadFile(from.KeyFile(role))

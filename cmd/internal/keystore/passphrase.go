@@ -23,14 +23,15 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A sealedFile is one of keys/ that has a passphrase.
+// A sealedFile is a passphrase-protected key file.
 type sealedFile struct {
-	name     string
-	path     string // behind links: a key that lives on a stick stays there
-	was, now []byte
+	name             string
+	path             string // with symlinks resolved, so that a key on removable media stays there
+	oldData, newData []byte
 }
 
-// sealedFiles are at least one. operator.key is the last: while it has the old passphrase, there is work left.
+// sealedFiles returns the passphrase-protected key files of h, or an error if there are none.
+// operator.key comes last, so it keeps the old passphrase until all other files are changed.
 func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	entries, err := os.ReadDir(h.Path("keys"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -43,15 +44,15 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 			continue
 		}
 		if err == nil {
-			f.was, err = ReadFile(f.path)
+			f.oldData, err = ReadFile(f.path)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", f.name, err)
 		}
-		switch _, role, err := trust.PublicOf(f.was); {
+		switch _, role, err := trust.PublicOf(f.oldData); {
 		case err != nil:
 			return nil, fmt.Errorf("nothing was changed: %s: %w", f.path, err)
-		case role == trust.RoleBuilder || role == trust.RoleRobot: // used with nobody near
+		case role == trust.RoleBuilder || role == trust.RoleRobot: // used unattended, so it has no passphrase
 			s.keepPrivate(f.path)
 		case f.name == "operator.key":
 			last = append(last, f)
@@ -65,7 +66,8 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	return files, nil
 }
 
-// keyFiles are the keys among the entries of keys/, and the next ones of those that are kept behind links.
+// keyFiles returns the key files among the entries of keys/. For a symlinked key it also returns
+// the next key, if one exists in the target directory.
 func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	for _, e := range entries {
 		name := e.Name()
@@ -82,7 +84,8 @@ func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	return all
 }
 
-// nextPassphrase is the new one. Who types it has opened first before, and so not typed in vain.
+// nextPassphrase returns the new passphrase. Before it prompts, it opens the file first, so that a
+// wrong old passphrase fails before the user types the new one.
 func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err error) {
 	given := os.Getenv("STARLING_NEW_PASSPHRASE")
 	switch {
@@ -96,7 +99,7 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 	case !s.Interactive:
 		return nil, problem.New(api.Usage, "set STARLING_NEW_PASSPHRASE, or name a file with --new-passphrase-file", "there is no terminal to ask for the new passphrase on")
 	default:
-		if _, _, err := s.unseal(first.path, first.was); err != nil {
+		if _, _, err := s.unseal(first.path, first.oldData); err != nil {
 			return nil, err
 		}
 		if p, err = s.AskNew("New passphrase"); err != nil {
@@ -106,7 +109,8 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 	return p, CheckLength(p)
 }
 
-// reseal replaces the files, unless another command has changed one since it was read.
+// reseal writes the resealed files, unless another command has changed any of them since they were
+// read.
 func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile) (done []string, err error) {
 	if ctx.Err() != nil {
 		return nil, problem.Declined()
@@ -117,12 +121,12 @@ func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile)
 		return nil, fmt.Errorf("wait for another starling key passwd: %w", err)
 	}
 	for _, f := range files {
-		if data, err := ReadFile(f.path); err != nil || !bytes.Equal(data, f.was) {
+		if data, err := ReadFile(f.path); err != nil || !bytes.Equal(data, f.oldData) {
 			return nil, problem.New(api.Refused, "again, with the passphrase that it has now: "+s.CommandLine, "another command has changed %s meanwhile; this one has changed nothing", f.name)
 		}
 	}
 	for _, f := range files {
-		if err := safefile.Write(f.path, f.now, 0o600); err != nil {
+		if err := safefile.Write(f.path, f.newData, 0o600); err != nil {
 			return nil, problem.New(api.Failed, "when that is mended, the same again: "+s.CommandLine, "%v; the new passphrase opens so far: %s", err, cmp.Or(strings.Join(done, ", "), "-"))
 		}
 		s.keepPrivate(f.path)
@@ -143,11 +147,11 @@ func (s *Store) ChangePassphrase(ctx context.Context, h swarmdir.Dir, file strin
 		return nil, err
 	}
 	for _, f := range slices.Backward(files) { // open all before writing any
-		k, err := s.unsealWith(f.path, f.was, p)
+		k, err := s.unsealWith(f.path, f.oldData, p)
 		if err != nil {
 			return nil, err
 		}
-		if f.now, err = trust.SealKey(k.Key, k.role, p); err != nil {
+		if f.newData, err = trust.SealKey(k.Key, k.role, p); err != nil {
 			return nil, err
 		}
 	}

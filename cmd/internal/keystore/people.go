@@ -80,8 +80,9 @@ func (p *People) Find(keys []envelope.Key, name string) (envelope.Key, bool) {
 	return keys[i], true
 }
 
-// places are where a role's keys stand: an operator's in each delegated role, too.
-func (p *People) places(r Role) []*envelope.Keys {
+// keySets returns the key sets that hold a role's keys. An operator's key is in every delegated
+// role.
+func (p *People) keySets(r Role) []*envelope.Keys {
 	if r.Name == trust.RoleOperator {
 		return p.Delegated()
 	}
@@ -105,7 +106,7 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 	case r.Name == trust.RoleOwner && p.HasRole(key), r.Name != trust.RoleOwner && slices.Contains(p.Owner.Keys, key):
 		return problem.New(api.Refused, "on that laptop: starling key new "+r.Name, "an owner's key counts for nothing else: an operator's is open while the agent runs")
 	}
-	for _, place := range p.places(r) {
+	for _, place := range p.keySets(r) {
 		if slices.Contains(place.Keys, key) {
 			continue
 		}
@@ -125,7 +126,7 @@ func (p *People) HasRole(key envelope.Key) bool {
 	return slices.ContainsFunc(Roles, func(r Role) bool { return slices.Contains(r.Keys(&p.Keyring).Keys, key) })
 }
 
-// Remove takes a role from a person.
+// Remove removes a person from a role.
 func (p *People) Remove(r Role, name string) error {
 	keys := r.Keys(&p.Keyring).Keys
 	key, ok := p.Find(keys, name)
@@ -133,7 +134,7 @@ func (p *People) Remove(r Role, name string) error {
 		return problem.New(api.Usage, "starling key ls", "%s has no key for role %s; these have: %s", name, r.Name, strings.Join(p.Names(keys), ", "))
 	}
 	is := func(k envelope.Key) bool { return k == key }
-	for _, place := range p.places(r) {
+	for _, place := range p.keySets(r) {
 		place.Keys = slices.DeleteFunc(place.Keys, is)
 	}
 	if r.Name == trust.RoleOperator {
@@ -182,7 +183,7 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
 	was, is := before.Delegated(), after.Delegated()
 	for i, role := range []string{"plan", "members", "start", "report", "freeze", unfreezeRole} {
-		// What an operator gains or loses as such is said already.
+		// Skip changes that follow from adding or removing an operator, which are listed above.
 		lines = append(lines, keyLines(before, after, role, was[i], is[i], func(k envelope.Key) bool {
 			return slices.Contains(before.Operator, k) != slices.Contains(after.Operator, k) && slices.Contains(is[i].Keys, k) == slices.Contains(after.Operator, k)
 		})...)
@@ -197,15 +198,16 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	return append(lines, renamed...)
 }
 
-// keyLines say how one role changes, but for keys that are told elsewhere.
-func keyLines(before, after *People, role string, was, is *envelope.Keys, told func(envelope.Key) bool) (lines []string) {
+// keyLines describes the changes to one role. It skips keys for which skip, if not nil, returns
+// true.
+func keyLines(before, after *People, role string, was, is *envelope.Keys, skip func(envelope.Key) bool) (lines []string) {
 	for _, k := range was.Keys {
-		if !slices.Contains(is.Keys, k) && (told == nil || !told(k)) {
+		if !slices.Contains(is.Keys, k) && (skip == nil || !skip(k)) {
 			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts no more", role, k.Short(), before.Name(k)))
 		}
 	}
 	for _, k := range is.Keys {
-		if !slices.Contains(was.Keys, k) && (told == nil || !told(k)) {
+		if !slices.Contains(was.Keys, k) && (skip == nil || !skip(k)) {
 			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts", role, k.Short(), after.Name(k)))
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-// A keyAhead is a key file that is being opened before it is needed. That takes half a second of
-// a processor, for which the command can wait for robots meanwhile.
-type keyAhead struct {
+// A prefetchedKey is a key file that is being decrypted in the background. Decryption takes half a
+// second of CPU time, which can overlap with waiting for robots.
+type prefetchedKey struct {
 	file, passphrase []byte
 
 	done chan struct{} // closed when the fields below are set
@@ -37,16 +37,16 @@ func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 	if err != nil || given == nil {
 		return
 	}
-	a := &keyAhead{file: file, passphrase: phrase.Meant(given), done: make(chan struct{})}
-	s.ahead = a
+	a := &prefetchedKey{file: file, passphrase: phrase.Meant(given), done: make(chan struct{})}
+	s.prefetched = a
 	go func() {
 		defer close(a.done)
 		a.key, a.role, a.err = trust.OpenKey(a.file, a.passphrase)
 	}()
 }
 
-// open is trust.OpenKey, which a may have begun. a may be nil.
-func (a *keyAhead) open(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
+// open is like trust.OpenKey, but uses the prefetched result if the arguments match. a may be nil.
+func (a *prefetchedKey) open(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	if a == nil || !bytes.Equal(a.file, file) || !bytes.Equal(a.passphrase, passphrase) {
 		return trust.OpenKey(file, passphrase)
 	}

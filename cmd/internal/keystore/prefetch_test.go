@@ -30,15 +30,15 @@ func TestAKeyIsOpenedAhead(t *testing.T) {
 		return c
 	}
 	want := newKey()
-	require.Nil(t, begin(passphrase, false).ahead, "somebody may say no")
-	require.Nil(t, begin("", true).ahead, "nobody has given a passphrase")
+	require.Nil(t, begin(passphrase, false).prefetched, "somebody may say no")
+	require.Nil(t, begin("", true).prefetched, "nobody has given a passphrase")
 
 	c := begin(passphrase, true)
 	got, err := c.Open(h, trust.RoleOperator)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	<-c.ahead.done
-	require.Same(t, &c.ahead.key[0], &got[0], "it was opened twice")
+	<-c.prefetched.done
+	require.Same(t, &c.prefetched.key[0], &got[0], "it was opened twice")
 
 	_, err = begin("not the passphrase", true).Open(h, trust.RoleOperator)
 	require.ErrorIs(t, err, trust.ErrPassphrase)

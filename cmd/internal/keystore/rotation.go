@@ -32,8 +32,9 @@ func PublicKey(path string) (envelope.Key, error) {
 	return k, nil
 }
 
-// FinishRotation replaces a role's key with its next key, if set lists that one.
-func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (settled bool, err error) {
+// FinishRotation replaces a role's key with its next key, if set lists the next key. It reports
+// whether it replaced the key.
+func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (replaced bool, err error) {
 	next, err := PublicKey(h.NextKeyFile(role))
 	if err != nil || !(&People{set.Keyring()}).HasRole(next) {
 		return false, err
@@ -45,8 +46,8 @@ func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (settled bool, 
 	return true, durable.SyncDir(filepath.Dir(path))
 }
 
-// settleKept is settleKey by the metadata that is kept here.
-func settleKept(h swarmdir.Dir, role string) error {
+// finishPendingRotation calls FinishRotation with the trust metadata stored in h.
+func finishPendingRotation(h swarmdir.Dir, role string) error {
 	if safefile.Missing(h.NextKeyFile(role)) {
 		return nil
 	}
@@ -57,7 +58,7 @@ func settleKept(h swarmdir.Dir, role string) error {
 	return err
 }
 
-// OpenAmong opens a role's current and next key, as far as they are among wanted.
+// OpenAmong opens a role's current and next key, skipping any that is not in wanted.
 func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (keys []ed25519.PrivateKey, err error) {
 	for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
 		public, err := PublicKey(path)
@@ -96,7 +97,7 @@ func (s *Store) Ensure(h swarmdir.Dir, role, path string) (envelope.Key, error) 
 	}
 	ask := s.NewPassphrase
 	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
-		ask = func() ([]byte, error) { return s.passphraseOf(h) }
+		ask = func() ([]byte, error) { return s.operatorPassphrase(h) }
 	}
 	p, err := ask()
 	if err != nil {

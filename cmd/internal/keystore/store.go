@@ -37,15 +37,15 @@ type Store struct {
 	PassphraseFile string    // the file that holds the passphrase; empty is none
 	Passphrase     []byte    // the passphrase, once it is known
 
-	opened []OpenedKey
-	ahead  *keyAhead // nil unless OpenAhead has started
+	opened     []OpenedKey
+	prefetched *prefetchedKey // nil unless OpenAhead has started
 }
 
-// minPassphrase is the fewest characters of a new passphrase.
+// minPassphrase is the minimum length of a new passphrase, in bytes.
 const minPassphrase = 8
 
-// givenPassphrase is the passphrase from --passphrase-file or the environment; nil
-// if somebody must be asked.
+// givenPassphrase returns the passphrase if it is already known, or else reads it from
+// --passphrase-file or the environment. It returns nil if the user must be prompted.
 func (s *Store) givenPassphrase() ([]byte, error) {
 	if s.Passphrase != nil {
 		return s.Passphrase, nil
@@ -106,7 +106,7 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if public, is, err := trust.PublicOf(data); err == nil && is == role { // else unseal says what is wrong
+	if public, is, err := trust.PublicOf(data); err == nil && is == role { // otherwise unsealAs reports the error
 		if key, ok := unlocked.Key(h.Path("keys"), public); ok {
 			return key, nil
 		}
@@ -115,9 +115,9 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 	return k.Key, err
 }
 
-// passphraseOf is the passphrase of operator.key, under which new keys are sealed. It is asked
-// for if it has not opened that file yet, also while the key is unlocked.
-func (s *Store) passphraseOf(h swarmdir.Dir) ([]byte, error) {
+// operatorPassphrase returns the passphrase of operator.key, under which new keys are sealed. It
+// prompts if no known passphrase opens that file, even while the key is unlocked.
+func (s *Store) operatorPassphrase(h swarmdir.Dir) ([]byte, error) {
 	k, err := s.Unseal(h, trust.RoleOperator)
 	return k.passphrase, err
 }
@@ -140,7 +140,7 @@ func (s *Store) Unseal(h swarmdir.Dir, role string) (OpenedKey, error) {
 
 // readKey reads the file of a role's key.
 func (s *Store) readKey(h swarmdir.Dir, role string) (path string, data []byte, err error) {
-	if err := settleKept(h, role); err != nil {
+	if err := finishPendingRotation(h, role); err != nil {
 		s.Note("warning: %v", err)
 	}
 	path = h.KeyFile(role)
@@ -158,7 +158,7 @@ func (s *Store) readKey(h swarmdir.Dir, role string) (path string, data []byte, 
 	return path, data, nil
 }
 
-// keepPrivate takes from others the right to read a key file, or warns that they keep it.
+// keepPrivate makes a key file readable by its owner only, and warns if it cannot.
 func (s *Store) keepPrivate(path string) {
 	open := func() bool {
 		info, err := os.Stat(path)
@@ -167,7 +167,7 @@ func (s *Store) keepPrivate(path string) {
 	if !open() {
 		return
 	}
-	if err := os.Chmod(path, 0o600); err != nil || open() { // FAT may say yes, and change nothing
+	if err := os.Chmod(path, 0o600); err != nil || open() { // on FAT, chmod can succeed without effect
 		s.Note("warning: other users of this machine may read %s, and its mode cannot be changed there: keep it on a disk of your own, or mount that one with umask=077", path)
 		return
 	}
@@ -182,19 +182,19 @@ func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {
 	return k, err
 }
 
-// maxAsks is how often somebody may type a passphrase.
-const maxAsks = 3
+// maxPrompts is the number of attempts that the user has to type a passphrase.
+const maxPrompts = 3
 
-// unseal opens a key by the passphrase that was given, or asks for it, and again if it is wrong.
+// unseal decrypts a key file with the given passphrase, or else prompts for one.
 func (s *Store) unseal(path string, data []byte) (key ed25519.PrivateKey, role string, err error) {
 	k, err := s.unsealWith(path, data, nil)
 	return k.Key, k.role, err
 }
 
-// unsealWith is unseal with one more passphrase to try, or nil. Files may have different ones: those
-// that have opened others are tried before anybody is asked.
+// unsealWith is like unseal, but also tries the passphrase also, if it is not nil. Files may have
+// different passphrases, so it tries all that have opened other files before it prompts.
 func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
-	if _, _, err := trust.PublicOf(data); err != nil { // nobody types for a file that is none
+	if _, _, err := trust.PublicOf(data); err != nil { // do not prompt for an invalid file
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}
 	given, err := s.givenPassphrase()
@@ -230,26 +230,26 @@ func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 	case len(s.opened) == 0 && given != nil:
 		return k, err
 	}
-	return s.askFor(path, data)
+	return s.promptAndUnseal(path, data)
 }
 
-// askFor has somebody type the passphrase of a file, and again if it is wrong.
-func (s *Store) askFor(path string, data []byte) (OpenedKey, error) {
+// promptAndUnseal prompts for the passphrase of a file, up to maxPrompts times.
+func (s *Store) promptAndUnseal(path string, data []byte) (OpenedKey, error) {
 	for asked := 1; ; asked++ {
 		p, err := s.Ask("Passphrase of " + path)
 		if err != nil {
 			return OpenedKey{}, err
 		}
-		if k, err := s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxAsks {
+		if k, err := s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxPrompts {
 			return k, err
 		}
 		fmt.Fprintln(s.Err, "that is not it; type it again")
 	}
 }
 
-// try opens a file with one passphrase, and remembers both if that is right.
+// try decrypts a file with one passphrase. On success it caches the key and the passphrase.
 func (s *Store) try(path string, data, passphrase []byte) (OpenedKey, error) {
-	key, role, err := s.ahead.open(data, passphrase)
+	key, role, err := s.prefetched.open(data, passphrase)
 	if err != nil {
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}

@@ -24,11 +24,12 @@ import (
 	robot "github.com/starling-swarm/starling/node/update"
 )
 
-// Adopt makes a unit the program of a component, and returns the component.
+// Adopt makes a unit run the program of a component, and returns the component's name.
 //
-// After a power cut at any point, exactly one program runs. During the change, the configuration stops
-// the node from running programs, and systemd runs the unit's own program, directly or through the
-// link. Only the last write hands the unit to the node.
+// After a power loss at any step, exactly one program runs on the next boot. During the change the
+// configuration suspends installs, so the node runs no program. systemd starts the unit's original
+// program, either directly or through the "current" symlink. Only the last write gives the node
+// control of the unit.
 func (m Machine) Adopt(ctx context.Context, unit, component string) (string, error) {
 	file := m.Path(ConfigFile)
 	cfg, err := config.Load(file, os.Environ())
@@ -39,31 +40,32 @@ func (m Machine) Adopt(ctx context.Context, unit, component string) (string, err
 		return "", err
 	}
 	if cfg.Components[component].Unit == unit && !cfg.Base {
-		return component, nil // it was adopted before, to the last step
+		return component, nil // an earlier adoption completed
 	}
-	if err := suitsUnit(*cfg, component, unit); err != nil {
+	if err := validateWithUnit(*cfg, component, unit); err != nil {
 		return "", problem.New(api.Refused, "take that out of "+file+", and type it again", "nothing was changed: with %s, %v", unit, err)
 	}
-	if err := m.removeUnitFiles(ctx, dropInOf(unit)); err != nil { // of a try that was cut off
+	if err := m.removeUnitFiles(ctx, dropInOf(unit)); err != nil { // left by an interrupted attempt
 		return "", err
 	}
 	p, err := m.Adoptable(ctx, unit)
 	if err != nil {
 		return "", err
 	}
-	return component, m.paused(ctx, func() error {
-		if err := errors.Join(holdNode(file), stopOwnProcess(ctx, cfg, component)); err != nil {
+	return component, m.withNodeStopped(ctx, func() error {
+		if err := errors.Join(suspendInstalls(file), stopOwnProcess(ctx, cfg, component)); err != nil {
 			return err
 		}
 		if err := m.replaceProgram(ctx, cfg, p, component); err != nil {
 			return err
 		}
-		return releaseNode(file, component, unit)
+		return resumeInstalls(file, component, unit)
 	})
 }
 
-// suitsUnit says what the node would refuse of its configuration if a unit ran the component.
-func suitsUnit(cfg config.Config, component, unit string) error {
+// validateWithUnit returns an error if the configuration would be invalid with unit running the
+// component.
+func validateWithUnit(cfg config.Config, component, unit string) error {
 	c, there := cfg.Components[component]
 	if !there {
 		return nil
@@ -73,7 +75,7 @@ func suitsUnit(cfg config.Config, component, unit string) error {
 	return cfg.Validate()
 }
 
-// Unadopt undoes Adopt, and returns the component. The node installs nothing afterwards.
+// Unadopt undoes Adopt, and returns the component's name. The node installs nothing afterwards.
 func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
 	file := m.Path(ConfigFile)
 	cfg, err := config.Load(file, os.Environ())
@@ -84,15 +86,15 @@ func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
 		if cfg.Components[name].Unit != unit {
 			continue
 		}
-		return name, m.paused(ctx, func() error {
-			if err := errors.Join(holdNode(file), m.removeUnitFiles(ctx, append(install.UnitFiles(name, unit), dropInOf(unit))...)); err != nil {
+		return name, m.withNodeStopped(ctx, func() error {
+			if err := errors.Join(suspendInstalls(file), m.removeUnitFiles(ctx, append(install.UnitFiles(name, unit), dropInOf(unit))...)); err != nil {
 				return err
 			}
 			if _, err := m.Systemctl(ctx, "restart", unit); err != nil {
 				return err
 			}
 			record := recordfile.New(filepath.Join(cfg.Dir, "state", name, "record"), name)
-			if err := record.Save(robot.NewRecord(name)); err != nil { // else the node knows a program that it may start itself
+			if err := record.Save(robot.NewRecord(name)); err != nil { // otherwise the node might start the recorded program itself
 				return err
 			}
 			return setConfigKey(file, `""`, "components", name, "unit")
@@ -101,19 +103,19 @@ func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
 	return "", problem.New(api.Refused, "starling adopt "+human.ShellQuote(unit), "%s is not adopted", unit)
 }
 
-// removeUnitFiles removes files of ours from systemd's folder, and has systemd read it again.
+// removeUnitFiles removes files from systemd's unit directory, and reloads systemd if any existed.
 func (m Machine) removeUnitFiles(ctx context.Context, files ...string) error {
 	found := false
 	for _, f := range files {
-		path := filepath.Join(m.Path(unitFolder), f)
+		path := filepath.Join(m.Path(unitDir), f)
 		if safefile.Missing(path) {
 			continue
 		}
 		if err := os.Remove(path); err != nil {
 			return err
 		}
-		if dir := filepath.Dir(path); dir != m.Path(unitFolder) {
-			_ = os.Remove(dir) // stays where others have files in it
+		if dir := filepath.Dir(path); dir != m.Path(unitDir) {
+			_ = os.Remove(dir) // fails if the directory holds other files
 		}
 		found = true
 	}
@@ -124,7 +126,7 @@ func (m Machine) removeUnitFiles(ctx context.Context, files ...string) error {
 	return err
 }
 
-// componentFor is the component whose releases take the unit's place.
+// componentFor returns the component whose releases will replace the unit's program.
 func componentFor(cfg *config.Config, unit, component string) (string, error) {
 	if component == "" {
 		component = manifest.DefaultComponent
@@ -149,8 +151,8 @@ func componentFor(cfg *config.Config, unit, component string) (string, error) {
 	return component, nil
 }
 
-// paused does f while the node does not run, and then has it run again if it did.
-func (m Machine) paused(ctx context.Context, f func() error) error {
+// withNodeStopped stops the node, calls f, and starts the node again if it was running.
+func (m Machine) withNodeStopped(ctx context.Context, f func() error) error {
 	p, err := m.Properties(ctx, NodeUnit, "ActiveState")
 	if err != nil {
 		return err
@@ -166,7 +168,7 @@ func (m Machine) paused(ctx context.Context, f func() error) error {
 	return errors.Join(err, again)
 }
 
-// stopOwnProcess ends a release that the node runs as a process of its own.
+// stopOwnProcess stops the component's program if the node runs it directly, without a unit.
 func stopOwnProcess(ctx context.Context, cfg *config.Config, component string) error {
 	own := *cfg
 	own.Base = false
@@ -185,8 +187,8 @@ func stopOwnProcess(ctx context.Context, cfg *config.Config, component string) e
 	return nil
 }
 
-// replaceProgram makes what the unit starts the committed release of the component, and has the
-// unit start it from there.
+// replaceProgram records the unit's program as the component's committed release, and makes the
+// unit start it from the slot.
 func (m Machine) replaceProgram(ctx context.Context, cfg *config.Config, p *adoptedUnit, component string) error {
 	own := *cfg
 	comp := cfg.Components[component]
@@ -201,19 +203,21 @@ func (m Machine) replaceProgram(ctx context.Context, cfg *config.Config, p *adop
 		return fmt.Errorf("component %s is not run by systemd", component)
 	}
 	slots := filepath.Dir(unit.SlotDir(robot.A))
-	if err := errors.Join(letIn(cfg.Dir), p.reaches(slots)); err != nil {
+	if err := errors.Join(allowTraversal(cfg.Dir), p.checkAccess(slots)); err != nil {
 		return err
 	}
-	if err := baseline(filepath.Join(cfg.Dir, "state", component), unit, component, p); err != nil {
+	if err := writeBaseline(filepath.Join(cfg.Dir, "state", component), unit, component, p); err != nil {
 		return err
 	}
 	return m.redirect(ctx, p, filepath.Join(slots, "current"))
 }
 
-// baseline writes the slot and the record of a robot that has nothing but its own program.
-func baseline(state string, unit *install.Unit, component string, p *adoptedUnit) error {
+// writeBaseline writes the slot and the record of a robot whose only release is the adopted
+// program.
+func writeBaseline(state string, unit *install.Unit, component string, p *adoptedUnit) error {
 	dir := unit.SlotDir(robot.A)
-	// Without their journals, images that are left in the slots are checked before they are used.
+	// Removing the journals forces verification of any images left in the slots before they are
+	// used.
 	if err := errors.Join(os.MkdirAll(state, 0o700), os.RemoveAll(filepath.Join(state, "journal-a")), os.RemoveAll(filepath.Join(state, "journal-b"))); err != nil {
 		return err
 	}
@@ -227,9 +231,9 @@ func baseline(state string, unit *install.Unit, component string, p *adoptedUnit
 	)
 }
 
-// letIn lets the program's user through the node's directory to the slots. What is secret
-// in it has modes of its own.
-func letIn(dir string) error {
+// allowTraversal lets the program's user traverse the node's directory to reach the slots. Secret
+// files in the directory are protected by their own modes.
+func allowTraversal(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
@@ -237,8 +241,8 @@ func letIn(dir string) error {
 	return os.Chmod(dir, info.Mode().Perm()|0o011)
 }
 
-// reaches is an error if the unit's user may not go into the folder.
-func (p *adoptedUnit) reaches(dir string) error {
+// checkAccess returns an error if a user other than root cannot traverse dir or one of its parents.
+func (p *adoptedUnit) checkAccess(dir string) error {
 	for ; p.user != "" && p.user != "root" && dir != "/"; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
 		if err != nil {
@@ -253,9 +257,10 @@ func (p *adoptedUnit) reaches(dir string) error {
 
 func dropInOf(unit string) string { return filepath.Join(unit+".d", "90-starling.conf") }
 
-// redirect has the unit start what the link points to, from its next start on.
+// redirect installs a drop-in that makes the unit run the release behind the symlink current, from
+// its next start on.
 func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) error {
-	file := filepath.Join(m.Path(unitFolder), dropInOf(p.unit))
+	file := filepath.Join(m.Path(unitDir), dropInOf(p.unit))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), safefile.Write(file, []byte(p.dropIn(current)), 0o644)); err != nil {
 		return err
 	}
@@ -263,7 +268,7 @@ func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) e
 		return err
 	}
 	now := &adoptedUnit{unit: p.unit}
-	if err := m.command(ctx, now); err != nil {
+	if err := m.readExecStart(ctx, now); err != nil {
 		return err
 	}
 	if now.path != filepath.Join(current, "run") {

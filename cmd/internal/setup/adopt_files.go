@@ -8,18 +8,18 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// dropIn has a unit start what the link points to.
+// dropIn returns a drop-in file that makes the unit run the release behind the symlink current.
 func (p *adoptedUnit) dropIn(current string) string {
 	return "# Written by starling adopt. To undo it: starling adopt " + p.unit + " --undo\n[Service]\n" +
 		"WorkingDirectory=" + strings.ReplaceAll(current, "%", "%%") + "\n" +
 		"ExecStart=\nExecStart=" + p.prefix + unitWord(filepath.Join(current, "run")) + "\n"
 }
 
-// script is the file run of the release to go back to: it does what the unit did.
+// script returns the "run" file of the baseline release, which runs the unit's original command.
 func (p *adoptedUnit) script() string {
 	words := []string{"exec", human.ShellQuote(p.path)}
 	for _, w := range p.argv[1:] {
-		if strings.Contains(p.prefix, ":") { // the unit takes them as they stand
+		if strings.Contains(p.prefix, ":") { // the ":" prefix disables variable expansion
 			words = append(words, human.ShellQuote(w))
 		} else {
 			words = append(words, shellWord(w))
@@ -28,8 +28,8 @@ func (p *adoptedUnit) script() string {
 	return "#!/bin/sh\n# What " + p.unit + " starts without Starling.\n" + p.changeDir() + "set -f\n" + strings.Join(words, " ") + "\n"
 }
 
-// changeDir goes to the unit's WorkingDirectory, as systemctl shows it: empty is /, ~ is the
-// user's home, and one that starts with ! may be missing.
+// changeDir returns a shell command that changes to the unit's WorkingDirectory. In the output of
+// systemctl, empty means /, "~" is the user's home, and a leading "!" allows a missing directory.
 func (p *adoptedUnit) changeDir() string {
 	dir, may := strings.CutPrefix(p.dir, "!")
 	switch dir {
@@ -42,7 +42,7 @@ func (p *adoptedUnit) changeDir() string {
 	if may {
 		return "cd " + dir + " 2>/dev/null || cd /\n"
 	}
-	return "cd " + dir + " || exit 200\n" // as systemd ends a unit whose folder is missing
+	return "cd " + dir + " || exit 200\n" // systemd's exit code for a missing working directory
 }
 
 var (
@@ -50,9 +50,9 @@ var (
 	dollar   = regexp.MustCompile(`\$\$|\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 )
 
-// shellWord has the shell put in the variables of a word that systemd would put in
-// (systemd.service(5), "Command lines"): $NAME alone is split into words, ${NAME} anywhere
-// is not, and $$ is a dollar.
+// shellWord quotes a word so that the shell expands variables as systemd does (systemd.service(5),
+// "Command lines"). $NAME as a whole word is split into words, ${NAME} is expanded anywhere without
+// splitting, and $$ is a literal dollar sign.
 func shellWord(w string) string {
 	if variable.MatchString(w) {
 		return w
@@ -63,7 +63,7 @@ func shellWord(w string) string {
 		}
 		return `'"` + s + `"'`
 	})
-	if rest, ok := strings.CutPrefix(w, `''"`); ok { // for those who read the script
+	if rest, ok := strings.CutPrefix(w, `''"`); ok { // drop empty quotes, for readability
 		w = `"` + rest
 	}
 	if rest, ok := strings.CutSuffix(w, `"''`); ok {

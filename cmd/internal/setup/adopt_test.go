@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// What a unit is given by systemd, its script gives to the program.
+// The script passes the program the same arguments as systemd would.
 func TestTheScriptStartsWhatTheUnitDid(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "field maps")
 	require.NoError(t, os.Mkdir(dir, 0o755))
@@ -49,14 +49,14 @@ func TestTheScriptRunsWhereTheUnitDid(t *testing.T) {
 		p := &adoptedUnit{unit: "nav.service", dir: dir, path: "/bin/pwd", argv: []string{"/bin/pwd"}}
 		cmd := exec.Command("/bin/sh")
 		cmd.Stdin, cmd.Env, cmd.Dir = strings.NewReader(p.script()), []string{"HOME=" + home}, "/usr"
-		out, _ := cmd.Output() // a folder that is missing ends it
+		out, _ := cmd.Output() // the script fails if the directory is missing
 		require.Equal(t, want, strings.TrimSpace(string(out)), dir)
 	}
 }
 
 func TestWhyAUnitCannotBeAdopted(t *testing.T) {
 	good := map[string]string{"LoadState": "loaded", "ActiveState": "active", "Type": "simple", "FragmentPath": "/etc/systemd/system/nav.service"}
-	require.NoError(t, judge("nav.service", good))
+	require.NoError(t, checkAdoptable("nav.service", good))
 	for change, want := range map[string]string{
 		"LoadState=not-found":   "there is no nav.service on this machine; next: systemctl list-units --type=service",
 		"LoadState=masked":      "nav.service is masked, so nothing may start it; next: sudo systemctl unmask nav.service && sudo systemctl start nav.service",
@@ -72,7 +72,7 @@ func TestWhyAUnitCannotBeAdopted(t *testing.T) {
 				p[k] = v
 			}
 		}
-		require.ErrorContains(t, judge("nav.service", p), want)
+		require.ErrorContains(t, checkAdoptable("nav.service", p), want)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestWhatMayDriveARobot(t *testing.T) {
 	for text, want := range map[string]bool{
 		own + "ExecStart={ path=/usr/bin/python3 ; argv[]=/usr/bin/python3 nav.py ; }\nActiveState=active":      true,
 		system + "ExecStart={ path=/opt/nav/nav ; argv[]=/opt/nav/nav ; }\nActiveState=active":                  true,
-		own + "ExecStart={ path=/opt/nav/nav ; }\nActiveState=inactive\nUnitFileState=enabled":                  true, // it will after a boot
+		own + "ExecStart={ path=/opt/nav/nav ; }\nActiveState=inactive\nUnitFileState=enabled":                  true, // starts on the next boot
 		own + "ExecStart={ path=/opt/nav/nav ; }\nActiveState=inactive\nUnitFileState=disabled":                 false,
 		own + "ExecStart={ path=/opt/nav/calibrate ; }\nActiveState=active\nType=oneshot":                       false,
 		system + "ExecStart={ path=/usr/sbin/sshd ; argv[]=/usr/sbin/sshd -D ; }\nActiveState=active":           false,
@@ -118,12 +118,12 @@ func TestANodeIsHeldAndReleased(t *testing.T) {
 			return string(data)
 		}
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o640), name)
-		require.NoError(t, holdNode(file), name)
+		require.NoError(t, suspendInstalls(file), name)
 		require.Contains(t, read(), "base: true", name)
 		once := read()
-		require.NoError(t, holdNode(file), name)
+		require.NoError(t, suspendInstalls(file), name)
 		require.Equal(t, once, read(), name)
-		require.NoError(t, releaseNode(file, "app", "nav.service"), name)
+		require.NoError(t, resumeInstalls(file, "app", "nav.service"), name)
 		require.NotContains(t, read(), "base: true", name)
 		require.Contains(t, read(), "unit: nav.service", name)
 		info, err := os.Stat(file)
@@ -140,7 +140,7 @@ func TestHoldingANodeKeepsTheOtherSettings(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), swarmdir.RobotFile)
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		require.NoError(t, holdNode(file))
+		require.NoError(t, suspendInstalls(file))
 		c, _, err := config.Check(file, nil)
 		require.NoError(t, err, text)
 		require.True(t, c.Base)

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// An adoptedUnit is what a systemd unit runs today.
+// An adoptedUnit describes the command that a systemd unit runs.
 type adoptedUnit struct {
-	unit   string // nav.service
-	user   string // who it runs as; empty is root
+	unit   string // such as nav.service
+	user   string // the User setting; empty means root
 	dir    string // WorkingDirectory, as systemctl shows it
-	prefix string // of ExecStart, such as "-"; it stays
+	prefix string // the prefix of ExecStart, such as "-", which adoption preserves
 	path   string
-	argv   []string // as ExecStart has it: variables are put in when it is started
+	argv   []string // the words of ExecStart, with variables unexpanded
 }
 
 // UnitName returns the full name of a service, such as "nav.service" for "nav".
@@ -44,15 +44,15 @@ func (m Machine) Adoptable(ctx context.Context, unit string) (*adoptedUnit, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := judge(unit, p); err != nil {
+	if err := checkAdoptable(unit, p); err != nil {
 		return nil, err
 	}
 	prog := &adoptedUnit{unit: unit, user: p["User"], dir: p["WorkingDirectory"]}
-	return prog, m.command(ctx, prog)
+	return prog, m.readExecStart(ctx, prog)
 }
 
-// judge finds what keeps a unit from being adopted.
-func judge(unit string, p map[string]string) error {
+// checkAdoptable returns an error if the unit's properties p rule out adoption.
+func checkAdoptable(unit string, p map[string]string) error {
 	path := p["FragmentPath"]
 	switch {
 	case p["LoadState"] == "not-found":
@@ -60,12 +60,12 @@ func judge(unit string, p map[string]string) error {
 	case p["LoadState"] == "masked":
 		return problem.New(api.Refused, "sudo systemctl unmask "+human.ShellQuote(unit)+" && sudo systemctl start "+human.ShellQuote(unit), "%s is masked, so nothing may start it", unit)
 	case p["LoadState"] != "loaded":
-		_, text, _ := strings.Cut(p["LoadError"], " ") // its name on the bus comes first
+		_, text, _ := strings.Cut(p["LoadError"], " ") // skip the D-Bus error name
 		return problem.New(api.Refused, "systemd-analyze verify "+unit, "systemd cannot read %s: %s", unit, strings.Trim(text, `"`))
 	case p["Type"] == "oneshot":
 		return problem.New(api.Refused, "name the service whose program goes on running: systemctl list-units --type=service", "%s does its work once and ends (Type=oneshot)", unit)
 	case strings.HasPrefix(path, "/run/systemd/"):
-		return problem.New(api.Refused, "write a unit for its program to "+unitFolder, "%s is made anew at each boot (%s), and would forget that it was adopted", unit, path)
+		return problem.New(api.Refused, "write a unit for its program to "+unitDir, "%s is made anew at each boot (%s), and would forget that it was adopted", unit, path)
 	case p["RootDirectory"] != "" || p["RootImage"] != "":
 		return problem.New(api.Refused, "take RootDirectory or RootImage out of the unit: systemctl edit --full "+human.ShellQuote(unit), "%s runs in a root of its own, where it does not see releases", unit)
 	case p["ActiveState"] != "active":
@@ -74,8 +74,9 @@ func judge(unit string, p map[string]string) error {
 	return nil
 }
 
-// command asks systemd for the words of ExecStart: only it knows how it reads them.
-func (m Machine) command(ctx context.Context, prog *adoptedUnit) error {
+// readExecStart fills in prog's command. It queries systemd over D-Bus to get the words of
+// ExecStart exactly as systemd parsed them.
+func (m Machine) readExecStart(ctx context.Context, prog *adoptedUnit) error {
 	out, err := systemTool(ctx, "busctl", "--json=short", "get-property", "org.freedesktop.systemd1", "/org/freedesktop/systemd1/unit/"+busName(prog.unit),
 		"org.freedesktop.systemd1.Service", "ExecStartEx")
 	if err != nil {
@@ -109,7 +110,7 @@ func (m Machine) command(ctx context.Context, prog *adoptedUnit) error {
 	return nil
 }
 
-// busName is how D-Bus writes a unit's name: what is no letter or digit as _2e.
+// busName escapes a unit name for a D-Bus object path. For example, "." becomes "_2e".
 func busName(unit string) string {
 	var b strings.Builder
 	for i, c := range []byte(unit) {

@@ -28,9 +28,9 @@ grep -qsw bbr "$1/tcp_available_congestion_control" || modprobe tcp_bbr || skip 
 list=$(cat "$allowed") && echo "$list bbr" >"$allowed" || skip "$allowed is not writable";
 echo "BBR is now allowed";`
 
-// bbrUnitText is the unit that runs bbrScript, which the node's sandbox forbids. The node's unit wants
-// it, and the package also starts it at boot, for laptops. The script is inline so that the unit works
-// with any version of the programs.
+// bbrUnitText returns the unit that runs bbrScript, which cannot run in the node's sandbox. The
+// node's unit pulls it in with Wants=, and the package also starts it at boot, for laptops. The
+// script is inline so that the unit works with any version of the programs.
 func bbrUnitText(sysctls string) string {
 	script := strings.NewReplacer("$", "$$", "\n", " \\\n  ").Replace(bbrScript)
 	return `[Unit]
@@ -51,7 +51,7 @@ CapabilityBoundingSet=CAP_NET_ADMIN CAP_SYS_MODULE
 
 // Masked reports whether the administrator has turned a unit off with systemctl mask.
 func (m Machine) Masked(unit string) bool {
-	to, err := os.Readlink(m.Path(filepath.Join(unitFolder, unit)))
+	to, err := os.Readlink(m.Path(filepath.Join(unitDir, unit)))
 	return err == nil && to == os.DevNull
 }
 

@@ -41,14 +41,16 @@ func AllowGroup(text []byte, group string) ([]byte, error) {
 	return config.Set(text, config.Word(group), "api_group")
 }
 
-// heldNote keeps a node from starting a second program on a robot that has one: until somebody
-// has said which, it takes part in the swarm and installs nothing.
-const heldNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
+// suspendNote is the configuration text that suspends installs, so that the node does not start a
+// second program on the robot. The node remains a swarm member, but installs nothing until the user
+// adopts a unit.
+const suspendNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
 
-// holdNode puts held into a configuration, or changes the one that says otherwise.
-func holdNode(file string) error {
+// suspendInstalls adds suspendNote to a configuration file. If the note does not fit, it only sets
+// base to true.
+func suspendInstalls(file string) error {
 	text, err := config.ReadFile(file)
-	if err != nil || bytes.Contains(text, []byte(heldNote)) {
+	if err != nil || bytes.Contains(text, []byte(suspendNote)) {
 		return err
 	}
 	want, err := config.Parse(text)
@@ -56,8 +58,9 @@ func holdNode(file string) error {
 		return err
 	}
 	want.Base = true
-	// The note cannot come first in a file that starts with "---", and nowhere if base is set.
-	for _, with := range []string{heldNote + string(text), string(text) + "\n" + heldNote} {
+	// The note cannot come first in a file that starts with "---". It cannot be added at all if the
+	// file already sets base.
+	for _, with := range []string{suspendNote + string(text), string(text) + "\n" + suspendNote} {
 		if ParsesAs(with, want) {
 			return RewriteConfig(file, []byte(with))
 		}
@@ -78,14 +81,14 @@ func ParsesAs(text string, want *config.Config) bool {
 	return err == nil && bytes.Equal(ConfigFormat.Encode(got), ConfigFormat.Encode(want))
 }
 
-// releaseNode lets the node install releases: those of the component run in the unit. Without a
-// unit it runs them itself.
-func releaseNode(file, component, unit string) error {
+// resumeInstalls lets the node install releases again. The component's releases run in unit. If
+// unit is empty, the node runs them directly.
+func resumeInstalls(file, component, unit string) error {
 	text, err := config.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	text = bytes.Replace(text, []byte(heldNote), nil, 1)
+	text = bytes.Replace(text, []byte(suspendNote), nil, 1)
 	if unit != "" {
 		if text, err = config.Set(text, config.Word(unit), "components", component, "unit"); err != nil {
 			return err

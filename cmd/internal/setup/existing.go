@@ -23,31 +23,31 @@ func (m Machine) EnsureSingleProgram(ctx context.Context, cfg *config.Config, un
 	if err != nil {
 		return nil, err
 	}
-	waiting := bytes.Contains(text, []byte(heldNote))
+	waiting := bytes.Contains(text, []byte(suspendNote))
 	switch {
 	case unit == NoUnit && waiting:
-		return nil, releaseNode(file, "", "")
+		return nil, resumeInstalls(file, "", "")
 	case unit != "" && unit != NoUnit:
 		_, err := m.Adopt(ctx, unit, "")
 		return nil, err
-	case unit == NoUnit, cfg.Base && !waiting, !waiting && installs(cfg):
+	case unit == NoUnit, cfg.Base && !waiting, !waiting && managesProgram(cfg):
 		return nil, nil
 	}
-	waits, err = m.driving(ctx)
+	waits, err = m.candidateServices(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(waits) > 0:
-		return waits, holdNode(file)
-	case waiting: // what drove it is gone
-		return nil, releaseNode(file, "", "")
+		return waits, suspendInstalls(file)
+	case waiting: // the services that might have driven the robot are gone
+		return nil, resumeInstalls(file, "", "")
 	}
 	return nil, nil
 }
 
-// installs reports whether a component has something here already, or has a unit: then the
-// node knows what drives the robot.
-func installs(cfg *config.Config) bool {
+// managesProgram reports whether any component has a unit or an installation record. In that case
+// the node already knows which program drives the robot.
+func managesProgram(cfg *config.Config) bool {
 	for name, comp := range cfg.Components {
 		if comp.Unit != "" || !safefile.Missing(filepath.Join(cfg.Dir, "state", name, "record")) {
 			return true
@@ -56,13 +56,12 @@ func installs(cfg *config.Config) bool {
 	return false
 }
 
-// systemFolders are where a distribution has its own programs.
-var systemFolders = []string{"/usr/bin/", "/usr/sbin/", "/usr/lib/", "/usr/libexec/", "/bin/", "/sbin/", "/lib/"}
+// systemDirs are the directories that hold a distribution's own programs and units.
+var systemDirs = []string{"/usr/bin/", "/usr/sbin/", "/usr/lib/", "/usr/libexec/", "/bin/", "/sbin/", "/lib/"}
 
-// driving are the services that run here, or will after the next boot, and did not come with
-// the system: a person has written their unit, or their program lies elsewhere. One of them may
-// drive the robot.
-func (m Machine) driving(ctx context.Context) ([]string, error) {
+// candidateServices returns the services that may drive the robot. They are running or enabled, and
+// their unit file or their program is outside systemDirs.
+func (m Machine) candidateServices(ctx context.Context) ([]string, error) {
 	list, err := m.Systemctl(ctx, "list-units", "--type=service", "--all", "--plain", "--no-legend", "--no-pager")
 	if err != nil {
 		return nil, err
@@ -94,7 +93,7 @@ func mayDrive(p map[string]string) bool {
 	_, program, _ := strings.Cut(p["ExecStart"], "path=")
 	program, _, _ = strings.Cut(program, " ;")
 	ofSystem := func(path string) bool {
-		return slices.ContainsFunc(systemFolders, func(dir string) bool { return strings.HasPrefix(path, dir) })
+		return slices.ContainsFunc(systemDirs, func(dir string) bool { return strings.HasPrefix(path, dir) })
 	}
 	return program != "" && p["Type"] != "oneshot" && (p["ActiveState"] == "active" || p["UnitFileState"] == "enabled") &&
 		!(ofSystem(p["FragmentPath"]) && ofSystem(program))

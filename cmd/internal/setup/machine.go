@@ -21,14 +21,14 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The units and paths of a robot's service.
+// Unit names and paths of a robot's system service.
 const (
 	NodeUnit       = "starlingd.service"
 	freezeUnit     = "starling-freeze.service"
 	PackageUnitDir = "/lib/systemd/system"
 	ConfigFile     = "/etc/starling/" + swarmdir.RobotFile
 	StateDir       = "/var/lib/starling"
-	unitFolder     = "/etc/systemd/system"
+	unitDir        = "/etc/systemd/system"
 )
 
 // Machine is the system of a robot, as far as "starling join --service" and "starling adopt" change
@@ -53,9 +53,9 @@ func (m Machine) CheckCanChange(again string) error {
 		return problem.New(api.Refused, "starling join FILE --run, started by whatever starts programs here",
 			"systemd does not run this machine (a container?), so there is no service to set up")
 	}
-	for _, dir := range []string{filepath.Dir(ConfigFile), unitFolder} {
-		if err := writable(m.Path(dir)); errors.Is(err, syscall.EROFS) {
-			return problem.New(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountOf(m.Path(dir)))+" && sudo "+again, "%s is on a disk that is read-only", dir)
+	for _, dir := range []string{filepath.Dir(ConfigFile), unitDir} {
+		if err := checkWritable(m.Path(dir)); errors.Is(err, syscall.EROFS) {
+			return problem.New(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountPoint(m.Path(dir)))+" && sudo "+again, "%s is on a disk that is read-only", dir)
 		} else if err != nil {
 			return fmt.Errorf("write to %s: %w", dir, err)
 		}
@@ -63,17 +63,17 @@ func (m Machine) CheckCanChange(again string) error {
 	return nil
 }
 
-// writable makes dir, and says why nothing can be written there.
-func writable(dir string) error {
+// checkWritable creates dir and returns an error if it is not writable.
+func checkWritable(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	return unix.Access(dir, unix.W_OK)
 }
 
-// mountOf is where the file system is mounted that dir, or the nearest folder above it
-// that is there, lies on.
-func mountOf(dir string) string {
+// mountPoint returns the mount point of the file system that holds dir, or its nearest existing
+// parent.
+func mountPoint(dir string) string {
 	device := func(p string) (uint64, bool) {
 		info, err := os.Stat(p)
 		if err != nil {
@@ -97,8 +97,8 @@ func (m Machine) Systemctl(ctx context.Context, args ...string) (string, error) 
 	return systemTool(ctx, "systemctl", args...)
 }
 
-// systemTool runs a program of systemd's and returns what it printed. An error has the
-// program's own words.
+// systemTool runs a systemd tool and returns its standard output. An error includes the tool's
+// standard error.
 func systemTool(ctx context.Context, name string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
@@ -116,7 +116,7 @@ func systemTool(ctx context.Context, name string, args ...string) (string, error
 	return stdout.String(), nil
 }
 
-// Properties returns properties of a unit. Those that systemd does not know are empty.
+// Properties returns the named properties of a unit. Unknown properties are empty.
 func (m Machine) Properties(ctx context.Context, unit string, names ...string) (map[string]string, error) {
 	text, err := m.Systemctl(ctx, "show", "--property="+strings.Join(names, ","), "--", unit)
 	if err != nil {
@@ -158,8 +158,8 @@ func (m Machine) Start(ctx context.Context) error {
 	return nil
 }
 
-// Status returns the status of the service's node. If the node is unreachable, the error has the
-// reason that systemd knows.
+// Status returns the status of the service's node. If the node is unreachable, the error includes
+// the reason reported by systemd.
 func (m Machine) Status(ctx context.Context, socket string) (*node.Status, error) {
 	cl := api.Dial(socket)
 	defer cl.Close()
@@ -173,14 +173,14 @@ func (m Machine) Status(ctx context.Context, socket string) (*node.Status, error
 	return nil, err
 }
 
-// WhyUnreachable explains why the service's node does not respond, or returns nil if systemd does
-// not know.
+// WhyUnreachable explains why the service's node does not respond. It returns nil if systemd's
+// state gives no reason.
 func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 	p, err := m.Properties(ctx, NodeUnit, "LoadState", "ActiveState", "UnitFileState", "StatusText")
 	if err != nil {
 		return nil
 	}
-	if p["LoadState"] == "not-found" && !safefile.Missing(m.Path(ConfigFile)) { // join --service was turned away, or the power went
+	if p["LoadState"] == "not-found" && !safefile.Missing(m.Path(ConfigFile)) { // join --service was rejected or interrupted
 		return problem.Make(api.Unreachable, "sudo starling join INVITE --service", "no node runs here: systemd has no %s yet", NodeUnit)
 	}
 	if p["LoadState"] != "loaded" {
@@ -188,7 +188,7 @@ func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 	}
 	if p["ActiveState"] != "active" {
 		start := "start "
-		if p["UnitFileState"] == "disabled" { // else it is off again after the next boot
+		if p["UnitFileState"] == "disabled" { // "start" alone would not survive a reboot
 			start = "enable --now "
 		}
 		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "no node runs here: %s is %s", NodeUnit, p["ActiveState"])

@@ -13,7 +13,7 @@ import (
 func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
-	joining := t.TempDir() // a robot whose join --service did not come to its end
+	joining := t.TempDir() // a robot on which join --service did not complete
 	require.NoError(t, os.MkdirAll(filepath.Dir(joining+ConfigFile), 0o755))
 	require.NoError(t, os.WriteFile(joining+ConfigFile, nil, 0o644))
 	for name, c := range map[string]struct{ says, reason, next string }{

@@ -18,12 +18,12 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// unitMark starts a unit file that join --service has written.
+// unitMark is the header of unit files written by join --service.
 const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit "
 
-// unitText is the unit that runs argv. The robot's program outlives the node
-// (KillMode, OOMPolicy); the node starts without a network, and is started again for
-// as long as the machine is on. more are further lines of its service.
+// unitText returns the node's unit, which runs argv. KillMode and OOMPolicy let the robot's program
+// outlive the node. The node starts without a network and is restarted without limit. more holds
+// extra lines for the Service section.
 func unitText(argv []string, more ...string) string {
 	return `[Unit]
 Description=Starling: this machine's node in its swarm
@@ -45,7 +45,8 @@ WantedBy=multi-user.target
 `
 }
 
-// freezeUnitText is the unit of the freeze service, for a node that argv runs. It has no tie to that node's.
+// freezeUnitText returns the unit of the freeze service for the node that argv runs. It does not
+// depend on the node's unit.
 func freezeUnitText(argv []string, more ...string) string {
 	return `[Unit]
 Description=Starling: hears "starling freeze" (freezes updates; no safety function)
@@ -65,7 +66,8 @@ WantedBy=multi-user.target
 `
 }
 
-// Units returns the texts of all units by name. sysctls is the path of TCPSysctls.
+// Units returns the texts of all units by name. confined is the result of Sandbox, or nil. sysctls
+// is the path of TCPSysctls.
 func Units(argv, confined []string, sysctls string) map[string]string {
 	return map[string]string{
 		NodeUnit:   unitText(argv, confined...),
@@ -82,13 +84,15 @@ func unitCommand(argv []string) string {
 	return strings.Join(words, " ")
 }
 
-// sandbox takes from the node what it has no use for. Programs, probes and scripts have none of it, for PID 1
-// starts them. Left out on purpose:
-//   - what acts on the cgroup (PrivateDevices, ProtectClock): a program that an older node started lives there;
-//   - PrivateTmp, ProtectHome, ProtectProc: probes read files, and slots lie, wherever robot.yaml says;
-//   - SystemCallArchitectures: a 32-bit node runs on 64-bit systems.
+// sandbox drops the privileges that the node does not need. It does not apply to programs, probes
+// and scripts, because PID 1 starts them. These settings are omitted on purpose:
+//   - PrivateDevices and ProtectClock act on the cgroup, which may contain a program that an older
+//     node started.
+//   - PrivateTmp, ProtectHome and ProtectProc hide paths that robot.yaml may name for slots and probes.
+//   - SystemCallArchitectures would keep a 32-bit node from running on a 64-bit system.
 //
-// A refused call looks like one that the kernel lacks, so that Go falls back where systemd does not know a new one.
+// Blocked system calls fail with ENOSYS, so that Go uses its fallback for a new call that systemd
+// does not know.
 const sandbox = `OOMScoreAdjust=-900
 NoNewPrivileges=yes
 CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_KILL CAP_SYS_PTRACE CAP_NET_BIND_SERVICE
@@ -111,7 +115,7 @@ SystemCallErrorNumber=ENOSYS
 
 // CheckSystemd returns an error if the node cannot start its programs through systemd.
 func (m Machine) CheckSystemd(ctx context.Context) error {
-	if m.Path(unitFolder) != unitFolder { // PID 1 is not that of these files
+	if m.Path(unitDir) != unitDir { // PID 1 does not read units below a test root
 		return nil
 	}
 	return install.CheckSystemd(ctx)
@@ -119,7 +123,7 @@ func (m Machine) CheckSystemd(ctx context.Context) error {
 
 // Sandbox returns the unit's sandbox settings, with write access to the directories that cfg needs.
 func Sandbox(cfg *config.Config) []string {
-	folders := []string{filepath.Dir(ConfigFile), unitFolder, cfg.Dir, filepath.Dir(cfg.API)}
+	folders := []string{filepath.Dir(ConfigFile), unitDir, cfg.Dir, filepath.Dir(cfg.API)}
 	for _, c := range cfg.Components {
 		folders = append(folders, c.Dir)
 	}
@@ -134,7 +138,7 @@ func Sandbox(cfg *config.Config) []string {
 	return lines
 }
 
-// unitWord writes a word as systemd reads it back (systemd.service(5), systemd.unit(5)).
+// unitWord quotes a word for a unit file (systemd.service(5), systemd.unit(5)).
 func unitWord(w string) string {
 	w = strings.NewReplacer("%", "%%", "$", "$$", `\`, `\\`, `"`, `\"`).Replace(w)
 	if w == "" || strings.ContainsAny(w, " \t';") {
@@ -165,19 +169,19 @@ func (m Machine) Command() ([]string, error) {
 	return append(argv, "--config", m.Path(ConfigFile)), nil
 }
 
-// temporaryFolders are folders whose contents may go: emptied at a boot, a person's own, or on a
-// stick.
-var temporaryFolders = []string{"/tmp", "/var/tmp", "/dev/shm", "/run", "/home", "/root", "/media", "/mnt"}
+// temporaryDirs are directories whose contents may disappear: temporary files, home directories and
+// removable media.
+var temporaryDirs = []string{"/tmp", "/var/tmp", "/dev/shm", "/run", "/home", "/root", "/media", "/mnt"}
 
-// installedPath is the program at path, copied to /usr/local/bin if it does not lie in a place
-// that stays.
+// installedPath returns a permanent path for the program at path. It copies the program to
+// /usr/local/bin if its location is temporary or unusable in a unit.
 func (m Machine) installedPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", fmt.Errorf("find %s: %w", path, err)
 	}
-	stays := !strings.ContainsAny(path, `'"\$`) // which systemd refuses in the name of a program
-	for _, dir := range append([]string{filepath.Clean(os.TempDir())}, temporaryFolders...) {
+	stays := !strings.ContainsAny(path, `'"\$`) // systemd rejects these in a program's path
+	for _, dir := range append([]string{filepath.Clean(os.TempDir())}, temporaryDirs...) {
 		stays = stays && !strings.HasPrefix(path, dir+"/")
 	}
 	if stays {
@@ -197,10 +201,11 @@ func (m Machine) installedPath(path string) (string, error) {
 	return to, nil
 }
 
-// WriteUnit installs a unit file, unless the package provides the same one and so keeps it up to
-// date. A unit that a person wrote is renamed, and kept is its new name.
+// WriteUnit installs a unit file. If the package provides an identical unit, it uses that instead,
+// so that package upgrades update it. A hand-written unit is saved first, and kept is the path of
+// the copy.
 func (m Machine) WriteUnit(name, text string) (kept string, err error) {
-	path := m.Path(filepath.Join(unitFolder, name))
+	path := m.Path(filepath.Join(unitDir, name))
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the unit: %w", err)
@@ -217,13 +222,14 @@ func (m Machine) WriteUnit(name, text string) (kept string, err error) {
 	return kept, safefile.Write(path, []byte(unitMark+name+"\n"+text), 0o644)
 }
 
-// usePackaged removes the unit that hides the package's. If that was enabled, one of them is at every moment.
+// usePackaged removes the unit file that overrides the packaged unit. It first repoints the
+// enabling symlink atomically, so that an enabled unit stays enabled throughout.
 func (m Machine) usePackaged(name string) error {
-	wants := m.Path(filepath.Join(unitFolder, "multi-user.target.wants"))
+	wants := m.Path(filepath.Join(unitDir, "multi-user.target.wants"))
 	if link, next := filepath.Join(wants, name), filepath.Join(wants, "."+name); !safefile.Missing(link) {
 		if err := errors.Join(os.RemoveAll(next), os.Symlink(filepath.Join(PackageUnitDir, name), next), os.Rename(next, link), durable.SyncDir(wants)); err != nil {
 			return err
 		}
 	}
-	return os.RemoveAll(m.Path(filepath.Join(unitFolder, name)))
+	return os.RemoveAll(m.Path(filepath.Join(unitDir, name)))
 }

@@ -76,11 +76,11 @@ func TestNoWatchdogIsPromisedWithoutOne(t *testing.T) {
 	require.ErrorContains(t, m.CheckWatchdog(time.Minute), "has no /dev/watchdog")
 }
 
-// Whenever the power goes, a node that started at a boot still does.
+// An enabled node must still start at boot after a power loss at any step.
 func TestAUnitStaysEnabledWhenThePackagesServes(t *testing.T) {
 	m := Machine{Root: t.TempDir()}
-	own, packaged := filepath.Join(unitFolder, NodeUnit), filepath.Join(PackageUnitDir, NodeUnit)
-	link := m.Path(filepath.Join(unitFolder, "multi-user.target.wants", NodeUnit))
+	own, packaged := filepath.Join(unitDir, NodeUnit), filepath.Join(PackageUnitDir, NodeUnit)
+	link := m.Path(filepath.Join(unitDir, "multi-user.target.wants", NodeUnit))
 	require.NoError(t, os.CopyFS(m.Root, fstest.MapFS{own[1:]: {Data: []byte(unitMark)}, packaged[1:]: {Data: []byte("text")}}))
 	require.NoError(t, errors.Join(os.Mkdir(filepath.Dir(link), 0o755), os.Symlink(own, link)))
 	for range 2 {
@@ -93,7 +93,7 @@ func TestAUnitStaysEnabledWhenThePackagesServes(t *testing.T) {
 	}
 }
 
-// The same holds for the files of the system service.
+// Writing a file of the system service removes the temporary files of an interrupted write.
 func TestSetupRemovesItsLeftovers(t *testing.T) {
 	dir := t.TempDir()
 	app := filepath.Join(dir, "app")
@@ -103,7 +103,7 @@ func TestSetupRemovesItsLeftovers(t *testing.T) {
 		write      func(m Machine, path string) error
 	}{
 		"a program for the service": {"/usr/local/bin/app", ".app.1780", func(m Machine, _ string) error { _, err := m.installedPath(app); return err }},
-		"the service's unit": {unitFolder + "/" + NodeUnit, "." + NodeUnit + ".1780", func(m Machine, _ string) error {
+		"the service's unit": {unitDir + "/" + NodeUnit, "." + NodeUnit + ".1780", func(m Machine, _ string) error {
 			_, err := m.WriteUnit(NodeUnit, unitText([]string{"/usr/bin/starlingd"}))
 			return err
 		}},

@@ -16,12 +16,13 @@ import (
 const (
 	watchdogDevice = "/dev/watchdog"
 	watchdogFile   = "/etc/systemd/system.conf.d/50-starling-watchdog.conf"
-	// minWatchdog leaves a busy systemd time to answer: a reset stops the robot wherever it is.
+	// minWatchdog gives a busy systemd enough time to feed the watchdog. A reset stops the robot
+	// wherever it is.
 	minWatchdog = 10 * time.Second
 )
 
-// CheckWatchdog returns an error if the machine cannot be reset after hanging for this long. Zero
-// requests no watchdog.
+// CheckWatchdog returns an error if the hardware watchdog cannot be used with the timeout after.
+// Zero requests no watchdog.
 func (m Machine) CheckWatchdog(after time.Duration) error {
 	switch {
 	case after == 0:
@@ -35,7 +36,8 @@ func (m Machine) CheckWatchdog(after time.Duration) error {
 }
 
 // SetWatchdog makes systemd feed the hardware watchdog from its next reload on. If after is zero,
-// it only notes an unused watchdog. Each reset uses up one boot attempt of a release on trial.
+// it only prints a note if the machine has an unused watchdog. Each reset uses up one boot attempt
+// of a release on trial.
 func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func(format string, args ...any)) error {
 	if after > 0 {
 		text := fmt.Sprintf("# Written by starling join --service --watchdog.\n[Manager]\nRuntimeWatchdogSec=%.0f\n", after.Seconds())

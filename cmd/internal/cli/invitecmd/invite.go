@@ -157,7 +157,7 @@ func (o *Options) Write(i *join.Invite) (out Invitation, err error) {
 			return out, err
 		}
 	} else if out.File == "" {
-		if out.File = "invite.json"; !safefile.Missing(out.File) { // an earlier one, which may still let robots in
+		if out.File = "invite.json"; !safefile.Missing(out.File) { // keep an earlier invite, which may still be valid
 			out.File = "invite-" + i.ID + ".json"
 		}
 	}
@@ -182,8 +182,8 @@ type Invitation struct {
 	Uses    int               `json:"uses"`
 }
 
-// Print describes an invite. An invite as text is alone on standard output, so that it can be
-// piped.
+// Print describes an invite. A text invite is the only thing written to standard output, so that it
+// can be piped.
 func Print(c *cli.Env, i *Invitation) {
 	say, what, how := c.Print, i.File, human.ShellQuote(i.File)
 	if i.Text != "" {
@@ -199,7 +199,7 @@ func Print(c *cli.Env, i *Invitation) {
 	}
 }
 
-// IsForOperator reports whether "starling operator invite" has written an invite.
+// IsForOperator reports whether i was created by "starling operator invite".
 func IsForOperator(i *join.Invite) bool {
 	return i.Labels[operator.PersonLabel] != "" && i.Role == member.Base && i.NoVote && i.Uses == 1
 }

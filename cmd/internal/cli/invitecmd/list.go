@@ -29,7 +29,7 @@ import (
 type InviteList struct {
 	Schema  string         `json:"schema"`
 	Invites []listedInvite `json:"invites"`
-	Damaged []string       `json:"damaged"` // ids of those that cannot be read, and let nobody in
+	Damaged []string       `json:"damaged"` // IDs of unreadable invites, which admit nobody
 }
 
 type listedInvite struct {
@@ -42,10 +42,11 @@ type listedInvite struct {
 	Uses     int               `json:"uses"`
 	Left     int               `json:"left"`
 	UsedBy   []invitedRobot    `json:"used_by"`
-	Expires  time.Time         `json:"expires"` // or was withdrawn
+	Expires  time.Time         `json:"expires"` // the time of expiry or withdrawal
 }
 
-// An invitedRobot has used an invite. Node is empty if the list of members has no entry for it.
+// An invitedRobot is a robot that has used an invite. Node is empty if the robot is not in the
+// roster.
 type invitedRobot struct {
 	Node    member.ID `json:"node,omitempty"`
 	Key     string    `json:"key"`
@@ -76,8 +77,9 @@ func viewInvite(e *join.Entry, r *member.Roster) listedInvite {
 	return out
 }
 
-// ownBook is this laptop's book of invites and the directory of its node. Neither needs the agent.
-func ownBook(c *cli.Env) (*join.Book, string, error) {
+// openInviteBook returns this laptop's invite store and its node's directory. The agent need not be
+// running.
+func openInviteBook(c *cli.Env) (*join.Book, string, error) {
 	if c.Addr != "" {
 		return nil, "", problem.New(api.Usage, "the same without --addr, on that laptop", "invites are kept in the directory of the laptop that wrote them")
 	}
@@ -114,7 +116,7 @@ are not shown. The agent may be off.`,
 }
 
 func listInvites(c *cli.Env, all bool) error {
-	b, dir, err := ownBook(c)
+	b, dir, err := openInviteBook(c)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func listInvites(c *cli.Env, all bool) error {
 	}
 	slices.SortStableFunc(out.Invites, func(a, b listedInvite) int { return a.Expires.Compare(b.Expires) })
 	return c.Result(out, func() {
-		sayInvites(c, out.Invites)
+		printInvites(c, out.Invites)
 		for _, id := range damaged {
 			c.Print("%s is damaged, and lets nobody in: starling invite rm %[1]s", id)
 		}
@@ -144,7 +146,7 @@ func listInvites(c *cli.Env, all bool) error {
 	})
 }
 
-func sayInvites(c *cli.Env, all []listedInvite) {
+func printInvites(c *cli.Env, all []listedInvite) {
 	if len(all) == 0 {
 		c.Print("no invite of this laptop lets anybody in")
 		return
@@ -193,7 +195,7 @@ with one stay members, and are named: starling node revoke takes out one that is
 }
 
 func withdraw(ctx context.Context, c *cli.Env, args []string) error {
-	b, dir, err := ownBook(c)
+	b, dir, err := openInviteBook(c)
 	if err != nil {
 		return err
 	}
@@ -227,17 +229,17 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 			gone = append(gone, e)
 		}
 	}
-	roster, err := node.RosterOf(dir) // only now: it has those who came at the last moment
+	roster, err := node.RosterOf(dir) // read last, to include robots that joined just before the withdrawal
 	if err != nil {
 		return fmt.Errorf("withdrawn, but who has joined cannot be told: %w", err)
 	}
 	for _, e := range gone {
 		out.Invites = append(out.Invites, viewInvite(e, roster))
 	}
-	return c.Result(out, func() { sayWithdrawn(c, &out) })
+	return c.Result(out, func() { printWithdrawn(c, &out) })
 }
 
-// inviteID is the one of ids that an argument stands for.
+// inviteID resolves an argument (an ID, a file or a text invite) to one of ids.
 func inviteID(arg string, ids []string) (string, error) {
 	if slices.Contains(ids, arg) {
 		return arg, nil
@@ -266,7 +268,7 @@ func inviteID(arg string, ids []string) (string, error) {
 	return i.ID, nil
 }
 
-func sayWithdrawn(c *cli.Env, out *InviteList) {
+func printWithdrawn(c *cli.Env, out *InviteList) {
 	anybody := false
 	for _, i := range out.Invites {
 		c.Print("%s is withdrawn: it lets nobody in", i.ID)

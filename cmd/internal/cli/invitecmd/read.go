@@ -41,22 +41,22 @@ func Read(c *cli.Env, args []string) (i *join.Invite, file string, err error) {
 		}
 	}
 	i, err = join.Parse([]byte(strings.Join(args, " ")))
-	return i, "", repaste(err)
+	return i, "", withPasteHint(err)
 }
 
-// repaste says what to do about a line of text that is no invite.
-func repaste(err error) error {
+// withPasteHint adds a hint to the parse error of a text invite. It returns nil if err is nil.
+func withPasteHint(err error) error {
 	if err == nil {
 		return nil
 	}
 	return problem.New(api.Usage, "copy the whole line again and put quotes around it, or paste it into: starling join -", "%v", err)
 }
 
-// looksLikeFile tells a path with a mistake in it from an invite as text, which has letters
-// and digits alone and many of them.
+// looksLikeFile distinguishes a mistyped path from a text invite, which is long and alphanumeric.
 func looksLikeFile(arg string) bool { return len(arg) < 40 || strings.ContainsAny(arg, "/.") }
 
-// pastedInvite reads standard input: all of it, or at a terminal until the invite is whole.
+// pastedInvite reads an invite from standard input. On a terminal it stops as soon as the invite is
+// complete.
 func pastedInvite(c *cli.Env) (*join.Invite, error) {
 	in := io.LimitReader(c.In, join.MaxInviteBytes+1)
 	f, ok := c.In.(*os.File)
@@ -66,7 +66,7 @@ func pastedInvite(c *cli.Env) (*join.Invite, error) {
 			return nil, fmt.Errorf("read the invite: %w", err)
 		}
 		i, err := join.Parse(data)
-		return i, repaste(err)
+		return i, withPasteHint(err)
 	}
 	fmt.Fprintln(c.Err, "Paste or type the invite, then press Enter:")
 	var text strings.Builder
@@ -78,7 +78,7 @@ func pastedInvite(c *cli.Env) (*join.Invite, error) {
 		case bad == nil:
 			return i, nil
 		case errors.Is(err, io.EOF), strings.TrimSpace(line) == "" && text.Len() > len(line):
-			return nil, repaste(bad) // an empty line: there is no more
+			return nil, withPasteHint(bad) // EOF or an empty line ends the input
 		case err != nil:
 			return nil, fmt.Errorf("read the invite: %w", err)
 		}

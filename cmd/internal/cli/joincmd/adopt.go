@@ -51,8 +51,8 @@ this robot until a unit is adopted.`,
 	return cmd
 }
 
-// asRoot has sudo run the command line again, as systemctl has the user asked for what only
-// root may.
+// asRoot runs the command line again through sudo. This resembles systemctl, which prompts for
+// authorization when it needs root.
 func asRoot(ctx context.Context, c *cli.Env) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -80,7 +80,7 @@ type AdoptResult struct {
 	Unit      string `json:"unit"`
 	Component string `json:"component"`
 	Config    string `json:"config"`
-	Undone    bool   `json:"undone"` // the unit has its own program back
+	Undone    bool   `json:"undone"` // the unit runs its original program again
 }
 
 func runAdopt(ctx context.Context, c *cli.Env, unit, component string, undo bool) error {

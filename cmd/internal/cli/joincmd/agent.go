@@ -22,7 +22,7 @@ import (
 // NewAgent returns "starling agent".
 func NewAgent(c *cli.Env) *cobra.Command {
 	var file string
-	var apart bool
+	var freezeService bool
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run this machine's node in the foreground, the operator's or a robot's",
@@ -37,14 +37,14 @@ The operator's node may be switched off at any time: the swarm goes on.`,
   starling agent --config robot.yaml`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return runAgent(cmd.Context(), c, file, apart) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return runAgent(cmd.Context(), c, file, freezeService) },
 	}
 	cmd.Flags().StringVar(&file, "config", "", "the configuration `file` (default operator.yaml or robot.yaml in the swarm's directory)")
-	cmd.Flags().BoolVar(&apart, "freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
+	cmd.Flags().BoolVar(&freezeService, "freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
 	return cmd
 }
 
-func runAgent(ctx context.Context, c *cli.Env, file string, apart bool) error {
+func runAgent(ctx context.Context, c *cli.Env, file string, freezeService bool) error {
 	if file == "" {
 		h, err := c.Home()
 		if err != nil {
@@ -54,11 +54,11 @@ func runAgent(ctx context.Context, c *cli.Env, file string, apart bool) error {
 			return err
 		}
 	}
-	file, err := filepath.Abs(file) // what it names goes to other processes
+	file, err := filepath.Abs(file) // paths derived from it are passed to other processes
 	if err != nil {
 		return err
 	}
-	if apart {
+	if freezeService {
 		return daemon.ServeFreeze(ctx, file, os.Environ(), c.Err)
 	}
 	if err := refuseLostState(swarmdir.Dir(filepath.Dir(file)), filepath.Base(file)); err != nil {
@@ -72,15 +72,15 @@ func runAgent(ctx context.Context, c *cli.Env, file string, apart bool) error {
 	})
 }
 
-// refuseLostState refuses to run an operator's node that has lost its state: it would be a stranger
-// with a new key. With the operator's key there is a way back.
+// refuseLostState returns an error if an operator node has lost its state. The node would start
+// with a new key that the swarm does not know. The operator key can restore it.
 func refuseLostState(h swarmdir.Dir, name string) error {
 	if name != swarmdir.OperatorFile {
 		return nil
 	}
 	cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
 	if err != nil {
-		return nil // the daemon says what is wrong with the file
+		return nil // the daemon reports invalid files
 	}
 	if _, err := node.SwarmOf(cfg.Dir); !errors.Is(err, node.ErrNotJoined) && !errors.Is(err, node.ErrDamaged) {
 		return nil
@@ -89,8 +89,7 @@ func refuseLostState(h swarmdir.Dir, name string) error {
 		"the node's state is gone from %s, and with it who this machine was in the swarm", cfg.Dir)
 }
 
-// runNode runs a node and its API until ctx ends, and logs as the configuration
-// says.
+// runNode runs a node and its API until ctx is done, with the configured logging.
 func runNode(ctx context.Context, c *cli.Env, cfg *config.Config, o daemon.Options) error {
 	log, err := daemon.Logger(cfg.Log, c.Err)
 	if err != nil {

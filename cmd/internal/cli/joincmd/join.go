@@ -36,13 +36,13 @@ type joinOptions struct {
 	name         string
 	run          bool
 	service      bool
-	group        string        // may ask the service's node
-	adopt        string        // the unit that drives the robot today, or nothing
-	base         bool          // a machine without payload, as the invite says
-	anew         bool          // as a new member, whoever the machine was before
-	watchdog     time.Duration // after which a machine that hangs is reset; 0 changes nothing
+	group        string        // the Unix group that may use the service's API
+	adopt        string        // the unit that drives the robot, setup.NoUnit, or empty
+	base         bool          // the invite is for a base station, which runs no program
+	asNew        bool          // join as a new member, dropping any earlier identity
+	watchdog     time.Duration // hardware watchdog timeout; 0 leaves it unchanged
 	links        setup.Network
-	profileGiven bool // by flag; else it is the invite's
+	profileGiven bool // --profile was set; otherwise the invite's profile applies
 }
 
 // JoinResult is the output of "starling join".
@@ -55,8 +55,8 @@ type JoinResult struct {
 	Config string `json:"config"`
 	// Service is the systemd unit that runs the node, if join has set one up.
 	Service string `json:"service,omitempty"`
-	// Waits are services that may drive this robot: the node installs nothing before a
-	// person has said which does.
+	// Waits lists the services that may drive this robot. The node installs nothing until the user
+	// adopts one of them or passes "--adopt none".
 	Waits []string `json:"waits_for,omitempty"`
 }
 
@@ -105,7 +105,7 @@ revoked. Who it was is kept in its state directory, in former-TIME.`,
 	cmd.Flags().StringVar(&o.group, "group", "", "with --service: the `group` whose members, such as the robot's program, may ask the node (status, update lock, conditions)")
 	cmd.Flags().StringVar(&o.adopt, "adopt", "", "with --service: the systemd `unit` that drives this robot today (see starling adopt), or none")
 	cmd.Flags().Var((*human.Flag)(&o.watchdog), "watchdog", "with --service: have the machine's watchdog reset it when it hangs for this `time`, on trial or not")
-	cmd.Flags().BoolVar(&o.anew, "anew", false, "join as a new member: for a cloned card, or a robot that was revoked")
+	cmd.Flags().BoolVar(&o.asNew, "anew", false, "join as a new member: for a cloned card, or a robot that was revoked")
 	cli.NetworkFlags(&o.links, cmd)
 	profile := cmd.Flags().Lookup("profile")
 	profile.Usage, profile.DefValue = profile.Usage+" (default what the invite names)", ""
@@ -141,7 +141,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		return err
 	}
 	if swarm, err := node.SwarmOf(config.StateDir(string(h))); err == nil {
-		if err := sameSwarm(swarm, string(h), i); err != nil {
+		if err := checkSameSwarm(swarm, string(h), i); err != nil {
 			return err
 		}
 	}
@@ -156,12 +156,12 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		c.Note("warning: the swarm has profile %s and this robot %s: with other timers it is taken for lost, or takes others for it; set profile: %[1]s in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
 	if o.run {
-		if err := leaveSwarm(c, cfg.Dir, o.anew); err != nil {
+		if err := leaveSwarm(c, cfg.Dir, o.asNew); err != nil {
 			return err
 		}
 		return runNode(ctx, c, cfg, daemon.Options{Invite: i, Env: os.Environ()})
 	}
-	out, err := Join(ctx, c, cfg, i, o.anew)
+	out, err := Join(ctx, c, cfg, i, o.asNew)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 	})
 }
 
-// robotHome is where a robot's files go.
+// robotHome returns the directory for a robot's files.
 func robotHome(c *cli.Env, swarm string) (swarmdir.Dir, error) {
 	h, err := c.HomeFor(swarm)
 	if err != nil {
@@ -185,12 +185,13 @@ func robotHome(c *cli.Env, swarm string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// localComponent makes tries on one machine quick; a robot's defaults are patient.
+// localComponent shortens the timeouts for experiments on one machine. The defaults for robots are
+// much longer.
 const localComponent = `components:
   app: {min_healthy: 1s, healthy_deadline: 30s, grace: 1s}
 `
 
-// yaml is what the flags are in a robot's configuration.
+// yaml returns the configuration lines for the flags, including the network settings in links.
 func (o *joinOptions) yaml(links string) string {
 	text := links
 	if o.name != "" {
@@ -205,8 +206,8 @@ func (o *joinOptions) yaml(links string) string {
 	return text
 }
 
-// sameSwarm refuses an invite to another swarm than the one that the directory belongs to.
-func sameSwarm(swarm, dir string, i *join.Invite) error {
+// checkSameSwarm returns an error if the invite is not for the swarm that dir belongs to.
+func checkSameSwarm(swarm, dir string, i *join.Invite) error {
 	if swarm == i.Swarm {
 		return nil
 	}
@@ -214,11 +215,11 @@ func sameSwarm(swarm, dir string, i *join.Invite) error {
 		"this robot belongs to swarm %s (%s), and the invite is for %s", swarm, dir, i.Swarm)
 }
 
-// writeRobot writes robot.yaml. Of one that is there only the invite changes: the new one
-// counts also when the robot has to ask again later.
+// writeRobot writes robot.yaml. In an existing file it changes only the path of the invite, so that
+// later join attempts use the new invite.
 func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	named := ""
-	if invite != "" { // else it was pasted, and only this command has it
+	if invite != "" { // a pasted invite has no file to refer to
 		abs, err := filepath.Abs(invite)
 		if err != nil {
 			return err
@@ -241,7 +242,7 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 		return err
 	}
 	dir := "node"
-	if !safefile.Missing(h.Path("membership")) { // starlingd has joined with "dir: " and this one
+	if !safefile.Missing(h.Path("membership")) { // starlingd has joined with this directory as its state directory
 		dir = "."
 	}
 	text := "swarm: " + config.Word(swarm) + "\ndir: " + dir + "\n"
@@ -254,9 +255,9 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
 }
 
-// leaveSwarm makes a new machine of this one, if that is wanted.
-func leaveSwarm(c *cli.Env, dir string, anew bool) error {
-	if !anew {
+// leaveSwarm archives the machine's identity if asNew is set, so that it joins as a new member.
+func leaveSwarm(c *cli.Env, dir string, asNew bool) error {
+	if !asNew {
 		return nil
 	}
 	kept, err := node.Leave(dir)
@@ -267,8 +268,8 @@ func leaveSwarm(c *cli.Env, dir string, anew bool) error {
 }
 
 // Join runs a node without components until it is a member.
-func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, anew bool) (*JoinResult, error) {
-	if err := leaveSwarm(c, cfg.Dir, anew); err != nil {
+func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (*JoinResult, error) {
+	if err := leaveSwarm(c, cfg.Dir, asNew); err != nil {
 		return nil, err
 	}
 	c.Note("asks %v to join swarm %s", i.Addrs, i.Swarm)
@@ -281,7 +282,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 	var robot *node.Node
 	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Started: func(n *node.Node) {
 		robot = n
-		go func() { // ends with the node
+		go func() { // exits when the node is ready or stopped
 			select {
 			case <-n.Ready():
 				v := n.View()
@@ -297,9 +298,9 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 	}
 	select {
 	case out := <-in:
-		if wish, err := daemon.Config(&bare, nil); err == nil && wish.Name != out.Node { // else it has run already
+		if wish, err := daemon.Config(&bare, nil); err == nil && wish.Name != out.Node { // the node did not get the requested name
 			why := "another robot is called " + wish.Name
-			if manifest.ValidName(wish.Name) && !strings.HasPrefix(out.Node, wish.Name[:min(len(wish.Name), 27)]+"-") { // or it had got a number
+			if manifest.ValidName(wish.Name) && !strings.HasPrefix(out.Node, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
 				why = "the invite is for the new computer of a robot"
 			}
 			c.Note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, out.Node)
@@ -307,14 +308,14 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 		return out, nil
 	default:
 		again := "run this again"
-		if anew { // else it would be yet another member
+		if asNew { // repeating --anew would create yet another member
 			again += " without --anew"
 		}
 		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
 	}
 }
 
-// notJoined says why a robot that gave up waiting has not joined.
+// notJoined returns the error for a join that timed out or was interrupted.
 func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
 	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return problem.New(api.NoQuorum, "switch on a deciding robot that is off (starling status on the operator's laptop names them), and "+again+": the invite still counts for this robot",
@@ -328,7 +329,7 @@ func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite
 		"has not joined swarm %s: %s (asked %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))
 }
 
-// check finds flags of join that do not go together.
+// check returns an error for incompatible flags.
 func (o *joinOptions) check() error {
 	switch {
 	case o.run && o.service:

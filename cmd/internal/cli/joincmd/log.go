@@ -6,33 +6,33 @@ import (
 	"sync"
 )
 
-// A joinLog shows people what a node that wants to join warns of, each thing once,
-// and remembers the last for the end.
+// A joinLog is a slog.Handler that prints the warnings of a joining node. It suppresses consecutive
+// duplicates, and keeps the last warning for the final error.
 type joinLog struct {
-	slog.Handler // discards
-	say          func(format string, args ...any)
+	slog.Handler // slog.DiscardHandler
+	printf       func(format string, args ...any)
 
-	mu    sync.Mutex // guards what is below; never held while say writes
+	mu    sync.Mutex // guards the fields below; never held while printing
 	last  string
-	quiet bool // the node has joined, and what it says as it ends worries nobody
+	quiet bool // the node has joined, so its shutdown warnings are irrelevant
 }
 
-func newJoinLog(say func(format string, args ...any)) *joinLog {
-	return &joinLog{Handler: slog.DiscardHandler, say: say}
+func newJoinLog(printf func(format string, args ...any)) *joinLog {
+	return &joinLog{Handler: slog.DiscardHandler, printf: printf}
 }
 
-// Enabled takes warnings and errors.
+// Enabled reports whether l is a warning or an error.
 func (*joinLog) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
 
-// WithAttrs and WithGroup add nothing: it is the cause that people must see.
+// WithAttrs ignores the attributes, because the user only needs the cause.
 func (j *joinLog) WithAttrs([]slog.Attr) slog.Handler { return j }
 
-// WithGroup is WithAttrs' twin.
+// WithGroup ignores the group.
 func (j *joinLog) WithGroup(string) slog.Handler { return j }
 
-// Handle shows the message with its cause and what to do, if that is news.
+// Handle prints the message with its cause and hint, unless it repeats the previous message.
 func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
-	text, next, said := r.Message, "", false
+	text, next, reported := r.Message, "", false
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "err" {
 			text += ": " + a.Value.String()
@@ -40,32 +40,32 @@ func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
 		if a.Key == "next" {
 			next = a.Value.String()
 		}
-		said = said || a.Key == "profile" // the command has warned of it, and named the file
+		reported = reported || a.Key == "profile" // the command has already printed this warning, with the file name
 		return true
 	})
 	j.mu.Lock()
-	show := !j.quiet && !said && text != j.last
+	show := !j.quiet && !reported && text != j.last
 	if show {
 		j.last = text
 	}
 	j.mu.Unlock()
 	if show {
-		j.say("  %s", text)
+		j.printf("  %s", text)
 	}
 	if show && next != "" {
-		j.say("  → %s", next)
+		j.printf("  → %s", next)
 	}
 	return nil
 }
 
-// mute ends the showing.
+// mute suppresses all further output.
 func (j *joinLog) mute() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.quiet = true
 }
 
-// cause is what was shown last; "" if nothing was.
+// cause returns the last printed warning, or "" if there was none.
 func (j *joinLog) cause() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()

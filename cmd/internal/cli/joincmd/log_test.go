@@ -10,17 +10,17 @@ import (
 )
 
 func TestAJoiningRobotsWarningsAreSaidOnce(t *testing.T) {
-	var said []string
-	j := newJoinLog(func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) })
+	var reported []string
+	j := newJoinLog(func(format string, args ...any) { reported = append(reported, fmt.Sprintf(format, args...)) })
 	log := slog.New(j).With("node", 1)
 	log.Info("listening")
 	log.Warn("not reached, trying again", "err", errors.New("refused"), "next", "switch it on")
 	log.Warn("not reached, trying again", "err", errors.New("refused"), "next", "switch it on")
 	log.Warn("not reached, trying again", "err", errors.New("no route"))
 	log.Warn("other timers", "profile", "lan")
-	require.Equal(t, []string{"  not reached, trying again: refused", "  → switch it on", "  not reached, trying again: no route"}, said)
+	require.Equal(t, []string{"  not reached, trying again: refused", "  → switch it on", "  not reached, trying again: no route"}, reported)
 	j.mute()
 	log.Error("going")
-	require.Len(t, said, 3)
+	require.Len(t, reported, 3)
 	require.Equal(t, "not reached, trying again: no route", j.cause())
 }

@@ -21,14 +21,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// joinAsService is join --service: the robot joins, and systemd runs its node from now on. Each
-// step finds what an earlier try, or a person, has done already.
+// joinAsService implements join --service. It joins the swarm and sets up systemd to run the node.
+// Each step is idempotent, and accepts work done by an earlier attempt or by hand.
 func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOptions) error {
 	m := c.Machine
 	if err := m.CheckCanChange(c.CommandLine); err != nil {
 		return err
 	}
-	if o.adopt != "" && o.adopt != setup.NoUnit { // before anything is changed
+	if o.adopt != "" && o.adopt != setup.NoUnit { // check before changing anything
 		o.adopt = setup.UnitName(o.adopt)
 		if _, err := m.Adoptable(ctx, o.adopt); err != nil {
 			return err
@@ -45,11 +45,11 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err != nil {
 		return err
 	}
-	if err := joinOrKeep(ctx, c, cfg, i, o.anew); err != nil {
+	if err := ensureJoined(ctx, c, cfg, i, o.asNew); err != nil {
 		return err
 	}
 	confined := setup.Sandbox(cfg)
-	if err := m.CheckSystemd(ctx); err != nil { // programs would be in the sandbox too
+	if err := m.CheckSystemd(ctx); err != nil { // programs would inherit the node's sandbox
 		c.Note("the node runs without a sandbox: %v", err)
 		confined = nil
 	}
@@ -85,14 +85,14 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	out := &JoinResult{
 		Schema: joinedSchema, Swarm: s.Swarm, Node: string(s.Self.ID), Index: uint16(s.Self.Index), Dir: cfg.Dir, Config: m.Path(setup.ConfigFile), Service: setup.NodeUnit, Waits: waits,
 	}
-	return c.Result(out, func() { saySetUp(c, out, o.adopt) })
+	return c.Result(out, func() { printServiceSetup(c, out, o.adopt) })
 }
 
-// firstShip is what an operator types when the robots are there.
+// firstShip lists the commands that an operator runs once all robots have joined.
 const firstShip = "starling begin (with fewer than four), then starling ship PATH --version 1.1 --bench"
 
-// saySetUp says what runs now, and what comes next.
-func saySetUp(c *cli.Env, out *JoinResult, unit string) {
+// printServiceSetup prints the result of join --service and the next step.
+func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)
 	switch {
 	case unit != "" && unit != setup.NoUnit:
@@ -130,16 +130,16 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	if err != nil {
 		return nil, err
 	}
-	// Only the folder's name may be seen by others on the robot: its program's user must
-	// get through to the slots, and what is secret in it has a mode of its own.
+	// Other users may traverse the directory but not list it, because the program's user must reach
+	// the slots. Secret files in it are protected by their own modes.
 	if err := os.MkdirAll(cfg.Dir, 0o711); err != nil {
 		return nil, fmt.Errorf("make the state directory: %w", err)
 	}
 	return cfg, nil
 }
 
-// firstConfig is that of a robot which has none in /etc: the one that it joined with by
-// hand, or a new one.
+// firstConfig returns the configuration for a robot that has none in /etc. It reuses the
+// configuration of an earlier join without --service, if there is one.
 func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 	for _, h := range earlierHomes(c, i.Swarm) {
 		data, err := config.ReadFile(h.Path(swarmdir.RobotFile))
@@ -171,8 +171,8 @@ func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 	return []byte(text + o.yaml(links)), nil
 }
 
-// earlierHomes are the directories in which this robot may have joined a swarm without
-// --service: as root, or as the user who has called sudo.
+// earlierHomes returns the directories in which this robot may have joined a swarm without
+// --service, either as root or as the user who ran sudo.
 func earlierHomes(c *cli.Env, swarm string) []swarmdir.Dir {
 	var out []swarmdir.Dir
 	if dir := string(c.GivenHome()); dir != "" {
@@ -189,14 +189,14 @@ func earlierHomes(c *cli.Env, swarm string) []swarmdir.Dir {
 	return out
 }
 
-// joinOrKeep makes the robot a member of the invite's swarm, unless it is one and is not to be
-// another.
-func joinOrKeep(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, anew bool) (err error) {
+// ensureJoined joins the invite's swarm. If the robot is already a member, it joins again only if
+// asNew is set.
+func ensureJoined(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (err error) {
 	swarm, err := node.SwarmOf(cfg.Dir)
 	switch {
-	case err == nil && (!anew || swarm != i.Swarm):
+	case err == nil && (!asNew || swarm != i.Swarm):
 		c.Note("this robot is in swarm %s already, and the invite is not used", swarm)
-		return sameSwarm(swarm, cfg.Dir, i)
+		return checkSameSwarm(swarm, cfg.Dir, i)
 	case err != nil && !errors.Is(err, node.ErrNotJoined):
 		return err
 	}
@@ -205,17 +205,17 @@ func joinOrKeep(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Inv
 	if err != nil {
 		return err
 	}
-	if p["ActiveState"] == "active" { // it waits, with the invite of an earlier try
+	if p["ActiveState"] == "active" { // the service is still trying to join with an earlier invite
 		if _, err := m.Systemctl(ctx, "stop", setup.NodeUnit); err != nil {
 			return err
 		}
 		defer func() {
-			if err != nil { // it goes on waiting
+			if err != nil { // let the service keep trying
 				_, again := m.Systemctl(context.WithoutCancel(ctx), "start", setup.NodeUnit)
 				err = errors.Join(err, again)
 			}
 		}()
 	}
-	_, err = Join(ctx, c, cfg, i, anew)
+	_, err = Join(ctx, c, cfg, i, asNew)
 	return err
 }

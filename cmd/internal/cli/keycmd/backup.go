@@ -29,8 +29,8 @@ type BackupResult struct {
 	Schema   string `json:"schema"`
 	File     string `json:"file"`
 	Swarm    string `json:"swarm"`
-	Spare    string `json:"spare"`     // the member that whoever restores the file becomes
-	OwnerKey bool   `json:"owner_key"` // the file holds it too
+	Spare    string `json:"spare"`     // the member name of the machine that restores the file
+	OwnerKey bool   `json:"owner_key"` // the file includes the owner key
 }
 
 func keyBackup(c *cli.Env) *cobra.Command {
@@ -86,7 +86,7 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	if b.Operator, err = trust.SealKey(operator, trust.RoleOperator, p); err != nil {
 		return err
 	}
-	if !safefile.Missing(h.KeyFile(trust.RoleOwner)) { // else it is kept elsewhere, as it should
+	if !safefile.Missing(h.KeyFile(trust.RoleOwner)) { // otherwise it is stored elsewhere, as recommended
 		owner, err := c.Keys().Open(h, trust.RoleOwner)
 		if err != nil {
 			return err
@@ -99,7 +99,7 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	if err != nil {
 		return err
 	}
-	m, err := enrolSpare(ctx, c, b, operator, spare)
+	m, err := enrollSpare(ctx, c, b, operator, spare)
 	if err != nil {
 		return err
 	}
@@ -110,11 +110,11 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	if err := safefile.Create(file, sealed); err != nil {
 		return fmt.Errorf("write the backup: %w", err)
 	}
-	return c.Result(BackupResult{"starling.backup/v1", file, b.Swarm, string(m.ID), len(b.Owner) > 0}, func() { sayBackup(c, file, b, m) })
+	return c.Result(BackupResult{"starling.backup/v1", file, b.Swarm, string(m.ID), len(b.Owner) > 0}, func() { printBackup(c, file, b, m) })
 }
 
-// enrolSpare has the swarm know the spare node, and fills in what that must know.
-func enrolSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, spare ed25519.PrivateKey) (*member.Member, error) {
+// enrollSpare adds the spare node to the swarm, and stores the data that it needs in b.
+func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, spare ed25519.PrivateKey) (*member.Member, error) {
 	v, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func enrolSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, s
 	return m, nil
 }
 
-func sayBackup(c *cli.Env, file string, b *keystore.Backup, m *member.Member) {
+func printBackup(c *cli.Env, file string, b *keystore.Backup, m *member.Member) {
 	c.Print("%s holds the way back into %s: whoever restores it becomes %s", file, b.Swarm, m.ID)
 	if len(b.Owner) == 0 {
 		c.Print("The owner's key is not here, and so not in it: keep its own copy.")

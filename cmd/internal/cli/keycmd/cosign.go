@@ -24,7 +24,7 @@ type CosignResult struct {
 	Schema  string   `json:"schema"`
 	File    string   `json:"file"`
 	Changes []string `json:"changes"`
-	Lacks   string   `json:"lacks,omitempty"` // absent: it can be published
+	Lacks   string   `json:"lacks,omitempty"` // the missing signatures; absent if the draft can be published
 }
 
 func keyCosign(c *cli.Env) *cobra.Command {
@@ -60,7 +60,7 @@ func runCosign(c *cli.Env, file string) error {
 	}
 	r, err := d.Review(base)
 	if err != nil {
-		return outdated(err, base)
+		return explainOutdated(err, base)
 	}
 	if r.Missing() != "" {
 		if err := c.ConfirmChange(r.Lines, "Sign this?"); err != nil {
@@ -90,8 +90,9 @@ func runCosign(c *cli.Env, file string) error {
 	})
 }
 
-// outdated says of a draft that does not fit the metadata who was first.
-func outdated(err error, now *trust.Set) error {
+// explainOutdated turns trust.ErrDraft into an error that names the last publisher of the metadata.
+// It returns other errors unchanged.
+func explainOutdated(err error, now *trust.Set) error {
 	if !errors.Is(err, trust.ErrDraft) {
 		return err
 	}
@@ -128,11 +129,11 @@ func publishDraft(ctx context.Context, c *cli.Env, file string, stolen bool) err
 		return err
 	}
 	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.Operator.Trust.Bundle().Targets) {
-		return a.settle(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm has it already"})
+		return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm has it already"})
 	}
 	r, err := d.Review(a.Operator.Trust)
 	if err != nil {
-		return outdated(err, a.Operator.Trust)
+		return explainOutdated(err, a.Operator.Trust)
 	}
 	if lacks := r.Missing(); lacks != "" {
 		return problem.New(api.BadSignature, "there: starling key cosign "+human.ShellQuote(file), "nothing has changed: %s has %s", file, lacks)
@@ -144,7 +145,7 @@ func publishDraft(ctx context.Context, c *cli.Env, file string, stolen bool) err
 		return reportcmd.Submit(ctx, c, a.Operator, d.Report, file)
 	}
 	if len(d.Halt) == 0 {
-		return a.enact(ctx, d, r)
+		return a.apply(ctx, d, r)
 	}
 	out, err := a.Operator.Client.Halt(ctx, d.Halt)
 	if _, old := operator.StaleCounter(err, 0); old {

@@ -24,7 +24,7 @@ import (
 type KeyList struct {
 	Schema string       `json:"schema"`
 	Roles  []listedRole `json:"roles"`
-	Here   []keyHere    `json:"here"`
+	Here   []localKey   `json:"here"`
 }
 
 type listedRole struct {
@@ -32,7 +32,7 @@ type listedRole struct {
 	CountsFor string      `json:"counts_for"`
 	Threshold uint        `json:"threshold"`
 	Keys      []listedKey `json:"keys"`
-	// Renew is when what this role has signed asks to be renewed; keys themselves do not expire.
+	// Renew is when the metadata signed by this role expires. Keys themselves do not expire.
 	Renew  time.Time `json:"renew,omitzero"`
 	IfLost string    `json:"if_lost"`
 }
@@ -42,8 +42,8 @@ type listedKey struct {
 	Key    envelope.Key `json:"key"`
 }
 
-// A keyHere is a key file of this machine.
-type keyHere struct {
+// A localKey describes a key file on this machine.
+type localKey struct {
 	File     string       `json:"file"`
 	Key      envelope.Key `json:"key"`
 	Counts   bool         `json:"counts"`
@@ -63,7 +63,8 @@ func keyLs(c *cli.Env) *cobra.Command {
 	}
 }
 
-// knownKeys is the agent's trust metadata and roster; without one, the metadata that is kept here.
+// knownKeys returns the agent's trust metadata and roster. If the local agent is unreachable, it
+// returns the metadata stored in h and no roster.
 func knownKeys(ctx context.Context, c *cli.Env, h swarmdir.Dir) (*trust.Set, *member.Roster, error) {
 	v, err := c.Connect(ctx)
 	if err == nil {
@@ -88,7 +89,7 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 		return err
 	}
 	p := keystore.PeopleOf(set, roster)
-	out := &KeyList{Schema: "starling.keys/v1", Here: []keyHere{}}
+	out := &KeyList{Schema: "starling.keys/v1", Here: []localKey{}}
 	for _, r := range keystore.Roles {
 		keys := r.Keys(&p.Keyring)
 		l := listedRole{Role: r.Name, CountsFor: r.Purpose, Threshold: keys.Threshold, Keys: []listedKey{}, IfLost: ifLost(r.Name, keys)}
@@ -106,7 +107,7 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 			}
 		}
 	}
-	return c.Result(out, func() { sayKeys(c, out) })
+	return c.Result(out, func() { printKeys(c, out) })
 }
 
 func ifLost(role string, keys *envelope.Keys) string {
@@ -122,9 +123,9 @@ func ifLost(role string, keys *envelope.Keys) string {
 	return "the owners give it to another: starling key add " + role + " NAME"
 }
 
-func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path string) keyHere {
+func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path string) localKey {
 	key, err := keystore.PublicKey(path)
-	k := keyHere{File: path, Key: key, Counts: p.HasRole(key)}
+	k := localKey{File: path, Key: key, Counts: p.HasRole(key)}
 	next := path == h.NextKeyFile(role)
 	switch {
 	case err != nil:
@@ -146,7 +147,7 @@ func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path 
 	return k
 }
 
-func sayKeys(c *cli.Env, out *KeyList) {
+func printKeys(c *cli.Env, out *KeyList) {
 	rows := [][]string{{"ROLE", "SIGN", "HELD BY", "RENEW BY", "COUNTS FOR"}}
 	for _, r := range out.Roles {
 		var holders []string

@@ -23,8 +23,8 @@ import (
 type RenewResult struct {
 	Schema       string    `json:"schema"`
 	Expires      time.Time `json:"expires"`
-	OwnerExpires time.Time `json:"owner_expires"` // of what the owner's key signs
-	Published    bool      `json:"published"`     // the voters have it
+	OwnerExpires time.Time `json:"owner_expires"` // expiry of the metadata signed by the owner key
+	Published    bool      `json:"published"`     // the voters have accepted the metadata
 	Text         string    `json:"text"`
 }
 
@@ -51,8 +51,8 @@ key, and the swarm is started anew with the right one; nothing else changes.`,
 	return cmd
 }
 
-// ownerSoon is how long before its expiry the owner's part is renewed.
-const ownerSoon = 60 * 24 * time.Hour
+// ownerRenewalWindow is how long before its expiry the owner-signed metadata is renewed.
+const ownerRenewalWindow = 60 * 24 * time.Hour
 
 func runRenew(ctx context.Context, c *cli.Env, today string) error {
 	now := time.Now()
@@ -61,7 +61,7 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 		if err != nil {
 			return problem.Usage("--today " + err.Error())
 		}
-		if !strings.ContainsAny(today, "0123456789") { // "today" agrees with any clock
+		if !strings.ContainsAny(today, "0123456789") { // the word "today" would match any clock
 			return problem.Usage("--today confirms this machine's clock: write the date, such as 2027-03-01")
 		}
 		today = date.Format(time.DateOnly)
@@ -118,14 +118,14 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 	}
 	return c.Result(out, func() {
 		c.Print("renewed until %s, the owner's part until %s; %s", cli.FormatDay(out.Expires), cli.FormatDay(out.OwnerExpires), out.Text)
-		if out.OwnerExpires.Sub(now) < ownerSoon {
+		if out.OwnerExpires.Sub(now) < ownerRenewalWindow {
 			c.Hint("put the owner's key at %s and run it again: its part needs that key", h.KeyFile(trust.RoleOwner))
 		}
 	})
 }
 
-// resign signs the metadata anew. The owner's part is left as it is if that key is elsewhere,
-// unless it is from the future.
+// resign signs the metadata again. It leaves the owner-signed part unchanged if the owner key is
+// absent, unless redate is set and the metadata is dated in the future.
 func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
 	operator, err := c.Keys().Open(h, trust.RoleOperator)
 	if err != nil {
@@ -133,7 +133,7 @@ func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now 
 	}
 	signers := trust.Signers{Operator: []ed25519.PrivateKey{operator}}
 	late := redate && set.SignedAt().Sub(now) > cli.ClockSlack
-	if late || (set.OwnerExpires().Sub(now) < ownerSoon && !safefile.Missing(h.KeyFile(trust.RoleOwner))) {
+	if late || (set.OwnerExpires().Sub(now) < ownerRenewalWindow && !safefile.Missing(h.KeyFile(trust.RoleOwner))) {
 		owner, err := c.Keys().Open(h, trust.RoleOwner)
 		if err != nil {
 			return nil, err
@@ -149,7 +149,8 @@ func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now 
 	return trust.Renew(base, signers, now)
 }
 
-// correctSwarmTime begins a generation with the right time, if that of the swarm's orders is later.
+// correctSwarmTime starts a new generation with the current time if the swarm's orders are dated in
+// the future.
 func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.Status, now time.Time) error {
 	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
 		return nil

@@ -72,7 +72,7 @@ func unlock(ctx context.Context, c *cli.Env, life string, owner bool) error {
 	}
 	var keys []ed25519.PrivateKey
 	for _, role := range out.Roles {
-		k, err := c.Keys().Unseal(h, role) // or whoever finds it unlocked could keep it so
+		k, err := c.Keys().Unseal(h, role) // require the passphrase, so that a passer-by cannot extend an unlock
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,8 @@ func unlock(ctx context.Context, c *cli.Env, life string, owner bool) error {
 	})
 }
 
-// keyHold is the process that key unlock leaves behind.
+// keyHold returns the hidden command that "starling key unlock" runs in the background to hold the
+// keys.
 func keyHold(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "hold FOLDER", Hidden: true, Args: cobra.ExactArgs(1), Annotations: cli.Endless,
@@ -108,7 +109,7 @@ func keyHold(c *cli.Env) *cobra.Command {
 			if err := unlocked.Hold(cmd.Context(), args[0], c.In, c.Out); err != nil {
 				return err
 			}
-			return problem.ExitStatus(0) // nobody reads reminders
+			return problem.ExitStatus(0) // skip the expiry warnings, which nobody would see
 		},
 	}
 }
@@ -128,7 +129,7 @@ that runs keeps the operator's key, with which it lets robots in.`,
 			if err != nil {
 				return err
 			}
-			if _, err := os.Stat(h.Path("keys")); err != nil { // a mistyped --dir must not pass for locked
+			if _, err := os.Stat(h.Path("keys")); err != nil { // a mistyped --dir must not be reported as locked
 				return fmt.Errorf("find the keys: %w", err)
 			}
 			held, err := unlocked.Lock(h.Path("keys"))

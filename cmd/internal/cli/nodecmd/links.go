@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// notMeasured stands in a table for a value that has not been measured.
+// notMeasured is the table cell for a value that has not been measured.
 const notMeasured = "unknown"
 
 // printLinks prints the measurements of a member's links as a table.

@@ -13,7 +13,7 @@ import (
 func TestNodeShowPrintsLinks(t *testing.T) {
 	show := func(links *node.Links) string {
 		var out bytes.Buffer
-		sayNode(&cli.Env{Out: &out}, &node.NodeView{ID: "r1"}, &node.Explanation{}, links)
+		printNode(&cli.Env{Out: &out}, &node.NodeView{ID: "r1"}, &node.Explanation{}, links)
 		_, table, _ := bytes.Cut(out.Bytes(), []byte("\n\n"))
 		return string(table)
 	}

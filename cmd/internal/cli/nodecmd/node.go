@@ -33,23 +33,23 @@ func nodeLs(c *cli.Env) *cobra.Command {
   starling node ls --addr unix:/var/lib/starling/node/api.sock`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Query(cmd.Context(), c, (*api.Client).Nodes, func(all *node.Nodes) { sayNodes(c, all) })
+			return cli.Query(cmd.Context(), c, (*api.Client).Nodes, func(all *node.Nodes) { printNodes(c, all) })
 		},
 	}
 }
 
-func sayNodes(c *cli.Env, all *node.Nodes) {
+func printNodes(c *cli.Env, all *node.Nodes) {
 	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "REPORTED", "LABELS"}}
 	agents := []string{"AGENT"}
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
 		for _, r := range w.Reports {
-			runs, phase, said = r.Running.String(), phaseWords(&r), cli.FormatAge(r.AgeSeconds)+" ago"
+			runs, phase, said = r.Running.String(), formatPhase(&r), cli.FormatAge(r.AgeSeconds)+" ago"
 			break
 		}
 		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, human.FormatLabels(w.Labels)})
-		agents = append(agents, agentWords(w))
+		agents = append(agents, formatAgentRelease(w))
 	}
 	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
 		for i := range rows {
@@ -60,8 +60,8 @@ func sayNodes(c *cli.Env, all *node.Nodes) {
 	c.Print("as seen by %s", all.SeenBy)
 }
 
-// phaseWords are a report's phase, with how far it is.
-func phaseWords(r *node.ReportView) string {
+// formatPhase returns a report's phase, with its progress if it has any.
+func formatPhase(r *node.ReportView) string {
 	switch {
 	case r.Phase == member.Fetching.String():
 		return "fetching " + cli.FormatPermille(int(r.Progress))
@@ -71,8 +71,8 @@ func phaseWords(r *node.ReportView) string {
 	return r.Phase
 }
 
-// agentWords say which release of Starling itself a member runs.
-func agentWords(w *node.NodeView) string {
+// formatAgentRelease returns the release of Starling itself that a member runs, or "-".
+func formatAgentRelease(w *node.NodeView) string {
 	for _, r := range w.Reports {
 		if r.Component == manifest.AgentComponent && r.Running != nil {
 			return strings.TrimSuffix(r.Running.Version+" "+r.Phase, " committed")
@@ -122,12 +122,12 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 			if err != nil { // for example, an older agent
 				c.Note("link measurements are not available: %v", err)
 			}
-			return c.Result(ShowResult{"starling.node/v1", w, x, links}, func() { sayNode(c, w, x, links) })
+			return c.Result(ShowResult{"starling.node/v1", w, x, links}, func() { printNode(c, w, x, links) })
 		},
 	}
 }
 
-func sayNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
+func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
 		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
 		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), cli.FormatAge(w.SinceSeconds), x.SeenBy)},
@@ -148,10 +148,10 @@ func sayNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Link
 	}
 }
 
-// reportRows are all that a robot's report of one component holds.
+// reportRows returns the table rows for a robot's report on one component.
 func reportRows(r *node.ReportView) [][]string {
 	what := "runs " + r.Running.String()
-	phase := phaseWords(r)
+	phase := formatPhase(r)
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
 		what += fmt.Sprintf("; %s is at phase %s", r.Release, phase)
 	} else {
@@ -171,7 +171,7 @@ func reportRows(r *node.ReportView) [][]string {
 	return rows
 }
 
-// orderNumber is 42 of "g1/42": what comes before it counts the starts of the swarm.
+// orderNumber strips the generation from an order's ID. For "g1/42" it returns "42".
 func orderNumber(order string) string { return order[strings.LastIndexByte(order, '/')+1:] }
 
 func nodeLabel(c *cli.Env) *cobra.Command {

@@ -16,11 +16,11 @@ func TestPhaseWords(t *testing.T) {
 		"trial (not running)": {Phase: "trial", Result: "deferred", Reason: "systemd says 217"},
 		"staged":              {Phase: "staged", Result: "deferred", Reason: "disk full"},
 	} {
-		require.Equal(t, want, phaseWords(&r))
+		require.Equal(t, want, formatPhase(&r))
 	}
 }
 
-// Everything that a report holds is shown.
+// Every field of a report is shown.
 func TestAReportIsShownWhole(t *testing.T) {
 	r := &node.ReportView{
 		Component: "app", AgeSeconds: 3, Running: &node.ReleaseName{Version: "1.1"}, Release: &node.ReleaseName{Version: "1.2", Digest: manifest.Sum([]byte("1.2"))},

@@ -49,7 +49,7 @@ robot: starling rollback --local`,
 			if clear && (len(args) == 2 || until != "" || reason != "") {
 				return problem.Usage("--clear takes the pin away; it takes nothing but the robot")
 			}
-			return keepOn(cmd.Context(), c, member.ID(args[0]), component, p, clear)
+			return runPin(cmd.Context(), c, member.ID(args[0]), component, p, clear)
 		},
 	}
 	cmd.Flags().StringVar(&until, "until", "", "the `DAY` on which it ends, such as 2027-10-01 (default when it is cleared)")
@@ -59,7 +59,7 @@ robot: starling rollback --local`,
 	return cmd
 }
 
-func keepOn(ctx context.Context, c *cli.Env, id member.ID, component string, p member.Pin, clear bool) error {
+func runPin(ctx context.Context, c *cli.Env, id member.ID, component string, p member.Pin, clear bool) error {
 	cl, err := c.Client()
 	if err != nil {
 		return err

@@ -23,11 +23,12 @@ import (
 type ReplaceResult struct {
 	Schema     string               `json:"schema"`
 	Node       member.ID            `json:"node"`
-	WasRevoked bool                 `json:"was_revoked"` // before this command
+	WasRevoked bool                 `json:"was_revoked"` // the node was revoked before this command
 	Invite     invitecmd.Invitation `json:"invite"`
-	Withdrawn  []string             `json:"withdrawn"` // earlier invites for this name
+	Withdrawn  []string             `json:"withdrawn"` // IDs of earlier invites for this name
 	Unpinned   []string             `json:"unpinned"`  // components whose pins do not pass to the new computer
-	// Begin is the command without which the swarm decides nothing any more, if it has come to that.
+	// Begin is the command that re-bootstraps the swarm. It is set only if the revocation leaves no
+	// quorum.
 	Begin string `json:"begin,omitempty"`
 }
 
@@ -81,7 +82,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 		return err
 	}
 	out := ReplaceResult{Schema: "starling.replaced/v1", Node: id, Unpinned: []string{}}
-	if out.Begin, err = beginWithout(ctx, cl, s, old); err != nil {
+	if out.Begin, err = rebootstrapCommand(ctx, cl, s, old); err != nil {
 		return err
 	}
 	if !old.Revoked {
@@ -107,7 +108,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 	if unwritten != nil {
 		return problem.New(api.Failed, "starling node replace "+string(id)+" -o FILE, or --text", "%s is revoked, and its invite is not written: %v", id, unwritten)
 	}
-	return c.Result(out, func() { sayReplaced(c, &out, r.Revoked) })
+	return c.Result(out, func() { printReplaced(c, &out, r.Revoked) })
 }
 
 func replaceQuestion(old *node.NodeView, last bool) string {
@@ -121,9 +122,10 @@ func replaceQuestion(old *node.NodeView, last bool) string {
 	return text
 }
 
-// beginWithout is the command that starts the swarm anew, if too few deciding robots are left
-// without old to give its seat away, or to let anybody in. Else it is empty.
-func beginWithout(ctx context.Context, cl *api.Client, s *node.Status, old *node.NodeView) (string, error) {
+// rebootstrapCommand returns the command that re-bootstraps the swarm if the voters other than old
+// are fewer than a quorum. They could then neither replace old nor admit a member. Otherwise it
+// returns "".
+func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old *node.NodeView) (string, error) {
 	if s.Order == nil || !old.Voter {
 		return "", nil
 	}
@@ -143,9 +145,9 @@ func beginWithout(ctx context.Context, cl *api.Client, s *node.Status, old *node
 	return fmt.Sprintf("starling begin --deciding %d --after %d", max(left, 1), s.Order.Generation), nil
 }
 
-func sayReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
+func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
 	say := c.Print
-	if out.Invite.Text != "" { // which stands alone on standard output
+	if out.Invite.Text != "" { // standard output is reserved for the text invite
 		say = c.Note
 	}
 	switch {

@@ -102,7 +102,7 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Op
 	})
 }
 
-// laptopsOf are the members that are a person's.
+// laptopsOf returns the unrevoked members, other than robots, that belong to a person.
 func laptopsOf(r *member.Roster, name string) (all []member.Member) {
 	for _, m := range r.Members {
 		if !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name {
@@ -174,7 +174,8 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 	})
 }
 
-// invitedHome makes the home of a colleague, or finds that of an earlier try.
+// invitedHome creates the swarm directory of an invited operator, or returns the directory of an
+// earlier attempt.
 func invitedHome(c *cli.Env, i *join.Invite, name string, links setup.Network) (swarmdir.Dir, error) {
 	h, err := c.HomeFor(swarmdir.ShortName(i.Swarm))
 	if err != nil {
@@ -249,7 +250,7 @@ type OperatorList struct {
 
 type listedOperator struct {
 	Name    string      `json:"name"`
-	Roles   []string    `json:"roles"` // none: has joined, and is not accepted yet
+	Roles   []string    `json:"roles"` // empty if the person has joined but is not accepted yet
 	Laptops []member.ID `json:"laptops"`
 }
 

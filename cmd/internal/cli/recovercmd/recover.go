@@ -21,8 +21,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// usualVoters is how many robots decide after a new start, if there are so many.
-const usualVoters = 4
+// defaultVoters is the number of voters after a recovery, if enough robots are online.
+const defaultVoters = 4
 
 type recoverOptions struct {
 	gone, moved, dryRun bool
@@ -34,9 +34,9 @@ type RecoverResult struct {
 	Schema   string      `json:"schema"`
 	Here     []member.ID `json:"here"`
 	Away     []member.ID `json:"away"`
-	Revoked  bool        `json:"revoked"` // those that are away
+	Revoked  bool        `json:"revoked"` // the members in Away are revoked
 	Deciding []member.ID `json:"deciding"`
-	Ends     []uint64    `json:"ends"` // rollouts
+	Ends     []uint64    `json:"ends"` // IDs of the rollouts that the recovery ends
 	Done     bool        `json:"done"`
 
 	voters []order.Voter
@@ -82,7 +82,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 	if err := v.CheckBootstrapped(); err != nil {
 		return err
 	}
-	if err := askWhatHappened(c, v, &o); err != nil {
+	if err := promptForScenario(c, v, &o); err != nil {
 		return err
 	}
 	nodes, err := v.Client.Nodes(ctx)
@@ -94,7 +94,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 		return err
 	}
 	if !c.JSON {
-		sayRecovery(c, v, r)
+		printRecovery(c, v, r)
 	}
 	if o.dryRun {
 		return c.Result(r, func() { c.Print("nothing was done") })
@@ -122,7 +122,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 	return c.Result(r, func() { c.Print("the swarm starts anew"); c.Hint("starling status") })
 }
 
-func askWhatHappened(c *cli.Env, v *operator.Operator, o *recoverOptions) error {
+func promptForScenario(c *cli.Env, v *operator.Operator, o *recoverOptions) error {
 	if o.gone || o.moved {
 		return nil
 	}
@@ -133,10 +133,10 @@ func askWhatHappened(c *cli.Env, v *operator.Operator, o *recoverOptions) error 
 	return err
 }
 
-// planRecovery gives the seats to robots that are here, those first that have one.
+// planRecovery selects the new voters among the online robots, preferring current voters.
 func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*RecoverResult, error) {
 	r := &RecoverResult{Schema: "starling.recovery/v1", Here: []member.ID{}, Away: []member.ID{}, Revoked: moved, Ends: []uint64{}}
-	var seated, others []order.Voter
+	var current, others []order.Voter
 	for _, n := range nodes {
 		m := v.Roster.At(n.Index)
 		switch here := n.Self || cli.IsOnline(&n); {
@@ -147,14 +147,14 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 			continue
 		case m.Role == member.Operator || m.NoVote:
 		case n.Voter:
-			seated = append(seated, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+			current = append(current, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		default:
 			others = append(others, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		}
 		r.Here = append(r.Here, n.ID)
 	}
-	r.voters = append(seated, others...)
-	r.voters = r.voters[:min(len(r.voters), usualVoters)]
+	r.voters = append(current, others...)
+	r.voters = r.voters[:min(len(r.voters), defaultVoters)]
 	slices.SortFunc(r.voters, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	for _, s := range r.voters {
 		r.Deciding = append(r.Deciding, member.ID(s.Server))
@@ -176,7 +176,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	return r, nil
 }
 
-func sayRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
+func printRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
 	away := "they follow if they come back"
 	if r.Revoked {
 		away = "they are REVOKED, and come back only with a new invite"
@@ -191,7 +191,7 @@ func sayRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
 	}
 }
 
-// confirmName has somebody type the name of the swarm.
+// confirmName requires the swarm's name as confirmation. It prompts if given is empty.
 func confirmName(c *cli.Env, name, swarm, given string) (err error) {
 	if given == "" {
 		f, ok := c.Terminal()

@@ -37,16 +37,16 @@ type RestoreResult struct {
 	Schema   string `json:"schema"`
 	Swarm    string `json:"swarm"`
 	Dir      string `json:"dir"`
-	Operator string `json:"operator"`           // the member that this machine is
-	Replaces string `json:"replaces,omitempty"` // the member that it revokes
-	OwnerKey bool   `json:"owner_key"`          // is here
+	Operator string `json:"operator"`           // this machine's member name
+	Replaces string `json:"replaces,omitempty"` // the member that this machine revokes
+	OwnerKey bool   `json:"owner_key"`          // this machine has the owner key
 }
 
 // restoreOptions are the flags of restore.
 type restoreOptions struct {
-	secret   string // file with the backup's passphrase
-	replaces string
-	links    setup.Network
+	passphraseFile string // file with the backup's passphrase
+	replaces       string
+	links          setup.Network
 }
 
 // NewRestore returns "starling restore".
@@ -71,10 +71,10 @@ Invites that the lost laptop wrote let nobody in any more: write new ones.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runRestore(cmd.Context(), c, args, &o) },
 	}
-	cli.BackupPassphraseFlag(cmd, &o.secret)
+	cli.BackupPassphraseFlag(cmd, &o.passphraseFile)
 	cmd.Flags().StringVar(&o.replaces, "replaces", "", "the `NODE` that is lost, where it cannot be told; none revokes nobody")
 	cli.NetworkFlags(&o.links, cmd)
-	cmd.Flags().Lookup("profile").DefValue, o.links.Profile = "", "" // that of the lost laptop
+	cmd.Flags().Lookup("profile").DefValue, o.links.Profile = "", "" // default to the lost laptop's profile
 	return cmd
 }
 
@@ -91,9 +91,9 @@ func runRestore(ctx context.Context, c *cli.Env, args []string, o *restoreOption
 	return restoreKeys(ctx, c, args, o)
 }
 
-// restoreFile makes a new home of a backup, without asking anybody.
+// restoreFile creates a swarm directory from a backup file, without contacting the swarm.
 func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
-	b, err := c.Keys().OpenBackup(file, o.secret)
+	b, err := c.Keys().OpenBackup(file, o.passphraseFile)
 	if err != nil {
 		return err
 	}
@@ -112,20 +112,20 @@ func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
 			}
 		}
 		heir := &node.Heir{Swarm: b.Swarm, Root: b.Root, Key: ed25519.NewKeyFromSeed(b.Spare), Documents: b.Documents}
-		return inherit(half, heir, b.Config, o, out)
+		return restoreNode(half, heir, b.Config, o, out)
 	})
 	if err != nil {
 		return err
 	}
 	warnUnknownLost(c, h, out)
 	return c.Result(out, func() {
-		sayRestored(c, out, h)
+		printRestored(c, out, h)
 		c.Print("The keys here have the backup's passphrase.")
 	})
 }
 
-// inherit makes the node's state and its configuration.
-func inherit(h swarmdir.Dir, heir *node.Heir, config string, o *restoreOptions, out *RestoreResult) error {
+// restoreNode writes the state and the configuration of the restored operator node.
+func restoreNode(h swarmdir.Dir, heir *node.Heir, config string, o *restoreOptions, out *RestoreResult) error {
 	if o.replaces != "none" {
 		heir.Replaces, out.Replaces = member.ID(o.replaces), o.replaces
 	}
@@ -141,8 +141,8 @@ func inherit(h swarmdir.Dir, heir *node.Heir, config string, o *restoreOptions, 
 	return safefile.Write(h.Path(swarmdir.OperatorFile), []byte(text), 0o600)
 }
 
-// config is operator.yaml on another machine: what was set stays, but for who it is, and for
-// addresses, which were the lost one's.
+// config adapts operator.yaml to a new machine. It keeps all settings except the name and the
+// addresses of the lost laptop.
 func (o restoreOptions) config(old, swarm, name string) (string, error) {
 	text, err := o.editConfig(old, swarm, name)
 	parsed, invalid := config.Parse([]byte(old))
@@ -188,11 +188,12 @@ func (o restoreOptions) editConfig(old, swarm, name string) (string, error) {
 
 var (
 	profileLine = regexp.MustCompile(`(?m)^profile: *([a-z]+)`)
-	// anyHost is a section listen that names ports and no address.
+	// anyHost matches a listen section that names ports but no specific address.
 	anyHost = regexp.MustCompile(`(?m)^listen:(?:.*\n[ \t]+)?.*"(?:0\.0\.0\.0|\[::\])?:[0-9]+"`)
 )
 
-// warnUnknownLost tells of a name that may be mistyped. It is not refused: the member may be younger than the backup.
+// warnUnknownLost warns if the replaced member is unknown, since its name may be mistyped. This is
+// not an error, because the member may have joined after the backup.
 func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	if out.Replaces == "" {
 		return
@@ -206,7 +207,7 @@ func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	}
 }
 
-func sayRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
+func printRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
 	c.Print("this machine is %s of swarm %s now: %s", out.Operator, out.Swarm, out.Dir)
 	if out.Replaces != "" {
 		c.Print("%s, which is lost, is revoked as soon as the node here is among the others; invites that it wrote let nobody in", out.Replaces)
@@ -220,8 +221,8 @@ func sayRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
 	c.Hint("starling agent%s", c.DirFlag(h))
 }
 
-// restoreKeys brings a new node into the swarm with a bare copy of the keys, by a member that
-// --addr names. What it has written it goes on from when it is called again.
+// restoreKeys adds a new operator node to the swarm using only a copy of the keys, through the
+// member that --addr names. If interrupted, it resumes when it is run again.
 func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptions) error {
 	if c.Addr == "" {
 		return problem.New(api.Usage, "name the socket of a robot's agent, forwarded with ssh -L: --addr unix:SOCKET; starling restore --help shows how",
@@ -264,15 +265,16 @@ func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptio
 		return err
 	}
 	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: v.Status.Swarm, Dir: string(h), OwnerKey: !safefile.Missing(h.KeyFile(trust.RoleOwner))}
-	if err := bringIn(ctx, v, h, operator, key, o, out); err != nil {
+	if err := enrollNode(ctx, v, h, operator, key, o, out); err != nil {
 		return err
 	}
 	warnUnknownLost(c, h, out)
-	return c.Result(out, func() { sayRestored(c, out, h) })
+	return c.Result(out, func() { printRestored(c, out, h) })
 }
 
-// bringIn has the swarm know this machine's node, and the node the swarm.
-func bringIn(ctx context.Context, v *operator.Operator, h swarmdir.Dir, operator, key ed25519.PrivateKey, o *restoreOptions, out *RestoreResult) error {
+// enrollNode adds this machine's node to the swarm, and writes its state from the swarm's
+// documents.
+func enrollNode(ctx context.Context, v *operator.Operator, h swarmdir.Dir, operator, key ed25519.PrivateKey, o *restoreOptions, out *RestoreResult) error {
 	if _, err := v.Enroll(ctx, operator, envelope.KeyOf(key), false); err != nil {
 		return problem.OlderAgent(err, "/v1/publish")
 	}
@@ -288,11 +290,11 @@ func bringIn(ctx context.Context, v *operator.Operator, h swarmdir.Dir, operator
 		o.links.Profile = hand.Profile
 	}
 	heir := &node.Heir{Swarm: v.Status.Swarm, Root: v.Trust.Root(), Key: key, Documents: hand.Documents}
-	return inherit(h, heir, string(config), o, out)
+	return restoreNode(h, heir, string(config), o, out)
 }
 
-// memberKey is the key of the node here: that of an earlier try, or a new one. What the disk has
-// damaged of the node before is put aside.
+// memberKey returns the local node's key from an earlier attempt, or creates one. It moves damaged
+// node state aside.
 func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	key, err := node.MemberKey(h.Path("node"))
 	if _, other := node.SwarmOf(h.Path("node")); err == nil && errors.Is(other, node.ErrNotJoined) {
@@ -310,8 +312,8 @@ func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	return node.MemberKey(h.Path("node"))
 }
 
-// keysAndHome are where the copy of the keys is, as a home, and the home to make whole; the
-// latter is empty if it is a new one.
+// keysAndHome returns the directory that contains the copied keys directory, and the swarm
+// directory to restore. h is empty if a new directory is needed.
 func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 	if len(args) == 1 {
 		dir, err := filepath.Abs(args[0])
@@ -339,8 +341,8 @@ func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 	return keys, "", nil
 }
 
-// homeOf is a new home for a copy of the keys, or that of an earlier try which did not come to its
-// end: these keys are all that it holds.
+// homeOf returns a new swarm directory for a copy of the keys. It reuses the directory of an
+// interrupted attempt, which has the same operator key and no configuration.
 func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
 	h, err := c.HomeFor(name)
 	if err != nil {
@@ -356,7 +358,8 @@ func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// lostOperator is the only operator's node of a person, which this one replaces.
+// lostOperator returns the name of the person's only other operator node, or "none". It returns an
+// error if there are several.
 func lostOperator(v *operator.Operator, own envelope.Key, person string) (string, error) {
 	var names []string
 	for _, m := range v.Roster.Members {

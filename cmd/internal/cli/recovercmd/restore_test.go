@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// Who types starling restore KEYS again, after it was killed half-way, goes on with what is there;
-// another swarm's keys are left alone.
+// An interrupted "starling restore KEYS" resumes when it is run again. It does not touch another
+// swarm's keys.
 func TestARestoreThatWasKilledGoesOn(t *testing.T) {
 	t.Setenv("STARLING_HOME", "")
 	t.Setenv("HOME", t.TempDir())

@@ -69,8 +69,7 @@ starling lock.`,
 	return cmd
 }
 
-// runCondition says how the robot is, if there is something to say, and shows how it
-// stands then.
+// runCondition sets the robot's conditions if q is not nil, and prints their current state.
 func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -86,10 +85,10 @@ func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) er
 	if err != nil {
 		return err
 	}
-	return c.Result(all, func() { sayConditions(c, all) })
+	return c.Result(all, func() { printConditions(c, all) })
 }
 
-func sayConditions(c *cli.Env, all *node.Conditions) {
+func printConditions(c *cli.Env, all *node.Conditions) {
 	rows := [][]string{{"CONDITION", "NEEDED", "HOLDS", "FOR"}}
 	for _, v := range all.All {
 		left := "-"

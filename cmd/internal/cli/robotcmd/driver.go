@@ -21,16 +21,16 @@ import (
 type DriverResult struct {
 	Schema string `json:"schema"`
 	Script string `json:"script"`
-	// Good says that nothing fails.
+	// Good is true if no clause failed.
 	Good    bool         `json:"good"`
 	Clauses []clauseView `json:"clauses"`
 }
 
-// A clauseView is one thing that robots rely on.
+// A clauseView is the result for one clause of the driver contract.
 type clauseView struct {
 	Clause string `json:"clause"`
-	Result string `json:"result"` // "holds", "fails", or "skipped" for what could not be tried
-	What   string `json:"what"`   // happened instead
+	Result string `json:"result"` // "holds", "fails", or "skipped" if it could not be tested
+	What   string `json:"what"`   // the observed behaviour, if the clause failed
 	Advice string `json:"advice"`
 }
 
@@ -90,7 +90,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 			untried++
 		}
 		if !c.JSON {
-			sayClause(c, &f)
+			printClause(c, &f)
 		}
 	}})
 	if c.Signal.Err() != nil {
@@ -111,8 +111,8 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	return problem.Outcome{Code: api.Failed}
 }
 
-// sayClause prints a clause once it has been played.
-func sayClause(c *cli.Env, f *contract.Finding) {
+// printClause prints the result of one clause.
+func printClause(c *cli.Env, f *contract.Finding) {
 	switch f.Result {
 	case contract.Holds:
 		c.Print("%s  %s", c.Color(cli.Green, "holds"), f.Clause)

@@ -78,7 +78,8 @@ func lockAction(c *cli.Env, action, short string) *cobra.Command {
 	return cmd
 }
 
-// updateLock permits, holds or releases, if q is there, and shows how the lock stands then.
+// updateLock sends the permit, hold or release request q, if it is not nil, and prints the state of
+// the lock.
 func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateRequest) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -90,7 +91,7 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 		return err
 	}
 	if q != nil {
-		if err := lockTakes(c, g, q.Action); err != nil {
+		if err := checkLockAction(c, g, q.Action); err != nil {
 			return err
 		}
 		if q.Owner == "" {
@@ -101,15 +102,15 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 		}
 	}
 	return c.Result(g, func() {
-		sayLock(c, g)
+		printLock(c, g)
 		if q != nil && q.Action == "release" && len(g.Leases) > 0 {
 			c.Hint("%s holds it too, not only %s; if they agree: sudo starling lock release --owner %s", g.Leases[0].Owner, q.Owner, human.ShellQuote(g.Leases[0].Owner))
 		}
 	})
 }
 
-// currentUser is the name of who types, also behind sudo; "operator" if it is none that a lock
-// takes.
+// currentUser returns the name of the invoking user, even under sudo. It returns "operator" if that
+// name is not valid as a lock owner.
 func currentUser() string {
 	name := os.Getenv("SUDO_USER")
 	if u, err := user.Current(); name == "" && err == nil {
@@ -121,7 +122,7 @@ func currentUser() string {
 	return name
 }
 
-// lockOf asks for the update lock of a component of this machine.
+// lockOf requests the update lock of one of this machine's components.
 func lockOf(ctx context.Context, c *cli.Env, cl *api.Client, component string) (*node.GateView, error) {
 	s, err := cl.Status(ctx)
 	if err != nil {
@@ -133,9 +134,9 @@ func lockOf(ctx context.Context, c *cli.Env, cl *api.Client, component string) (
 	return cl.Gate(ctx, component)
 }
 
-// lockTakes refuses an action that the lock's mode does not know, and says how to
-// configure one that does.
-func lockTakes(c *cli.Env, g *node.GateView, action string) error {
+// checkLockAction returns an error if the lock's mode does not support action. The hint shows how
+// to configure a mode that does.
+func checkLockAction(c *cli.Env, g *node.GateView, action string) error {
 	if action == "release" && g.Mode != "" || action == g.Mode {
 		return nil
 	}
@@ -150,7 +151,7 @@ func lockTakes(c *cli.Env, g *node.GateView, action string) error {
 		"update lock of %s, %s: %s", g.Component, action, has)
 }
 
-func sayLock(c *cli.Env, g *node.GateView) {
+func printLock(c *cli.Env, g *node.GateView) {
 	word := "open"
 	if !g.Open {
 		word = "closed: " + g.Reason

@@ -15,7 +15,7 @@ func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
 		{"", "hold", "there is none"}, {"", "release", "there is none"}, {"permit", "hold", "its mode is permit"}, {"hold", "permit", "its mode is hold"},
 		{"hold", "hold", ""}, {"permit", "permit", ""}, {"hold", "release", ""},
 	} {
-		err := lockTakes(&cli.Env{}, &node.GateView{Component: "nav", Mode: tt.mode}, tt.action)
+		err := checkLockAction(&cli.Env{}, &node.GateView{Component: "nav", Mode: tt.mode}, tt.action)
 		if tt.want == "" {
 			require.NoError(t, err, "%+v", tt)
 			continue

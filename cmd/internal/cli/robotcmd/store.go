@@ -81,7 +81,7 @@ exit code is 8 if something is damaged.`,
 			if err != nil {
 				return err
 			}
-			if err := c.Result(s, func() { saySums(c, s) }); err != nil || s.OK {
+			if err := c.Result(s, func() { printStoreCheck(c, s) }); err != nil || s.OK {
 				return err
 			}
 			return problem.Outcome{Code: api.BadSignature}
@@ -89,7 +89,7 @@ exit code is 8 if something is damaged.`,
 	}
 }
 
-func saySums(c *cli.Env, s *node.StoreCheck) {
+func printStoreCheck(c *cli.Env, s *node.StoreCheck) {
 	rows := [][]string{{"IMAGE", "IN", "WHAT", "CHUNKS", ""}}
 	for _, g := range s.Images {
 		rows = append(rows, []string{g.Image.Short(), g.Place, cli.OrDash(strings.Join(g.Releases, ", ")), fmt.Sprint(g.Chunks), g.Text})

@@ -45,7 +45,7 @@ their places until the next start. Nothing else changes.`,
 			if renew {
 				out, err = cl.Renew(cmd.Context())
 			} else if after > 0 {
-				if err := endsInVain(cmd.Context(), c, cl); err != nil {
+				if err := confirmNeedlessRebootstrap(cmd.Context(), c, cl); err != nil {
 					return err
 				}
 				out, err = cl.BeginAnew(cmd.Context(), after, voters)
@@ -67,9 +67,9 @@ their places until the next start. Nothing else changes.`,
 	return cmd
 }
 
-// endsInVain asks a person at a terminal who ends a generation that can decide: that takes a
-// rollout under way with it.
-func endsInVain(ctx context.Context, c *cli.Env, cl *api.Client) error {
+// confirmNeedlessRebootstrap prompts before the re-bootstrap of a swarm that still has a quorum and
+// no alarm, because that ends any running rollout. It prompts only on a terminal.
+func confirmNeedlessRebootstrap(ctx context.Context, c *cli.Env, cl *api.Client) error {
 	if _, ok := c.Terminal(); !ok {
 		return nil
 	}

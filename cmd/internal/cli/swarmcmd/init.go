@@ -22,9 +22,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// idRandom is how many random characters a swarm's id ends with, so that two swarms
-// of one name stay apart.
-const idRandom = 6
+// idSuffixLen is the number of random characters at the end of a swarm's ID. They distinguish
+// swarms with the same name.
+const idSuffixLen = 6
 
 // initOptions are the flags of init.
 type initOptions struct {
@@ -67,8 +67,8 @@ An existing directory is left alone.`,
 }
 
 func runInit(c *cli.Env, name string, o initOptions) error {
-	if !manifest.ValidName(name) || len(name) > member.MaxSwarmBytes-1-idRandom {
-		return problem.Usage(fmt.Sprintf("swarm name %q: want 1 to %d of a-z 0-9 . - _, starting with a letter or digit", name, member.MaxSwarmBytes-1-idRandom))
+	if !manifest.ValidName(name) || len(name) > member.MaxSwarmBytes-1-idSuffixLen {
+		return problem.Usage(fmt.Sprintf("swarm name %q: want 1 to %d of a-z 0-9 . - _, starting with a letter or digit", name, member.MaxSwarmBytes-1-idSuffixLen))
 	}
 	if !manifest.ValidName(o.operator) {
 		return problem.Usage(fmt.Sprintf("--operator %q: want 1 to 32 of a-z 0-9 . - _", o.operator))
@@ -90,17 +90,17 @@ func runInit(c *cli.Env, name string, o initOptions) error {
 	}
 	var out *InitResult
 	err = h.Create(func(half swarmdir.Dir) error {
-		out, err = found(half, name, o.operator, p, text)
+		out, err = createSwarm(half, name, o.operator, p, text)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	out.Dir, out.OwnerKey, out.OperKey, out.Config = h.Path(), h.KeyFile(trust.RoleOwner), h.KeyFile(trust.RoleOperator), h.Path(swarmdir.OperatorFile)
-	return c.Result(out, func() { sayInit(c, h, out) })
+	return c.Result(out, func() { printInit(c, h, out) })
 }
 
-func sayInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
+func printInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 	c.Print("swarm      %s", out.Swarm)
 	c.Print("directory  %s", out.Dir)
 	c.Print("trust root %s", out.TrustRoot)
@@ -111,9 +111,9 @@ func sayInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 	c.Hint("starling agent%s", c.DirFlag(h))
 }
 
-// found makes everything that belongs to a new swarm.
-func found(h swarmdir.Dir, name, operator string, passphrase []byte, links string) (*InitResult, error) {
-	suffix, err := randomName(idRandom)
+// createSwarm creates the keys, trust metadata, node state and configuration of a new swarm.
+func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links string) (*InitResult, error) {
+	suffix, err := randomName(idSuffixLen)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func found(h swarmdir.Dir, name, operator string, passphrase []byte, links strin
 	return out, h.WriteOperatorConfig(out.Swarm, operator, links)
 }
 
-// randomName is n random characters that a name may hold.
+// randomName returns n random characters that are valid in a name.
 func randomName(n int) (string, error) {
 	b := make([]byte, n)
 	if _, err := rand.Read(b); err != nil {

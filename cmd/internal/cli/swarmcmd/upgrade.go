@@ -43,8 +43,8 @@ It waits for the end of a rollout, and until the swarm has decided it.`,
 	}
 }
 
-// upgrade goes from one feature level to the next until the swarm is at the newest that this
-// machine's node reads.
+// upgrade raises the swarm's feature level step by step to the newest level that this machine's
+// node supports.
 func upgrade(ctx context.Context, c *cli.Env) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -74,7 +74,7 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 		case !v.Status.Self.Operator:
 			return node.ErrNotOperator
 		}
-		if err := levelWaits(v.Status); err != nil {
+		if err := checkLevelSupported(v.Status); err != nil {
 			return err
 		}
 		if l.Asks {
@@ -91,8 +91,9 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 	}
 }
 
-// levelWaits is a refusal that names the members which do not read the next feature level.
-func levelWaits(s *node.Status) error {
+// checkLevelSupported returns an error that names the members that do not support the next feature
+// level, if there are any.
+func checkLevelSupported(s *node.Status) error {
 	if s.FeatureLevel == nil || len(s.FeatureLevel.WaitsFor) == 0 {
 		return nil
 	}
@@ -103,7 +104,8 @@ func levelWaits(s *node.Status) error {
 	return problem.New(api.Refused, next, "nothing was done: %s", s.FeatureLevel.Text)
 }
 
-// confirmLevel says what a feature level brings and takes, and asks.
+// confirmLevel describes the benefits and consequences of a feature level, and prompts for
+// confirmation.
 func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	left := ""
 	if len(l.LeftBehind) > 0 {
@@ -128,8 +130,8 @@ func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	return c.Confirm(fmt.Sprintf("Go to feature level %d?", l.Next))
 }
 
-// awaitLevel asks for the level when no rollout is under way, if it does not come by itself, and
-// returns when this machine has heard that the swarm is there.
+// awaitLevel waits until this machine sees the swarm at the next feature level. If that level is
+// not raised automatically, it requests it once no rollout is running.
 func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.LevelView) error {
 	asked, told := false, false
 	for s, err := range v.Client.Watch(ctx) {
@@ -139,7 +141,7 @@ func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.L
 		if s.Order != nil && s.Order.Level >= l.Next {
 			return nil
 		}
-		if err := levelWaits(s); err != nil && !asked {
+		if err := checkLevelSupported(s); err != nil && !asked {
 			return err
 		}
 		if r := s.Rollout; r != nil && !r.Final {

@@ -63,7 +63,7 @@ func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 		if next, err := keystore.PublicKey(a.Home.NextKeyFile(name)); err != nil {
 			return err
 		} else if a.people.HasRole(next) {
-			return a.settle(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm goes by the key of the last rotation, and now this laptop does"})
+			return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm goes by the key of the last rotation, and now this laptop does"})
 		}
 		old, err := a.ownKey(name, of)
 		if err != nil {
@@ -78,7 +78,8 @@ func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 	return a.propose(ctx)
 }
 
-// ownKey is the key of a role that this laptop's person holds, or has lost.
+// ownKey returns the key of a role that this laptop's user holds. If that key is lost, of names its
+// holder.
 func (a *Change) ownKey(role, of string) (envelope.Key, error) {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {
@@ -143,7 +144,7 @@ func newRoleKey(c *cli.Env, role string) error {
 		return err
 	} else if p.HasRole(old) {
 		return problem.New(api.Refused, "for another one: starling key rotate "+role, "%s counts already", path)
-	} else if p.Holders[old] != "" { // it was taken out
+	} else if p.Holders[old] != "" { // the key has been removed from its role
 		path = h.NextKeyFile(role)
 	}
 	key, err := c.Keys().Ensure(h, role, path)
@@ -191,7 +192,7 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 			return err
 		}
 	}
-	return amend(ctx, c, false, func(p *keystore.People) error {
+	return changeKeys(ctx, c, false, func(p *keystore.People) error {
 		for _, place := range p.Delegated() {
 			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner {
 				key = has
@@ -222,13 +223,13 @@ func keyRm(c *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// RemoveKey takes a role from a person.
+// RemoveKey removes a person from a role.
 func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool) error {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {
 		return err
 	}
-	return amend(ctx, c, stolen, func(p *keystore.People) error { return p.Remove(r, name) })
+	return changeKeys(ctx, c, stolen, func(p *keystore.People) error { return p.Remove(r, name) })
 }
 
 func keyThreshold(c *cli.Env) *cobra.Command {
@@ -267,7 +268,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
 		return problem.Usage(fmt.Sprintf("%q: want K-of-N, such as 2-of-3, with K from 1 to N", share))
 	}
-	return amend(ctx, c, false, func(p *keystore.People) error {
+	return changeKeys(ctx, c, false, func(p *keystore.People) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:

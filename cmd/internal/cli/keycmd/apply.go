@@ -35,9 +35,9 @@ type Change struct {
 	c        *cli.Env
 	Home     swarmdir.Dir
 	Operator *operator.Operator
-	people   *keystore.People // as they are, until they are changed
+	people   *keystore.People // the current keys, which the command edits
 	now      time.Time
-	// stolen says that a key which is taken out may be in use: nothing is waited for.
+	// stolen means that a thief may be using the removed key, so the change waits for nothing.
 	stolen bool
 }
 
@@ -45,7 +45,7 @@ type Change struct {
 type ChangeResult struct {
 	Schema  string   `json:"schema"`
 	Changes []string `json:"changes"`
-	Revoked []string `json:"revoked,omitempty"` // operators' nodes
+	Revoked []string `json:"revoked,omitempty"` // names of revoked operator nodes
 	Text    string   `json:"text"`
 }
 
@@ -63,12 +63,12 @@ func BeginChange(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err e
 	if a.Operator, err = c.Connect(ctx); err != nil {
 		return nil, err
 	}
-	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // else keys are all that is here
+	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // the directory may hold only keys
 		a.Operator.Client.Close()
 		return nil, problem.New(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.Operator.Status.Swarm, a.Home)
 	}
 	dated := *a.Operator.Status
-	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have started the swarm in any year
+	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have bootstrapped the swarm with any date
 		dated.Order = nil
 	}
 	if a.now, err = c.SigningTime(time.Now(), a.Operator.Trust, &dated); err != nil {
@@ -79,8 +79,8 @@ func BeginChange(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err e
 	return a, nil
 }
 
-// amend makes the change that edit makes to the people.
-func amend(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
+// changeKeys applies edit to the swarm's keys and proposes the result.
+func changeKeys(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
 	a, err := BeginChange(ctx, c, stolen)
 	if err != nil {
 		return err
@@ -92,7 +92,8 @@ func amend(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.Peo
 	return a.propose(ctx)
 }
 
-// propose signs the people as they are now, and enacts that or leaves a draft for other owners.
+// propose drafts and signs the edited keys. It applies the change if it has enough signatures, and
+// otherwise writes a draft for the other owners.
 func (a *Change) propose(ctx context.Context) error {
 	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
 	if err != nil {
@@ -111,7 +112,7 @@ func (a *Change) propose(ctx context.Context) error {
 		return err
 	}
 	if r.Missing() == "" {
-		return a.enact(ctx, d, r)
+		return a.apply(ctx, d, r)
 	}
 	file, then := cosign.UnusedName("keys"), ""
 	if a.stolen {
@@ -120,8 +121,9 @@ func (a *Change) propose(ctx context.Context) error {
 	return cosign.HandOver(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
 }
 
-// takesOut reports whether a key counts no more that may have signed what the swarm goes by.
-func (a *Change) takesOut(r *cosign.Review) bool {
+// removesSigner reports whether the change removes a key that may have signed the swarm's current
+// genesis, roster or freeze.
+func (a *Change) removesSigner(r *cosign.Review) bool {
 	was := a.Operator.Trust.Roles()
 	gone := func(was, is envelope.Keys) bool {
 		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
@@ -130,13 +132,13 @@ func (a *Change) takesOut(r *cosign.Review) bool {
 	return gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
 }
 
-// confirm says what a change does and what follows from it, and asks.
+// confirm describes a change and its consequences, and prompts for confirmation.
 func (a *Change) confirm(r *cosign.Review) error {
 	lines := slices.Clone(r.Lines)
 	if names := a.revoked(r); len(names) > 0 {
 		lines = append(lines, "revoked: "+strings.Join(names, ", "))
 	}
-	if a.takesOut(r) && a.Operator.Status.Order != nil {
+	if a.removesSigner(r) && a.Operator.Status.Order != nil {
 		lines = append(lines, "the swarm starts anew with the same deciding robots; what runs goes on")
 		for _, o := range a.Operator.Status.Open() {
 			if !a.stolen {
@@ -157,8 +159,9 @@ func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
 	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
 }
 
-// members changes the operators' nodes so that they are those of the people after a change.
-func (a *Change) members(r *cosign.Review, all []member.Member) {
+// updateMembers adjusts the operator nodes in all to a change of keys. It promotes the nodes of new
+// operators, and revokes those of removed operators and of stolen keys.
+func (a *Change) updateMembers(r *cosign.Review, all []member.Member) {
 	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
 	for i := range all {
 		m := &all[i]
@@ -173,7 +176,7 @@ func (a *Change) members(r *cosign.Review, all []member.Member) {
 		case m.Role == member.Base && is && !was:
 			m.Role = member.Operator
 		case m.Role != member.Operator || m.Key == a.OwnNodeKey():
-		case was && !is, a.stolen && a.takesOut(r) && (!is || key != old):
+		case was && !is, a.stolen && a.removesSigner(r) && (!is || key != old):
 			m.Revoked = true
 		}
 	}
@@ -181,13 +184,13 @@ func (a *Change) members(r *cosign.Review, all []member.Member) {
 
 // OwnNodeKey returns the key of the node in the swarm directory, or zero.
 func (a *Change) OwnNodeKey() envelope.Key {
-	key, _ := keystore.PublicKey(a.Home.Path("node", "key")) // one that cannot be read is of no use
+	key, _ := keystore.PublicKey(a.Home.Path("node", "key")) // an unreadable key counts as missing
 	return key
 }
 
 func (a *Change) revoked(r *cosign.Review) (names []string) {
 	after := slices.Clone(a.Operator.Roster.Members)
-	a.members(r, after)
+	a.updateMembers(r, after)
 	for i, m := range after {
 		if m.Revoked && !a.Operator.Roster.Members[i].Revoked {
 			names = append(names, string(m.ID))
@@ -196,8 +199,8 @@ func (a *Change) revoked(r *cosign.Review) (names []string) {
 	return names
 }
 
-// enact brings a draft that owners have signed to the swarm.
-func (a *Change) enact(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
+// apply applies a draft that the owners have signed to the swarm.
+func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
 	was, is := a.Operator.Trust.Operator().Keys, r.People.Operator
 	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(was, is))
 	if err != nil {
@@ -226,10 +229,10 @@ func (a *Change) enact(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 			return err
 		}
 	}
-	if a.takesOut(r) || among(was) < 0 {
+	if a.removesSigner(r) || among(was) < 0 {
 		out.Text = "members hear of it now, and those that are away when they come back"
 		err = Rebootstrap(ctx, a.Operator, node.Successors{
-			Trust: set, Members: func(all []member.Member) { a.members(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
+			Trust: set, Members: func(all []member.Member) { a.updateMembers(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
 		}, !a.stolen)
 	} else {
 		err = a.publish(ctx, r, b, keys[among(was)])
@@ -238,30 +241,31 @@ func (a *Change) enact(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 		return a.ExplainConflict(ctx, err)
 	}
 	a.Operator.Trust = set
-	return a.settle(ctx, out)
+	return a.finish(ctx, out)
 }
 
-// publish has the voters decide on a change that takes nobody out.
+// publish submits a change that needs no re-bootstrap to the voters.
 func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle, key ed25519.PrivateKey) error {
 	next := *a.Operator.Roster
 	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
-	a.members(r, next.Members)
+	a.updateMembers(r, next.Members)
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.Operator.Status.Swarm), &next).Sign(key)
 	return problem.OlderAgent(a.Operator.PublishChange(ctx, key, b, e, next.Epoch), "/v1/publish")
 }
 
-// successionTries is how often a re-bootstrap is signed if other changes overtake it.
-const successionTries = 4
+// rebootstrapAttempts limits the attempts at a re-bootstrap that conflicts with concurrent changes.
+const rebootstrapAttempts = 4
 
 // Rebootstrap starts a new generation of the swarm through any member's agent.
 func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
 	was := v.Trust.Ref()
 	for try := 1; ; try++ {
-		err := succeedOnce(ctx, v, next, confirm)
-		if err == nil || try == successionTries || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+		err := rebootstrapOnce(ctx, v, next, confirm)
+		if err == nil || try == rebootstrapAttempts || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
 			return err
 		}
-		// Other keys or releases must be signed upon, and a new rollout asked about; all else changes nothing.
+		// Changed trust metadata needs new signatures, and a new rollout needs confirmation. After
+		// any other change it is safe to retry.
 		now, open := &operator.Operator{Client: v.Client}, len(v.Status.Open())
 		if now.Refresh(ctx) != nil || now.Trust.Ref() != was || len(now.Status.Open()) > open {
 			return err
@@ -269,7 +273,7 @@ func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors
 	}
 }
 
-func succeedOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
 		return problem.OlderAgent(err, "/v1/handover")
@@ -283,7 +287,8 @@ func succeedOnce(ctx context.Context, v *operator.Operator, next node.Successors
 	return problem.OlderAgent(err, "/v1/succession")
 }
 
-// ExplainConflict names who published first, if that is why the swarm has rejected the change.
+// ExplainConflict returns an error that names the other publisher if err was caused by a concurrent
+// change. Otherwise it returns err.
 func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	known := a.Operator.Trust.Ref()
 	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
@@ -296,8 +301,9 @@ func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	return problem.New(api.Refused, a.c.CommandLine, "nothing has changed: %s was first with another change of the swarm", who)
 }
 
-// settle brings this home and its agent up to the metadata in the view, and answers.
-func (a *Change) settle(ctx context.Context, out *ChangeResult) error {
+// finish updates the swarm directory and its agent to the new trust metadata, and prints the
+// result.
+func (a *Change) finish(ctx context.Context, out *ChangeResult) error {
 	if err := safefile.Write(a.Home.Path("trust"), a.Operator.Trust.Bundle().Encode(), 0o600); err != nil {
 		return err
 	}
@@ -307,12 +313,12 @@ func (a *Change) settle(ctx context.Context, out *ChangeResult) error {
 	}
 	operator, err := keystore.FinishRotation(a.Home, trust.RoleOperator, a.Operator.Trust)
 	if err == nil && operator {
-		err = a.handKey(ctx)
+		err = a.updateAgentKey(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if a.stolen { // it may have followed the thief's
+	if a.stolen { // the local counter may have followed the thief's counter
 		if err := os.RemoveAll(a.Home.Path("keys", "halt.counter")); err != nil {
 			return err
 		}
@@ -332,8 +338,9 @@ func (a *Change) settle(ctx context.Context, out *ChangeResult) error {
 	})
 }
 
-// handKey gives this laptop's agent the new operator's key. A spare node that was revoked is not used again.
-func (a *Change) handKey(ctx context.Context) error {
+// updateAgentKey sends the new operator key to this laptop's agent. After a theft it also deletes
+// the key of the spare node, which has been revoked.
+func (a *Change) updateAgentKey(ctx context.Context) error {
 	if spare := a.Home.KeyFile(trust.RoleSpare); a.stolen && !safefile.Missing(spare) {
 		if err := os.Remove(spare); err != nil {
 			return err
