@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 )
 
-// demoLimit ends a demo that hangs.
+// demoTimeout ends a demo that hangs.
 const demoLimit = 5 * time.Minute
 
 // Options configure Run.
@@ -32,7 +32,7 @@ type Options struct {
 
 	Headless     bool   // serve no web page
 	Record       string // a file to record the page to
-	HistoryBytes int    // bounds the page's history
+	HistoryBytes int    // size limit of the web page's history
 }
 
 // Run runs the demo, and cleans up even if it is interrupted.
@@ -68,7 +68,7 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 		err = errors.Join(err, d.end())
 	}()
 	if err := d.showWhile(ctx, d.play); err != nil {
-		if !errors.Is(ctx.Err(), context.Canceled) { // an interrupt explains itself
+		if !errors.Is(ctx.Err(), context.Canceled) { // logs are of no use after an interrupt
 			d.showLogs(errOut)
 		}
 		return err
@@ -91,9 +91,10 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 	return d.verdict()
 }
 
-// untilInterrupted is the context of a command that must clean up after itself, also when nobody reads its
-// output any more: whoever fails to write that calls cancel. SIGPIPE cannot say so, for it also comes for the
-// socket of a node that was killed, or of a browser that has left. Call release after cleaning up.
+// untilInterrupted returns a context that a signal cancels, so that the command can clean up before
+// it exits. The caller must call cancel when a write to its output fails. SIGPIPE does not cancel
+// the context, because it is also raised for the socket of a killed node or a closed browser. Call
+// release after cleaning up.
 func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release func()) {
 	pipes := make(chan os.Signal, 1)
 	signal.Notify(pipes, syscall.SIGPIPE)
@@ -106,10 +107,10 @@ func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release f
 	}
 }
 
-// sayHowToGoOn tells what --keep left behind.
+// printKeepHelp explains how to use and stop the swarm that --keep leaves running.
 func (d *demo) sayHowToGoOn() {
 	self := human.ShellQuote(d.self)
-	if strings.Contains(self, "go-build") { // go run removes what it built
+	if strings.Contains(self, "go-build") { // "go run" deletes its binary
 		self = "go run ./cmd/starling"
 	}
 	fmt.Fprintf(d.out, `

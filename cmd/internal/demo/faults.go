@@ -13,15 +13,14 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// demoFaults are what happens while 1.1 goes out; each strikes once, when its
-// moment has come.
+// demoFaults injects the faults during the rollout of 1.1. Each fault is injected once.
 type demoFaults struct {
 	d                       *demo
 	operator, robot, leader bool
 	robotName, leaderName   string
-	leaderless              bool      // the killed leader is not started again yet
-	missed                  time.Time // when the killed robot was first seen to be gone
-	witness                 string    // who has led when it was killed
+	leaderless              bool      // the killed leader has not been restarted yet
+	missed                  time.Time // when the killed robot was first reported offline
+	witness                 string    // the leader at the time the robot was killed
 	robotBack               bool
 	err                     error
 }
@@ -63,7 +62,7 @@ func (m *demoFaults) inject(ctx context.Context) {
 	}
 }
 
-// killOperator kills the operator's node once it says that it may leave.
+// killOperator kills the operator's node once it reports that it is safe to disconnect.
 func (m *demoFaults) killOperator(ctx context.Context) error {
 	c := api.Dial(m.d.operator.socket)
 	defer c.Close()
@@ -86,8 +85,8 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	return m.d.operator.signal(syscall.SIGKILL)
 }
 
-// killDownload kills a robot that is in the middle of its download. The leader is
-// left for its own fault: killed here it might lead again.
+// killDownload kills a robot in the middle of its download. It spares the leader, which has a fault
+// of its own and might be elected again if it were killed here.
 func (m *demoFaults) killDownload(s *node.Status) error {
 	if m.d.robots[string(s.Quorum.Leader)] == nil {
 		return nil
@@ -111,10 +110,11 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 	return nil
 }
 
-// demoAbsence is how long the killed robot stays off once it is missed: long enough to be seen on the page.
+// robotDowntime is how long the killed robot stays down after it is reported offline. It is long
+// enough to be visible on the web page.
 const demoAbsence = 2 * time.Second
 
-// robotReturns starts the killed robot again, a little after the leader has missed it.
+// restartRobot restarts the killed robot robotDowntime after the leader reports it offline.
 func (m *demoFaults) robotReturns(ctx context.Context) error {
 	if m.missed.IsZero() {
 		leader := m.d.robots[m.witness]
@@ -135,7 +135,7 @@ func (m *demoFaults) robotReturns(ctx context.Context) error {
 	return nil
 }
 
-// killLeader kills the robot that leads.
+// killLeader kills the current leader.
 func (m *demoFaults) killLeader(s *node.Status) error {
 	r := m.d.robots[string(s.Quorum.Leader)]
 	if r == nil {
@@ -146,7 +146,7 @@ func (m *demoFaults) killLeader(s *node.Status) error {
 	return r.signal(syscall.SIGKILL)
 }
 
-// nextLeader starts the killed leader again once another one leads.
+// restartLeader restarts the killed leader once a new leader has been elected.
 func (m *demoFaults) nextLeader() error {
 	for _, name := range m.d.order {
 		s := m.d.robots[name].now()

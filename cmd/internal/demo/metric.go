@@ -9,10 +9,12 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// demoPathError is what the programs of the demo measure, in metres, and demoWorse what that of 1.2.1 does.
+// demoPathError is the path error that the demo's programs report, in metres. demoWorse is the path
+// error of release 1.2.1.
 const demoPathError, demoWorse = "0.12", "0.21"
 
-// shipWorse ships 1.2.1, which passes every probe and only its metric betrays, and takes it back when it is held.
+// shipWorse ships 1.2.1, which passes every probe but has a worse metric. It rolls the release back
+// once the rollout is held.
 func (d *demo) shipWorse(ctx context.Context) error {
 	if err := d.publish(ctx, "1.2.1", "error="+demoWorse+"\n"); err != nil {
 		return err
@@ -43,7 +45,7 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	return nil
 }
 
-// checkWorse holds that part of the story against the records.
+// checkWorse checks the outcome of shipWorse against the robots' records.
 func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, seen string, args ...any)) {
 	var touched []string
 	for _, name := range d.order {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/ui"
 )
 
-// showWhile serves the page, and records, for as long as the story takes. Both look through the
-// operator's node, and through a deciding robot once that is killed.
+// runWithPage runs the scenario while it serves and records the web page. The page reads from the
+// operator's node, and from a robot once that node is killed.
 func (d *demo) showWhile(ctx context.Context, story func(context.Context) error) error {
 	if d.o.Headless && d.o.Record == "" {
 		return story(ctx)
@@ -40,7 +40,7 @@ func (d *demo) showWhile(ctx context.Context, story func(context.Context) error)
 	g.Go(watch)
 	if !d.o.Headless {
 		door, err := ui.Local(0)
-		if err != nil { // the story is worth its lines alone
+		if err != nil { // the demo is useful without the page
 			d.say("there is no page: %v", err)
 		} else {
 			d.say("watch it at %s", door.URL())

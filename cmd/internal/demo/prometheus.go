@@ -20,12 +20,12 @@ scrape_configs:
     static_configs: [{targets: [%s]}]
 `
 
-// openToPrometheus has every node that this process starts answer scrapes, each at a port of its own.
+// enablePrometheus makes every node that this process starts serve metrics on a free port.
 func openToPrometheus() error {
 	return errors.Join(os.Setenv("STARLING_PROMETHEUS_ENABLED", "true"), os.Setenv("STARLING_PROMETHEUS_LISTEN", "127.0.0.1:0"))
 }
 
-// writePrometheus leaves a configuration for a Prometheus that scrapes the swarm.
+// writePrometheus writes a Prometheus configuration that scrapes the swarm.
 func (d *demo) writePrometheus(ctx context.Context) error {
 	all := []*process{d.operator}
 	for _, name := range d.order {

@@ -14,13 +14,14 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// demoModels are the two kinds of robots.
+// demoModels are the two robot models.
 var demoModels = []string{"mk1", "mk2"}
 
-// programBytes of ballast make a release worth fetching.
+// programBytes is the amount of random data in each image, so that downloads take visible time.
 const programBytes = 3 << 20
 
-// script is the payload: it says that it is well until told otherwise.
+// demoScript is the program that the robots run. It reports itself healthy unless a fault is
+// inserted.
 const demoScript = `#!/bin/sh
 # release %s for %s
 echo "ok %s" > "$STARLING_DATA/health"
@@ -28,10 +29,10 @@ error=` + demoPathError + `
 %swhile echo $error > "$STARLING_DATA/path_error"; do sleep 1; done
 `
 
-// demoSettings are those of each release.
+// demoSettings is the settings file of every release.
 const demoSettings = "measure: {every: 500ms, sources: [{name: path_error_m, file: path_error}]}\n"
 
-// play is the story from the first key to the summary.
+// play runs the whole scenario, from creating the swarm to printing the summary.
 func (d *demo) play(ctx context.Context) error {
 	var err error
 	if d.self, err = os.Executable(); err != nil {
@@ -49,9 +50,9 @@ func (d *demo) play(ctx context.Context) error {
 	return nil
 }
 
-// found makes the swarm: keys, release 1.0, operator's node, robots.
+// createSwarm creates the keys and release 1.0, and starts the operator's node and the robots.
 func (d *demo) found(ctx context.Context) error {
-	// Of all that the field has by default only this differs: so many nodes on one machine cannot have the same ports.
+	// The default ports cannot be used, because all nodes run on one machine.
 	if _, err := d.run(ctx, "init", "orchard", "--dir", d.home(), "--profile", "local", "--listen", "127.0.0.1:0"); err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func writeProgram(dir, version, model, fault string) error {
 	return os.WriteFile(filepath.Join(dir, "model.bin"), ballast, 0o644)
 }
 
-// until waits for news of robots until cond holds.
+// until waits until cond holds. It checks cond whenever a robot's status changes, and periodically.
 func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
@@ -147,7 +148,7 @@ func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 
 func (d *demo) anyRobot() *demoRobot { return d.robots[d.order[0]] }
 
-// count is how many robots run, committed, this version, by their own word.
+// count returns how many robots report that they run this version and have committed it.
 func (d *demo) count(version string) int {
 	n := 0
 	for _, r := range d.robots {
@@ -159,7 +160,7 @@ func (d *demo) count(version string) int {
 	return n
 }
 
-// newest is the newest status that any robot has told, nil before the first.
+// newest returns the newest status of any robot, or nil if there is none yet.
 func (d *demo) newest() *node.Status {
 	if r := d.newestRobot(); r != nil {
 		return r.now()
@@ -167,7 +168,7 @@ func (d *demo) newest() *node.Status {
 	return nil
 }
 
-// newestRobot is the robot that knows the newest order.
+// newestRobot returns the robot that has the newest order.
 func (d *demo) newestRobot() *demoRobot {
 	var best *demoRobot
 	var told *node.Status
@@ -183,7 +184,7 @@ func (d *demo) newestRobot() *demoRobot {
 	return best
 }
 
-// active is the version that the swarm runs, empty before the start.
+// active returns the swarm's active version, or "" before the swarm is bootstrapped.
 func (d *demo) active() string {
 	if s := d.newest(); s != nil && len(s.Components) > 0 && s.Components[0].Active != nil {
 		return s.Components[0].Active.Version
@@ -201,8 +202,8 @@ func (d *demo) voters() []string {
 	return out
 }
 
-// startRollout starts a rollout with a canary and two waves; the times are those of
-// a story that is told in a minute.
+// startRollout starts a rollout with a canary and two waves. Its times are short, so that the demo
+// takes about a minute.
 func (d *demo) startRollout(ctx context.Context, version, minHealthy string, more ...string) error {
 	_, err := d.run(ctx, append([]string{"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "2", "--waves", "50%,100%",
 		"--watch", "1s", "--robot-hours", "2s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", minHealthy, "--healthy-deadline", "20s", "--silence-deadline", "40s",
@@ -210,7 +211,7 @@ func (d *demo) startRollout(ctx context.Context, version, minHealthy string, mor
 	return err
 }
 
-// shipGood ships 1.1 through three faults.
+// shipGood ships 1.1 while three faults are injected.
 func (d *demo) shipGood(ctx context.Context) error {
 	began := time.Now()
 	if err := d.publish(ctx, "1.1", ""); err != nil {
@@ -242,7 +243,7 @@ func (d *demo) shipGood(ctx context.Context) error {
 	return nil
 }
 
-// sayRollout tells how far a rollout is, when that changes.
+// printRollout prints the progress of a rollout if it has changed.
 func (d *demo) sayRollout(version string) {
 	s := d.newest()
 	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != version {
@@ -270,7 +271,7 @@ func (d *demo) sayRollout(version string) {
 		line = fmt.Sprintf("%s is %s", version, s.Rollout.Status)
 	}
 	line += fmt.Sprintf(": %d of %d robots run it", d.count(version), d.o.Robots)
-	if fetching > 0 { // in quarters: progress, not a flood
+	if fetching > 0 { // steps of 25 % keep the output short
 		line += fmt.Sprintf(", %d fetch it (%d %%)", fetching, permille/fetching/250*25)
 	}
 	if back > 0 {

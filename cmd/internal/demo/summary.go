@@ -18,11 +18,11 @@ import (
 type Summary struct {
 	Schema string `json:"schema"`
 	Robots int    `json:"robots"`
-	// Running is what each robot runs, by its name: "1.1 9f86d081884c".
+	// Running maps each robot's name to its version and digest, such as "1.1 9f86d081884c".
 	Running       map[string]string  `json:"running"`
 	Voters        []string           `json:"voters"`
-	Leaders       []string           `json:"leaders"`   // in the order in which they led
-	Killed        []string           `json:"killed"`    // and started again, but for the operator
+	Leaders       []string           `json:"leaders"`   // in order of election
+	Killed        []string           `json:"killed"`    // the nodes that were killed during the rollout of 1.1
 	SeedSent      map[string]float64 `json:"seed_sent"` // how often the operator's node sent each image of 1.1
 	TouchedByBad  []string           `json:"touched_by_bad"`
 	Explain       string             `json:"explain"`
@@ -31,25 +31,25 @@ type Summary struct {
 	ShipSeconds   float64            `json:"ship_seconds"`
 	RevertSeconds float64            `json:"revert_seconds"`
 	TotalSeconds  float64            `json:"total_seconds"`
-	Phases        []demoPhase        `json:"phases"` // of all robots with 1.1, oldest first
+	Phases        []demoPhase        `json:"phases"` // all robots' phase changes for 1.1, oldest first
 	Facts         []demoFact         `json:"facts"`
 }
 
-// demoPhase is a robot that came to a phase of 1.1, by its own record.
+// A demoPhase records that a robot entered a phase of 1.1.
 type demoPhase struct {
 	Seconds float64 `json:"seconds"` // since the demo began
 	Robot   string  `json:"robot"`
 	Phase   string  `json:"phase"`
 }
 
-// demoFact is one claim and whether it held.
+// A demoFact is one claim about the demo, and whether it was true.
 type demoFact struct {
 	Fact string `json:"fact"`
 	Held bool   `json:"held"`
 	Seen string `json:"seen"`
 }
 
-// noteSeeds keeps how often the seed sent each image of 1.1.
+// noteSeeds records how many times the operator's node uploaded each image of 1.1.
 func (d *demo) noteSeeds(s *node.Status) {
 	d.summary.SeedSent = map[string]float64{}
 	for _, seed := range s.Seeds {
@@ -59,13 +59,13 @@ func (d *demo) noteSeeds(s *node.Status) {
 	}
 }
 
-// records is what one robot wrote into its own history.
+// records holds one robot's status and event history.
 type records struct {
 	status *node.Status
 	events []node.Event
 }
 
-// sumUp asks every robot for its own records and checks the story against them.
+// summarize fetches every robot's records, checks the outcome against them and prints the summary.
 func (d *demo) sumUp(ctx context.Context) error {
 	all := map[string]records{}
 	for _, name := range d.order {
@@ -105,7 +105,7 @@ func (d *demo) ask(ctx context.Context, r *demoRobot) (records, error) {
 	return rec, nil
 }
 
-// gather fills the summary.
+// gather fills in the summary from the robots' records.
 func (d *demo) gather(all map[string]records) {
 	d.summary.Running = map[string]string{}
 	type reign struct {
@@ -140,12 +140,12 @@ func (d *demo) gather(all map[string]records) {
 	slices.Sort(d.summary.TouchedByBad)
 }
 
-// ran reports whether a robot in this phase has given control to the release.
+// ran reports whether a robot in this phase has started the release.
 func ran(phase string) bool {
 	return slices.Contains([]string{member.Trial.String(), member.Committed.String(), member.Reverting.String(), member.Reverted.String()}, phase)
 }
 
-// check holds the story against the records.
+// check compares the expected outcome with the robots' records, and adds the facts to the summary.
 func (d *demo) check(all map[string]records) {
 	fact := func(held bool, what, seen string, args ...any) {
 		d.summary.Facts = append(d.summary.Facts, demoFact{what, held, fmt.Sprintf(seen, args...)})
@@ -197,7 +197,7 @@ func stageOf(s *node.Status) string {
 	return s.Rollout.Stage
 }
 
-// canaries are the robots that the order opened for 1.2.
+// canaries returns the robots that were allowed to switch to 1.2.
 func (d *demo) canaries() []string {
 	s := d.takenBack
 	if s.Rollout == nil {
@@ -215,7 +215,7 @@ func subset(a, b []string) bool {
 	return true
 }
 
-// printSummary tells people what was found.
+// printSummary prints the summary as text.
 func (d *demo) printSummary() {
 	u := &d.summary
 	counts := map[string]int{}

@@ -24,39 +24,39 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// Passphrase seals the keys of the temporary swarm.
+// Passphrase encrypts the keys of the temporary swarm.
 const Passphrase = "demo-only"
 
-// demo is a swarm of processes on this machine, and what was seen of it.
+// demo holds a swarm of processes on this machine, and the observations made of it.
 type demo struct {
 	o     Options
 	dir   string
-	self  string // this program
+	self  string // path of this executable
 	out   io.Writer
 	began time.Time
-	// unread is called when out takes no more; it may be nil.
+	// onWriteError is called when a write to out fails. It may be nil.
 	unread func()
 
 	operator *process
 	robots   map[string]*demoRobot
-	order    []string // names of robots
+	order    []string // robot names, in the order of their start
 
-	printing   sync.Mutex // one line at a time
+	printing   sync.Mutex // serializes output and guards lastLine
 	lastSaid   string
-	progressAt time.Time // when progress was last told
+	progressAt time.Time // when progress was last printed
 	summary    Summary
-	takenBack  *node.Status      // when 1.2 was
-	held       *node.RolloutView // of 1.2.1, when it was
+	takenBack  *node.Status      // the status after 1.2 was rolled back
+	held       *node.RolloutView // the rollout of 1.2.1 when it was held
 }
 
-// demoRobot is one robot's process, and its newest status as its own API tells it.
+// A demoRobot is one robot's process and the latest status from its API.
 type demoRobot struct {
 	name, model string
 	*process
 
 	mu     sync.Mutex
 	status *node.Status
-	news   chan struct{} // of depth 1, shared by all robots: some status is new
+	news   chan struct{} // signals a new status; has capacity 1 and is shared by all robots
 }
 
 func (r *demoRobot) now() *node.Status {
@@ -65,7 +65,7 @@ func (r *demoRobot) now() *node.Status {
 	return r.status
 }
 
-// app is how the robot's component stands, zero before the first status.
+// app returns the state of the robot's component, or zero before the first status.
 func (r *demoRobot) app() node.ComponentView {
 	s := r.now()
 	if s == nil || len(s.Here) == 0 {
@@ -76,7 +76,7 @@ func (r *demoRobot) app() node.ComponentView {
 
 func (d *demo) home() string { return filepath.Join(d.dir, "home") }
 
-// say prints one line of the story.
+// printf prints a line with the elapsed time, unless it repeats the previous line.
 func (d *demo) say(format string, args ...any) {
 	d.printing.Lock()
 	defer d.printing.Unlock()
@@ -99,7 +99,7 @@ type process struct {
 	socket string
 
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
 func (p *process) start(self string) error {
@@ -110,13 +110,13 @@ func (p *process) start(self string) error {
 	p.cmd = exec.Command(self, p.args...)
 	p.cmd.Env = append(os.Environ(), p.env...)
 	p.cmd.Stdout, p.cmd.Stderr = f, f
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C is for the demo, which then ends them
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C reaches only the demo, which then stops its children
 	if err := p.cmd.Start(); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	p.done = make(chan struct{})
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its log
+		_ = p.cmd.Wait() // its log shows why it exited
 		close(p.done)
 	}()
 	return f.Close()
@@ -141,7 +141,7 @@ func (p *process) signal(sig syscall.Signal) error {
 	return nil
 }
 
-// run runs one command of this program to its end and returns what it printed.
+// run runs a starling command to completion and returns its standard output.
 func (d *demo) run(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 60*time.Second)
 	defer cancel()
@@ -155,7 +155,7 @@ func (d *demo) run(ctx context.Context, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// startOperator starts the operator's node and waits until it answers.
+// startOperator starts the operator's node and waits until it has joined the swarm.
 func (d *demo) startOperator(ctx context.Context) error {
 	if d.operator == nil {
 		d.operator = &process{
@@ -169,7 +169,7 @@ func (d *demo) startOperator(ctx context.Context) error {
 	return d.answers(ctx, d.operator)
 }
 
-// answers waits until a process's API says that it takes part.
+// awaitJoined waits until the node of a process reports that it has joined the swarm.
 func (d *demo) answers(ctx context.Context, p *process) error {
 	c := api.Dial(p.socket)
 	defer c.Close()
@@ -187,8 +187,8 @@ func (d *demo) answers(ctx context.Context, p *process) error {
 	}
 }
 
-// robotConfig is a robot's whole configuration. Downloads are slowed to what a
-// mesh gives, so that there is something to see.
+// robotConfig is a robot's complete configuration. It limits downloads to the rate of a mesh
+// network, so that their progress is visible.
 const robotConfig = `dir: %[1]s
 name: %[2]s
 join: %[3]s
@@ -209,7 +209,8 @@ func (d *demo) startRobot(ctx context.Context, name, model string, news chan str
 	return d.startRobotWith(ctx, name, model, text, news)
 }
 
-// startRobotWith starts a robot with a configuration whose dir is state in the robot's folder.
+// startRobotWith starts a robot with the configuration in text. Its "dir" must be the subdirectory
+// "state" of the robot's directory.
 func (d *demo) startRobotWith(ctx context.Context, name, model, text string, news chan struct{}) error {
 	dir := filepath.Join(d.dir, name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -231,7 +232,7 @@ func (d *demo) startRobotWith(ctx context.Context, name, model, text string, new
 	return nil
 }
 
-// follow keeps the robot's status up to date until ctx ends, over restarts.
+// follow keeps the robot's status up to date until ctx ends. It reconnects after a restart.
 func (r *demoRobot) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		c := api.Dial(r.socket)
@@ -255,7 +256,7 @@ func (r *demoRobot) follow(ctx context.Context) {
 	}
 }
 
-// end kills every process, the payloads too, and removes the directory.
+// cleanUp stops all nodes and the robots' programs, and removes the directory.
 func (d *demo) end() error {
 	errs := []error{d.operator.signal(syscall.SIGTERM)}
 	for _, name := range d.order {
@@ -269,7 +270,7 @@ func (d *demo) end() error {
 	return errors.Join(append(errs, endPrograms(d.dir), removeAll(d.dir))...)
 }
 
-// endPrograms ends what robots' agents left running: a payload outlives its agent.
+// stopPrograms stops the robots' programs, which keep running after their agents exit.
 func endPrograms(dir string) error {
 	roots, err := filepath.Glob(filepath.Join(dir, "*", "state", "slots"))
 	if err != nil {
@@ -279,7 +280,7 @@ func endPrograms(dir string) error {
 	for _, root := range roots {
 		s, err := install.NewDirSlot(install.DirSlotConfig{Root: root, Component: "app", Grace: time.Second})
 		if err == nil {
-			_, err = s.Find(context.Background()) // whatever ends the demo must not end its cleaning up
+			_, err = s.Find(context.Background()) // cancelling the demo must not cancel its cleanup
 		}
 		if err == nil {
 			err = s.Stop(context.Background())
@@ -289,7 +290,7 @@ func endPrograms(dir string) error {
 	return errors.Join(errs...)
 }
 
-// removeAll removes a tree with read-only slots in it.
+// removeAll removes the demo's directory, including its read-only slots and images.
 func removeAll(dir string) error {
 	slots, err := filepath.Glob(filepath.Join(dir, "*", "state", "slots", "app", "[ab]"))
 	if err != nil {

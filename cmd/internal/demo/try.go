@@ -33,7 +33,7 @@ type TryOptions struct {
 	Watch       time.Duration // how long the program must run before and after the update
 }
 
-// link is what the flags make of the links between robots.
+// link returns the delay and packet loss that the options request.
 func (o *TryOptions) link() (badlink.Link, error) {
 	percent, err := human.Percentage(o.Loss)
 	if err != nil {
@@ -96,7 +96,7 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	return errors.Join(err, t.end())
 }
 
-// A trial is a swarm that runs somebody's program for a while.
+// A trial is a temporary swarm that runs the user's program.
 type trial struct {
 	*demo
 	o   *TryOptions
@@ -118,7 +118,7 @@ func (t *trial) story(ctx context.Context, path string) error {
 	return nil
 }
 
-// found makes the swarm, which runs the program as it is.
+// createSwarm creates a swarm that runs the unchanged program.
 func (t *trial) found(ctx context.Context, path string) error {
 	init := []string{"init", "try", "--dir", t.home(), "--profile", "local", "--listen", "127.0.0.1:0"}
 	if t.bad {
@@ -147,7 +147,7 @@ func (t *trial) found(ctx context.Context, path string) error {
 	if err := t.until(ctx, "all robots have joined", func() bool { return t.joined() == t.o.Robots }); err != nil {
 		return err
 	}
-	if t.o.Robots < 4 { // four start by themselves
+	if t.o.Robots < 4 { // four robots bootstrap automatically
 		if _, err := t.run(ctx, "begin", "--voters", "1", "--yes"); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (t *trial) found(ctx context.Context, path string) error {
 	return t.runs(ctx, "1")
 }
 
-// config is a robot's configuration. member is its number on bad links.
+// config returns a robot's configuration. member is the robot's number in the impaired network.
 func (t *trial) config(name string, member int) string {
 	listen := `{gossip: "127.0.0.1:0", bulk: "127.0.0.1:0", control: "127.0.0.1:0"}`
 	profile := "profile: local\n"
@@ -185,15 +185,15 @@ func (t *trial) ship(ctx context.Context, path, version string) error {
 	return nil
 }
 
-// trialMark is what the update adds to the program's directory: robots restart nothing for an image
-// that they have.
+// trialMark is the file that the update adds to the program's directory. Robots do not restart a
+// program if its image is unchanged.
 const trialMark = ".starling-try"
 
 // update ships a copy of the program with one more file in it.
 func (t *trial) update(ctx context.Context, path string) error {
 	changed := filepath.Join(t.dir, "changed")
 	options := []string{"-R"}
-	if t.o.FollowLinks { // from another place they would lead elsewhere
+	if t.o.FollowLinks { // copied relative links would point elsewhere
 		options = []string{"-RL"}
 	}
 	if out, err := exec.CommandContext(ctx, "cp", append(options, path, changed)...).CombinedOutput(); err != nil {
@@ -227,7 +227,8 @@ func (t *trial) joined() (n int) {
 	return n
 }
 
-// runs waits until all robots run and keep a version, or the program of one has ended.
+// awaitVersion waits until all robots have committed a version. It fails if a program exits or a
+// robot rolls the version back.
 func (t *trial) runs(ctx context.Context, version string) error {
 	ended := ""
 	err := t.until(ctx, "all robots run release "+version, func() bool {
@@ -251,7 +252,7 @@ func (t *trial) runs(ctx context.Context, version string) error {
 	return nil
 }
 
-// sayPhases tells how far the robots are with a version, when that changes.
+// printPhases prints each robot's phase for a version if any has changed.
 func (t *trial) sayPhases(version string) {
 	var words []string
 	for _, name := range t.order {
@@ -265,7 +266,7 @@ func (t *trial) sayPhases(version string) {
 	}
 }
 
-// lastWords prints the ends of the programs' logs, which are removed with the robots.
+// printLogTails prints the tail of each program's log, because the logs are deleted with the swarm.
 func (t *trial) lastWords(w io.Writer) {
 	for _, name := range t.order {
 		data, err := os.ReadFile(filepath.Join(t.dir, name, "state", "slots", "app", "log"))

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// drillLook is how often the swarm is looked at.
+// pollInterval is the time between two queries in Poll.
 const drillLook = 250 * time.Millisecond
 
 // Poll queries the node until so returns true or the time late has passed. A zero time means no

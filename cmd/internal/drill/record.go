@@ -71,7 +71,7 @@ func (d *Record) Save(h swarmdir.Dir, key ed25519.PrivateKey) (string, error) {
 type List struct {
 	Schema   string   `json:"schema"`
 	Drills   []Record `json:"drills"`
-	Unsigned []string `json:"unsigned"` // files that this operator's key does not vouch for
+	Unsigned []string `json:"unsigned"` // files without a valid signature by this operator's key
 }
 
 // Load reads the records in a swarm directory, and verifies their signatures.

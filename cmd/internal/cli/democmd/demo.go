@@ -85,7 +85,7 @@ Nothing is left behind, and no swarm of yours is touched.`,
 	return c
 }
 
-// checkProgram refuses a directory that cannot be a release, or has no program to try.
+// checkProgram rejects a directory that cannot be built into a release or has no program to run.
 func checkProgram(ctx context.Context, o *demo.TryOptions, path string) error {
 	run, err := releasecmd.SplitCommand(o.Command)
 	if err != nil {

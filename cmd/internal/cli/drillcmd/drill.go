@@ -23,15 +23,16 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// A definition practises one failure.
+// A definition describes the drill for one kind of failure.
 type definition struct {
 	use, short string
-	how        string // what is done, for help
-	rule       string // when it is passed
-	example    string // its argument
-	scenario   string // of the simulator's library
+	how        string // the procedure, for the help text
+	rule       string // the condition for passing
+	example    string // an example argument
+	scenario   string // the equivalent scenario in the simulator's library
 	limit      time.Duration
-	// play notes what it sees. An error says that the drill did not take place.
+	// play runs the drill and records its observations. An error means that the drill did not take
+	// place.
 	play func(*drillRun, context.Context) error
 }
 
@@ -100,7 +101,7 @@ func oneDrill(c *cli.Env, d definition) *cobra.Command {
 	return cmd
 }
 
-// A drillRun is a drill under way.
+// A drillRun is a drill in progress.
 type drillRun struct {
 	definition
 	arg, component, secret string
@@ -108,7 +109,7 @@ type drillRun struct {
 
 	c      *cli.Env
 	home   swarmdir.Dir
-	key    ed25519.PrivateKey // the operator's
+	key    ed25519.PrivateKey // the operator's key
 	v      *operator.Operator // nil in the simulator
 	record drill.Record
 }
@@ -155,7 +156,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 	return err
 }
 
-// saw notes something; the drill is passed if all is good.
+// observe records and prints an observation. The drill passes if all observations are good.
 func (r *drillRun) saw(good bool, format string, args ...any) {
 	text := r.record.Add(good, format, args...)
 	if !r.c.JSON {
@@ -165,7 +166,8 @@ func (r *drillRun) saw(good bool, format string, args ...any) {
 
 func since(t time.Time) time.Duration { return time.Since(t).Round(10 * time.Millisecond) }
 
-// simulate has netsim, beside this program or on PATH, play the scenario.
+// simulate runs the drill's scenario in netsim, which it looks for next to this program and on
+// PATH.
 func (r *drillRun) simulate(ctx context.Context) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -183,7 +185,7 @@ func (r *drillRun) simulate(ctx context.Context) error {
 	if err = cmd.Run(); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if said.Len() == 0 { // it has judged nothing
+	if said.Len() == 0 { // netsim printed no verdict
 		return problem.New(api.Failed, "netsim run "+r.scenario, "the simulator has not run: %v", err)
 	}
 	r.record.Rule = "the scenario ends as it expects, and every promise holds"

@@ -47,7 +47,8 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == gossip.Alive.String() }); i >= 0 {
 		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen on %s, and the drill would end that", all.Nodes[i].ID)
 	}
-	// The counters are the next two, and not the time: a true freeze is above them, wherever and whenever it was given.
+	// The drill uses the next two counter values instead of the time. A real freeze therefore
+	// always has a higher counter, wherever and whenever it was signed.
 	cfg, _, err := r.c.OwnNode()
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", why)
 	}
 	t := halt.Token{Format: halt.Format, Swarm: r.record.Swarm, Counter: known.Counter() + 1, Halted: true, Reason: "a drill"}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // Ctrl-C must not leave it frozen
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // Ctrl-C must not leave updates frozen
 	defer cancel()
 	began := time.Now()
 	out, err := r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode())
@@ -146,7 +147,8 @@ func (r *drillRun) loseOperator(context.Context) error {
 	return nil
 }
 
-// inner runs another command as part of the drill, which has asked already, and reads its answer.
+// runCommand runs another command and decodes its JSON output into answer. The command does not
+// prompt, because the user has already confirmed the drill.
 func (r *drillRun) inner(ctx context.Context, command func(*cli.Env) *cobra.Command, answer any, args ...string) error {
 	var out bytes.Buffer
 	c := *r.c
@@ -162,7 +164,8 @@ func (r *drillRun) inner(ctx context.Context, command func(*cli.Env) *cobra.Comm
 	return json.Unmarshal(out.Bytes(), answer)
 }
 
-// failing is a release that no driver keeps: its program ends, and its probe says no.
+// failing holds the files of a release that every driver rolls back: its program exits and its
+// probe fails.
 var failing = map[string]string{
 	"run":                     "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
 	operator.SettingsFiles[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
@@ -203,7 +206,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 		r.saw(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
 		r.saw(now.Status == order.Reverted.String(), "the swarm has taken it back: %s", now.Text)
 	}
-	if !now.Final { // the robot must not meet it when it is at work again
+	if !now.Final { // the robot must not install the failing release once it is back at work
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
 		defer cancel()
 		if left := r.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
@@ -213,7 +216,8 @@ func (r *drillRun) revert(ctx context.Context) error {
 	return err
 }
 
-// shipFailing starts the rollout. Its plan ends soon, whatever becomes of this laptop.
+// shipFailing starts the rollout of the failing release. The plan expires soon, even if this laptop
+// goes offline.
 func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 	dir, err := safefile.TempDir("starling-drill-")
 	if err != nil {

@@ -149,7 +149,7 @@ type RulesResult struct {
 	YAML   string `json:"yaml"`
 }
 
-// wayWords say how messages fare by one way.
+// describeChannel returns the delivery statistics of an alert channel as text.
 func wayWords(w api.AlertWay) string {
 	text := fmt.Sprintf("%d sent", w.Sent)
 	if w.To != "" {
@@ -164,7 +164,7 @@ func wayWords(w api.AlertWay) string {
 	return text
 }
 
-// firstNames are ten names, and how many more there are.
+// firstNames returns the first ten names and the number of the remaining ones.
 func firstNames(all []string) string {
 	if len(all) > 10 {
 		return fmt.Sprintf("%s and %d more", strings.Join(all[:10], " "), len(all)-10)

@@ -94,7 +94,7 @@ only under a trust root that you know to be the swarm's.`,
 	return cmd
 }
 
-// runAudit prints the sheet, and exports it if a file is named.
+// runAudit prints the audit sheet, and exports its records if file is not empty.
 func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	now := time.Now()
 	at, err := human.Time(when, now)
@@ -150,7 +150,8 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	})
 }
 
-// auditCollector asks all who keep an audit today; anywhere but on an operator's node, only this machine.
+// auditCollector returns a collector that queries every member that currently keeps an audit log.
+// Unless this is an operator's node, it queries only this machine.
 func auditCollector(v *operator.Operator) audited.Collector {
 	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
 	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
@@ -175,7 +176,8 @@ func auditCollector(v *operator.Operator) audited.Collector {
 	return c
 }
 
-// auditPageTime is more than the node waits for a member on the slowest links.
+// auditPageTimeout bounds the request for one page. It exceeds the node's own timeout for a member
+// on the slowest links.
 const auditPageTime = 2 * time.Minute
 
 func verifyAudit(c *cli.Env, file, root string) error {

@@ -17,12 +17,14 @@ import (
 )
 
 const (
-	// defaultLines fill a tall terminal, with a program's and the daemon's.
+	// defaultLines is the default number of lines per log. A program's log and the daemon's
+	// together fill a tall terminal.
 	defaultLines = 25
-	// A page has firstPage bytes, twice as many after one that came within a second, and a quarter after one that
-	// did not come: each must cross the link in the time of one call.
+	// These are the initial, minimum and maximum page size in bytes. The size doubles after a
+	// response that took less than a second, and drops to a quarter after a failure. Each page must
+	// cross the link within the timeout of one call.
 	firstPage, leastPage, mostPage = 16 << 10, 2 << 10, 48 << 10
-	// lostPause is the time before a machine is asked again that has not answered.
+	// retryDelay is the minimum delay before a failed request is retried.
 	lostPause = time.Second
 )
 
@@ -65,17 +67,17 @@ and a lost link, and says where lines were skipped. starling preserve fetches wh
 	return cmd
 }
 
-// A logReader is one starling logs.
+// A logReader holds the state of one run of "starling logs".
 type logReader struct {
 	c      *cli.Env
 	client *api.Client
-	q      node.LogsRequest  // the next
-	unread map[string]string // of each log, why it gave no lines when that was last said
+	q      node.LogsRequest  // the next request
+	unread map[string]string // by log name, the last reported reason why it could not be read
 }
 
 func (r *logReader) run(ctx context.Context, follow bool) error {
 	first := ctx
-	if r.c.Timeout == 0 { // only following is endless
+	if r.c.Timeout == 0 { // only --follow runs without a timeout
 		var cancel context.CancelFunc
 		first, cancel = context.WithTimeout(ctx, cli.CallTimeout)
 		defer cancel()
@@ -100,7 +102,7 @@ func (r *logReader) run(ctx context.Context, follow bool) error {
 	return nil
 }
 
-// ask fetches the next page.
+// fetchPage fetches the next page and adjusts the page size.
 func (r *logReader) ask(ctx context.Context) (*node.Logs, error) {
 	asked := time.Now()
 	page, err := r.client.Logs(ctx, &r.q)
@@ -114,7 +116,8 @@ func (r *logReader) ask(ctx context.Context) (*node.Logs, error) {
 	return page, nil
 }
 
-// last fetches the last lines, of as many pages as they take. Lines that come meanwhile are kept for whoever follows.
+// tail fetches the last lines, in as many pages as needed. Lines that are written meanwhile are
+// kept only if follow is set.
 func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
 	var all *node.Logs
 	have := map[string][]node.LogLine{}
@@ -122,7 +125,7 @@ func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
 		small := r.q.PageBytes == leastPage
 		page, err := r.ask(ctx)
 		if problem.HasCode(err, api.Partly) && !small && (all != nil || r.isThere(ctx)) {
-			continue // its link may be too slow for such a page
+			continue // the link may be too slow for this page size
 		}
 		if err != nil {
 			return nil, err
@@ -146,7 +149,7 @@ func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
 	return all, nil
 }
 
-// printed counts the lines that are no gaps.
+// countLines counts the lines that are not gap markers.
 func printed(lines []node.LogLine) (n int) {
 	for _, l := range lines {
 		if !l.Gap {
@@ -156,10 +159,11 @@ func printed(lines []node.LogLine) (n int) {
 	return n
 }
 
-// isThere reports whether gossip hears the machine.
+// isOnline reports whether the machine whose logs are requested is online.
 func (r *logReader) isThere(ctx context.Context) bool { return isHeard(ctx, r.client, r.q.Node) }
 
-// isHeard reports whether gossip hears a member; not if the agent does not say.
+// isMemberOnline reports whether a member is online according to gossip. It returns false if the
+// request to the agent fails.
 func isHeard(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
@@ -167,7 +171,8 @@ func isHeard(ctx context.Context, cl *api.Client, name string) bool {
 	})
 }
 
-// follow prints what comes until ctx ends, which is no error. It outlasts the robot's absence, and the agent's here.
+// follow prints new lines until ctx ends, and then returns nil. It retries while the robot or the
+// local agent is unreachable.
 func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 	lost := false
 	for pause := time.Duration(0); ; {
@@ -198,8 +203,8 @@ func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 	}
 }
 
-// print shows lines on standard output, after the name of their log if there are several. What Starling says
-// of them goes to standard error, where no program can imitate it.
+// print writes log lines to standard output, prefixed with the log's name if there are several
+// logs. Starling's own remarks go to standard error, so that no program can forge them.
 func (r *logReader) print(page *node.Logs) {
 	width, news := 0, false
 	for _, l := range page.Logs {

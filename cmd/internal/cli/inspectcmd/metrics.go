@@ -42,7 +42,8 @@ highest value; a dot is an hour without values.`,
 	}
 }
 
-// askMetrics asks the member that the first word names, or else this machine, for the metrics that the others name.
+// fetchMetrics fetches the metrics that match names. If the first name is a member, it queries that
+// member instead of this machine.
 func askMetrics(ctx context.Context, cl *api.Client, names []string) (*node.MetricsView, error) {
 	var id member.ID
 	var members []string
@@ -108,7 +109,8 @@ func sayMetrics(c *cli.Env, v *node.MetricsView) {
 	}
 }
 
-// metricWords is a value to four digits, or whole, or as a size if the name says that it is one.
+// formatMetric formats a value with four significant digits, or as an integer from 1000 upwards. It
+// formats a size if the name ends in "_bytes".
 func metricWords(name string, x float64) string {
 	switch size := math.Abs(x); {
 	case strings.HasSuffix(name, "_bytes") && x >= 0 && x < 1<<62:
@@ -119,7 +121,7 @@ func metricWords(name string, x float64) string {
 	return strconv.FormatFloat(x, 'g', 4, 64)
 }
 
-// sparkline has a sign for each hour.
+// sparkline returns one character for each hour.
 func sparkline(d *node.MetricDay) string {
 	bars := []rune("▁▂▃▄▅▆▇█")
 	var out []rune

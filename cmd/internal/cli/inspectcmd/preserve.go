@@ -27,7 +27,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// defaultSilence is how long a robot that was there is waited for: enough to boot.
+// defaultWait is how long to retry a robot that has stopped responding. It is long enough for a
+// reboot.
 const defaultSilence = 3 * time.Minute
 
 // NewPreserve returns "starling preserve".
@@ -80,7 +81,7 @@ the exit code is 11.
 	return cmd
 }
 
-// A preservation is one starling preserve.
+// A preservation holds the state of one run of "starling preserve".
 type preservation struct {
 	c          *cli.Env
 	name, file string
@@ -111,7 +112,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	}
 	defer func() {
 		for _, f := range p.scratch {
-			f.Close() // it has no name
+			f.Close() // the file is already unlinked
 		}
 	}()
 	all, err := p.collect(ctx)
@@ -141,7 +142,8 @@ func (p *preservation) taken() error {
 	return problem.New(api.Refused, "name a new file with -o", "%s is there already, and is never written over", p.file)
 }
 
-// collect fetches the robot's files as far as it can, and then what this node knows of it.
+// collect fetches as much of the robot's files as possible, and then this node's records about the
+// robot.
 func (p *preservation) collect(ctx context.Context) (all preserved.Collection, err error) {
 	all = preserved.Collection{Swarm: p.v.Status.Swarm, Of: p.name, Seal: func(list manifest.Digest) ([]byte, error) {
 		signed, err := p.v.Client.Evidence(ctx, &node.EvidenceRequest{Seal: list.String()})
@@ -176,8 +178,8 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 	return all, nil
 }
 
-// fetch brings a stream into a file without a name, beside the archive. A machine that has not answered yet is
-// waited for if it is expected.
+// fetch downloads a stream into an unlinked file in the archive's directory. If expected is set, it
+// also retries a machine that has not responded yet.
 func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*preserved.Fetch, *os.File, error) {
 	file, err := p.temporary()
 	if err != nil {
@@ -214,7 +216,8 @@ func (p *preservation) temporary() (*os.File, error) {
 	return f, err
 }
 
-// write gives the archive its name when it is on the disk and has been checked, unless another file has got that meanwhile.
+// write writes, syncs and verifies the archive, and then gives it its final name. It fails if
+// another file has taken that name meanwhile.
 func (p *preservation) write(all preserved.Collection) (*preserved.Checked, error) {
 	f, err := p.temporary()
 	if err != nil {
@@ -231,7 +234,7 @@ func (p *preservation) write(all preserved.Collection) (*preserved.Checked, erro
 	if err != nil {
 		return nil, err
 	}
-	if err = os.Link(f.Name(), p.file); err != nil && !errors.Is(err, fs.ErrExist) { // a stick with FAT has no links
+	if err = os.Link(f.Name(), p.file); err != nil && !errors.Is(err, fs.ErrExist) { // FAT, as on USB sticks, has no hard links
 		var claim *os.File
 		if claim, err = os.OpenFile(p.file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600); err == nil {
 			err = errors.Join(claim.Close(), os.Rename(f.Name(), p.file))
@@ -274,7 +277,7 @@ func checkPreserved(c *cli.Env, file, root string) error {
 	return nil
 }
 
-// tellPreserved says what a file holds, and what it lacks.
+// printPreserved prints what an archive contains and what is missing from it.
 func tellPreserved(c *cli.Env, file string, p *preserved.Checked, trusted string) {
 	if c.JSON {
 		c.PrintJSON(PreserveResult{"starling.preserved/v1", file, *p})

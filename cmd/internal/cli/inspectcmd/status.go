@@ -67,7 +67,7 @@ func watchStatus(ctx context.Context, c *cli.Env, all func(func(*node.Status, er
 		}
 	}
 	if ctx.Err() != nil && c.Timeout > 0 {
-		return nil // as long as was asked for
+		return nil // --timeout has ended the watch, as requested
 	}
 	return ctx.Err()
 }
@@ -97,7 +97,7 @@ func sayStatus(c *cli.Env, s *node.Status) {
 		quorum = "not started"
 	}
 	rows = append(rows, []string{"voters", quorum + ": " + s.Quorum.Text})
-	if l := s.FeatureLevel; l != nil && len(l.WaitsFor) == 0 { // else it is a warning
+	if l := s.FeatureLevel; l != nil && len(l.WaitsFor) == 0 { // otherwise it is among the warnings
 		rows = append(rows, []string{"level", l.Text})
 	}
 	for _, comp := range s.Components {
@@ -138,7 +138,8 @@ func sayStatus(c *cli.Env, s *node.Status) {
 	c.Table(rows)
 }
 
-// hereRows say how this robot's own software fares, with a swarm or without.
+// localRows returns the rows about this robot's own components, whether or not it has joined a
+// swarm.
 func hereRows(s *node.Status) [][]string {
 	var rows [][]string
 	for _, here := range s.Here {
@@ -157,8 +158,8 @@ func hereRows(s *node.Status) [][]string {
 	return rows
 }
 
-// seedRows say how the images fare that are served from here: of what is active or
-// rolling out, and of others only while somebody takes them.
+// seedRows returns the rows about the images that this node serves. Images that are neither active
+// nor rolling out are listed only while a member downloads them.
 func seedRows(s *node.Status) [][]string {
 	wanted := map[manifest.Digest]bool{}
 	for _, comp := range s.Components {
@@ -179,7 +180,7 @@ func seedRows(s *node.Status) [][]string {
 		leave := ""
 		if seed.SafeToLeave {
 			leave = "; safe to leave"
-		} else if s.Self.Operator || seed.Takers > 0 { // a robot need not hear what the others have
+		} else if s.Self.Operator || seed.Takers > 0 { // a robot may not know which images its peers have
 			leave = "; the others do not have all of it yet"
 		}
 		rows = append(rows, []string{"seed", fmt.Sprintf("%s %s (%s, %s) sent %.2f times in the %s since this node was started, %d take it now%s",
@@ -217,7 +218,8 @@ func seenWords(s *node.Status) string {
 	return text
 }
 
-// transferRows say what keeps images off this machine's links, and who misbehaved.
+// transferRows returns the rows about limits on this machine's transfers, and about misbehaving
+// peers.
 func transferRows(t *node.Transfer) [][]string {
 	var rows [][]string
 	if t.Waits != "" {
@@ -235,7 +237,7 @@ func transferRows(t *node.Transfer) [][]string {
 	}
 	for _, f := range t.Faults {
 		if f.Kind == "stalled" || f.Kind == "flood" {
-			continue // robots that drive off, and many that join at once: --json counts them
+			continue // normal when robots drive away or many join at once; --json has the counts
 		}
 		rows = append(rows, []string{"fault", fmt.Sprintf("%s: %s, %d times since this node was started; at last: %s", f.Member, f.Kind, f.Count, f.Text)})
 	}

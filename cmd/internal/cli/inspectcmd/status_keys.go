@@ -11,11 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// keyWarnings are about changes of keys that were begun in this home and not finished: the agent does not
-// look at key files.
+// keyWarnings returns warnings about unfinished key rotations in the swarm directory. The agent
+// cannot report them, because it does not read key files.
 func keyWarnings(ctx context.Context, c *cli.Env, v *operator.Operator) (out []node.Warning) {
 	h, err := c.Home()
-	if err != nil || !v.Status.Joined { // an agent may be asked from anywhere
+	if err != nil || !v.Status.Joined { // status also works without a swarm directory
 		return nil
 	}
 	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// How the feature level stands is a warning while somebody can do something about it, a
-// line while it comes by itself, and nothing when it is the newest.
+// A pending feature level is a warning if it needs the operator, and a plain row if it rises
+// automatically. The newest level is not shown.
 func TestWhatStatusSaysOfTheLevel(t *testing.T) {
 	const line = "level    level 2 comes when rollout 3 has ended\n"
 	for _, tt := range []struct {
@@ -33,7 +33,8 @@ func TestWhatStatusSaysOfTheLevel(t *testing.T) {
 	}
 }
 
-// A robot says how its own software fares, with a swarm or without, and why it does not run.
+// A robot shows the state of its own components and why one does not run, whether or not it has
+// joined a swarm.
 func TestWhatStatusSaysOfTheRobotItself(t *testing.T) {
 	runs := &node.ReleaseName{Component: "app", Version: "1.0.0"}
 	for _, joined := range []bool{true, false} {
@@ -49,7 +50,7 @@ func TestWhatStatusSaysOfTheRobotItself(t *testing.T) {
 	}
 }
 
-// A node that has just started has not heard the voters yet, which is no alarm.
+// A node that has just started has not reached the voters yet, and must not raise an alarm.
 func TestStatusShoutsOnlyWhenVotersAreMissing(t *testing.T) {
 	few := node.Quorum{Need: 3, Text: "0 of 4 deciding robots", Voters: make([]node.Voter, 4)}
 	for word, w := range map[string][]node.Warning{"not enough yet": nil, "TOO FEW ARE ON": {{Code: "no_quorum"}}} {
@@ -59,7 +60,7 @@ func TestStatusShoutsOnlyWhenVotersAreMissing(t *testing.T) {
 	}
 }
 
-// Images that nobody wants are named as such also where no other is served.
+// Unused images are counted even if no other image is served.
 func TestWhatStatusSaysOfOldImages(t *testing.T) {
 	old, active := node.Seed{Release: node.ReleaseName{Digest: manifest.Sum([]byte("1.0"))}}, node.Seed{Takers: 1}
 	s := &node.Status{Order: &node.OrderView{}, Seeds: []node.Seed{old}}

@@ -39,9 +39,9 @@ func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done 
 	if err != nil {
 		return func() {}, err
 	}
-	done = func() { _ = os.RemoveAll(dir) } // what is left lies where the system clears up
+	done = func() { _ = os.RemoveAll(dir) } // any leftovers are in the system's temporary directory
 	err = o.stageAgents(args, dir)
-	if errors.Is(err, errNoAgent) && len(args) == 1 { // a robot's own software may be called so
+	if errors.Is(err, errNoAgent) && len(args) == 1 { // a robot's own component may be named "agent"
 		done()
 		c.Note("%s is neither a package of Starling nor a starlingd: it is for robots whose robot.yaml has a component agent", args[0])
 		return o.stageComposed(ctx, args)
@@ -51,7 +51,7 @@ func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done 
 
 var errNoAgent = errors.New("neither a package of Starling nor a starlingd")
 
-// stageAgents makes one variant of each package or program, for its platform.
+// stageAgents adds one variant for each package or executable, matching its platform.
 func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 	seen := map[string]string{}
 	for i, path := range paths {
@@ -74,7 +74,8 @@ func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 	return nil
 }
 
-// stageAgent puts the starlingd of a package, or that program itself, into a new directory.
+// stageAgent copies starlingd into the new directory dir. path is a Debian package or starlingd
+// itself.
 func stageAgent(path, dir string) (platform string, err error) {
 	packed := deb.Is(path)
 	if safefile.Missing(path) && !bundle.IsArchive(path) {
@@ -109,7 +110,8 @@ func stageAgent(path, dir string) (platform string, err error) {
 	return platform, err
 }
 
-// agentPlatform is what a starlingd was built for; empty if the file is none.
+// agentPlatform returns the platform that a starlingd was built for, or "" if path is not a
+// starlingd.
 func agentPlatform(path string) string {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil || !strings.HasSuffix(info.Path, "/cmd/"+manifest.AgentProgram) {
@@ -122,10 +124,11 @@ func agentPlatform(path string) string {
 	return built["GOOS"] + "/" + built["GOARCH"]
 }
 
-// packageName is how a package of Starling is called.
+// packageName matches the file name of a Starling package and captures its version.
 var packageName = regexp.MustCompile(`^starling_([^_]+)_[a-z0-9]+\.deb$`)
 
-// noteSlips says what a package's name and the flags disagree on.
+// warnPackageMismatch warns if the file name of a Starling package contradicts --component or
+// --version.
 func noteSlips(c *cli.Env, paths []string, o *BuildFlags) {
 	for _, path := range paths {
 		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {

@@ -45,12 +45,12 @@ type BuildFlags struct {
 	plain, follow                             bool
 	requires                                  *Requirements
 
-	saidBefore *string              // the revision of a release that is built again; nil is none
+	saidBefore *string              // the revision of the release that is being rebuilt, or nil
 	staged     stagedProjects       // see stageComposed
-	agents     []bundle.VariantSpec // of a release of Starling itself; see stageAgents
+	agents     []bundle.VariantSpec // the variants of a release of Starling itself; see stageAgents
 }
 
-// imageFlags say what the images are made of.
+// imageFlags defines the flags that determine the content of the images.
 func (o *BuildFlags) imageFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.variants, "variant", nil, "`NAME=PATH[,LABEL=VALUE…][,driver=D]` for robots with these labels, such as mk1=./arm,model=mk1,platform=linux/arm64; may be repeated")
@@ -119,7 +119,7 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 	return cmd
 }
 
-// build makes the .star file o.out and returns the release and what is odd in it.
+// build writes the .star file o.Out, and returns the release and any warnings.
 func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*manifest.Release, []string, error) {
 	spec, err := buildSpec(ctx, c, args, o)
 	if err != nil {
@@ -135,7 +135,7 @@ func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*mani
 	var rel *manifest.Release
 	var warnings []string
 	var bar *cli.Progress
-	release := func() {} // closes the images that carry has opened
+	release := func() {} // closes the images that o.Carry has opened
 	prepare := func(found *operator.Inspection) error {
 		for _, v := range spec.Variants {
 			project := o.staged.in(v.Path)
@@ -173,7 +173,7 @@ func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*mani
 	return rel, warnings, err
 }
 
-// buildSpec is what the flags ask for, with what must be looked up.
+// buildSpec returns the build that the flags request, completed by lookUpHistory.
 func buildSpec(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*bundle.Spec, error) {
 	spec, err := o.Spec(args)
 	if err != nil {
@@ -211,7 +211,8 @@ func (o *BuildFlags) Spec(args []string) (*bundle.Spec, error) {
 	return spec, err
 }
 
-// variantSpecs are one variant for each path, and those of the flags. Their paths are there.
+// variantSpecs returns one variant for each path in args and each --variant flag. It checks that
+// their paths exist.
 func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err error) {
 	run, err := SplitCommand(o.run)
 	if err != nil {
@@ -239,7 +240,7 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 		}
 	}
 	for _, v := range out {
-		if bundle.IsArchive(v.Path) { // it may end in a tag
+		if bundle.IsArchive(v.Path) { // the path may end in an image tag
 			continue
 		}
 		if err := refuseRelease(v); err != nil {
@@ -254,7 +255,7 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 	return out, nil
 }
 
-// parseVariant reads name=PATH,label=value,…
+// parseVariant parses NAME=PATH[,LABEL=VALUE…].
 func (o *BuildFlags) parseVariant(text string) (bundle.VariantSpec, error) {
 	bad := problem.Usage(fmt.Sprintf("--variant %q: want NAME=PATH[,LABEL=VALUE…], such as mk1=./arm,model=mk1", text))
 	parts := strings.SplitN(text, ",", 2)
@@ -278,7 +279,8 @@ func (o *BuildFlags) variant(name, path, driver string, match map[string]string)
 	return bundle.VariantSpec{Name: name, Match: match, Path: path, Driver: driver}
 }
 
-// lookUpHistory fills in the counter, the fallbacks and the needs, as far as they must be looked up.
+// lookUpHistory fills in the counter, the fallbacks and the needs of spec. It connects to the agent
+// only if a value must be looked up there.
 func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.Spec) error {
 	var v *operator.Operator
 	ask := func() error {
@@ -335,7 +337,7 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.
 	return nil
 }
 
-// errNoFile says that a fallback is a version and no file.
+// errNoFile reports that a fallback names a version instead of a file.
 var errNoFile = errors.New("not a .star file")
 
 func fallbackFile(name string) (manifest.Ref, error) {
@@ -358,7 +360,7 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 	}
 	again := *o
 	again.Counter, again.Out = before.Counter, o.Out+".again"
-	if o.source == "" { // the repository may have moved on, and the bytes not
+	if o.source == "" { // the repository may have new commits although the content is unchanged
 		again.saidBefore = sourceIn(o.Out, before)
 	}
 	defer os.Remove(again.Out)

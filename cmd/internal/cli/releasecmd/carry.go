@@ -54,7 +54,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 	return done, nil
 }
 
-// openImage opens an image that the node of this machine keeps.
+// openImage opens an image in the store of this machine's node.
 func openImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d manifest.Digest) (*store.Image, error) {
 	cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
 	if err != nil {
@@ -71,8 +71,8 @@ func openImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d mani
 	return store.Open(store.Config{Dir: dir, Manifest: m, ReadOnly: true})
 }
 
-// A kind is robots that one variant of the active release is for, and none of the next. Without a
-// name no variant can be for just them.
+// A robotGroup is a set of robots that match one variant of the active release and no variant of
+// the new one. variant.Name is empty if no labels select exactly these robots.
 type kind struct {
 	variant manifest.Variant
 	robots  []string
@@ -87,7 +87,7 @@ func (k *kind) why(err error) string {
 	return "; label them, so that a variant can be for them: starling node label"
 }
 
-// leftOut are the robots whose kind is not in a build, by the variants that they run.
+// leftOut returns the robots that no variant in next matches, grouped by the variant that they run.
 func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []kind {
 	var out []kind
 	names := map[string]bool{}
@@ -117,8 +117,8 @@ func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []membe
 	return out
 }
 
-// justThese are the labels of a variant for robots like one that none of the next variants is for:
-// it has a value for each label that those go by, so that no two variants fit one robot. It is nil
+// disjointMatch returns match, extended with the robot's value for every label that the next
+// variants use. No robot can then match both the result and one of those variants. It returns nil
 // if the robot lacks such a label.
 func justThese(match, robot map[string]string, next []bundle.VariantSpec) map[string]string {
 	out := map[string]string{}
@@ -133,7 +133,7 @@ func justThese(match, robot map[string]string, next []bundle.VariantSpec) map[st
 	return out
 }
 
-// within reports whether a robot with these labels matches a variant.
+// matchesLabels reports whether a robot with these labels matches a variant.
 func within(match, labels map[string]string) bool {
 	for k, want := range match {
 		if labels[k] != want {

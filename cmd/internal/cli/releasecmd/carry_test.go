@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Robots whose kind a build leaves out keep a variant in the next release, and no two variants fit
-// one robot.
+// Robots that a build omits keep a variant in the next release, and no robot matches two variants.
 func TestKindsThatABuildLeavesOutGoAlong(t *testing.T) {
 	image := func(name string) manifest.Digest { return manifest.Sum([]byte(name)) }
 	labels := func(pairs ...string) map[string]string {

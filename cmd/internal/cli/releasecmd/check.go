@@ -23,26 +23,27 @@ import (
 // CheckResult is the output of "starling release check".
 type CheckResult struct {
 	Schema string `json:"schema"`
-	// Good says that a build would succeed, and that robots get all that they need to run it.
+	// Good reports that a build would succeed, and that robots would get everything needed to run
+	// it.
 	Good     bool          `json:"good"`
 	Findings []findingView `json:"findings"`
 }
 
-// A findingView is one thing to mend, or to know.
+// A findingView is one problem or note that the check has found.
 type findingView struct {
-	// Weight is "refused" for what a build stops at, "fails" for what works here and not on
-	// robots, and "note" for what they can live with.
+	// Weight is the severity: "refused" if a build would fail, "fails" if the program works here
+	// but not on robots, and "note" otherwise.
 	Weight string   `json:"weight"`
 	Image  string   `json:"image"`
 	What   string   `json:"what"`
-	Names  []string `json:"names"` // in the image, of those that it is true of
-	More   int      `json:"more"`  // names beyond these
+	Names  []string `json:"names"` // the affected paths in the image
+	More   int      `json:"more"`  // the number of affected paths that Names omits
 	Advice string   `json:"advice"`
 	// Need marks a note about something that each robot must provide.
 	Need bool `json:"need,omitempty"`
 }
 
-// shownNames bounds the names that people read of one finding. Programs get more.
+// shownNames limits the paths that are printed for one finding. JSON output has more.
 const shownNames = 20
 
 func releaseCheck(c *cli.Env) *cobra.Command {
@@ -74,7 +75,7 @@ It ends with exit code 0 only if a build would succeed, and robots get all that 
 	return cmd
 }
 
-// runCheck says what there is to say of what lies at args.
+// runCheck checks the paths in args and the --variant flags, and prints the findings.
 func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) error {
 	variants, err := o.variantSpecs(args)
 	if err != nil {
@@ -160,7 +161,7 @@ func (o *BuildFlags) dryRun(ctx context.Context, variants []bundle.VariantSpec, 
 	return bundle.Check(ctx, spec)
 }
 
-// refusal is an error of the whole image as a finding.
+// refusal converts an error about a whole image into a finding.
 func refusal(path string, err error) findingView {
 	p := problem.Of(err)
 	return findingView{Weight: "refused", Image: path, What: p.Reason, Names: []string{}, Advice: p.Next}
@@ -171,7 +172,7 @@ func (v *CheckResult) add(f findingView) {
 	v.Good = v.Good && f.Weight == "note"
 }
 
-// sayFindings prints the findings, and then the requirements for robots as a list of their own.
+// printFindings prints the findings, followed by a separate list of requirements for robots.
 func sayFindings(c *cli.Env, all []findingView) {
 	for _, f := range all {
 		if !f.Need {
@@ -192,7 +193,7 @@ func sayFindings(c *cli.Env, all []findingView) {
 	}
 }
 
-// sayFinding prints what, which names and what to do.
+// printFinding prints a finding with its paths and its advice.
 func sayFinding(c *cli.Env, f *findingView) {
 	colour := map[string]string{"refused": cli.Red, "fails": cli.Red, "note": cli.Yellow}[f.Weight]
 	weight := c.Color(colour, f.Weight) + plain.Safe(strings.Repeat(" ", len("refused")-len(f.Weight)))
@@ -236,7 +237,7 @@ func CheckDirectories(ctx context.Context, s *bundle.Spec) error {
 	return err
 }
 
-// startable refuses a directory whose program is there and could not be started on any robot.
+// checkExecutable rejects a directory whose program exists but is not executable.
 func startable(v bundle.VariantSpec) error {
 	run := "run"
 	if len(v.Run) > 0 {
@@ -252,7 +253,8 @@ func startable(v bundle.VariantSpec) error {
 	return nil
 }
 
-// refuseRelease refuses a .star file in place of a program. Other drivers may ship one as data.
+// refuseRelease rejects a .star file that is given as a program. Other drivers may ship one as
+// data.
 func refuseRelease(v bundle.VariantSpec) error {
 	info, err := os.Stat(v.Path)
 	if err != nil || !info.Mode().IsRegular() || v.Driver != bundle.DefaultDriver {

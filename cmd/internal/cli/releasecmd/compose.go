@@ -104,8 +104,8 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 	return p, nil
 }
 
-// composeOf makes v a variant of driver compose if its path is called so, and finds the file in a directory that is
-// to be one.
+// detectCompose selects the compose driver if v.Path is named like a compose file. If the driver is
+// compose and v.Path is a directory, it sets v.Path to the compose file in that directory.
 func composeOf(v *bundle.VariantSpec) {
 	if v.Driver == bundle.DefaultDriver && compose.Is(v.Path) {
 		v.Driver = manifest.ComposeDriver
@@ -117,7 +117,7 @@ func composeOf(v *bundle.VariantSpec) {
 	}
 }
 
-// probeFiles are the words of probes' commands that name something in the release.
+// probeFiles returns the words of probe commands that look like paths inside the release.
 func probeFiles(probes []manifest.Probe) (out []string) {
 	for _, p := range probes {
 		for _, word := range p.Exec {

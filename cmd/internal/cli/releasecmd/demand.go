@@ -18,7 +18,7 @@ import (
 // Demand is the value of --demand: the facts that a release must state about its build.
 type Demand struct {
 	revision, builder, locks bool
-	builders                 []string // keys, of which one must be its builder's; none is any
+	builders                 []string // the accepted builder keys; empty accepts any
 }
 
 // Define defines --demand on cmd.

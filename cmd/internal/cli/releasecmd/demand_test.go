@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What cannot be verified meets no demand, and without one it stands in nobody's way.
+// An unverified build meets no demand, but is accepted if nothing is demanded.
 func TestUnverifiedBuild(t *testing.T) {
 	b := &buildView{Version: "1.5", Unverified: "its provenance does not verify"}
 	require.NoError(t, new(Demand).Check("app", b))

@@ -64,8 +64,8 @@ each dependency that the lock files pin. Nothing is changed.`,
 // A comparedRelease is one of two releases that are compared.
 type comparedRelease struct {
 	rel   *manifest.Release
-	file  *bundle.Bundle     // nil if the agent was asked
-	agent *operator.Operator // nil if it is a file
+	file  *bundle.Bundle     // nil if the release comes from the agent
+	agent *operator.Operator // nil if the release comes from a file
 }
 
 func (s *comparedRelease) close() {
@@ -77,7 +77,7 @@ func (s *comparedRelease) close() {
 	}
 }
 
-// openCompared opens a .star file, or asks the agent for a release.
+// openCompared opens a .star file, or fetches a release from the agent.
 func openCompared(ctx context.Context, c *cli.Env, name, component string) (*comparedRelease, error) {
 	if strings.HasSuffix(name, ".star") {
 		b, err := bundle.Open(name)
@@ -103,7 +103,7 @@ func openCompared(ctx context.Context, c *cli.Env, name, component string) (*com
 	return s, nil
 }
 
-// manifest is that of a variant's image.
+// manifest returns the manifest of a variant's image.
 func (s *comparedRelease) manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
 	if s.file != nil {
 		return s.file.Manifest(d)
@@ -122,15 +122,15 @@ type DiffResult struct {
 
 type diffVariant struct {
 	Variant string     `json:"variant"`
-	Bytes   int64      `json:"bytes"`         // of the image
-	Copied  int64      `json:"copied_bytes"`  // of them, which the old image has
-	Missing int64      `json:"missing_bytes"` // the rest, each different chunk once
-	Wire    int64      `json:"wire_bytes"`    // what that takes as chunks; -1 is not known
-	Pack    int64      `json:"pack_bytes"`    // what a pack takes, -1 if there is none or it is not known
-	Made    int64      `json:"made_bytes"`    // of the missing bytes, which the pack makes
-	Fetch   int64      `json:"fetch_bytes"`   // what a robot fetches: the pack and the chunks that are not in it; -1 is not known
-	Files   []diffFile `json:"files"`         // those with the most missing bytes
-	More    int        `json:"more_files"`    // further ones
+	Bytes   int64      `json:"bytes"`         // size of the image
+	Copied  int64      `json:"copied_bytes"`  // bytes that the old image already has
+	Missing int64      `json:"missing_bytes"` // the remaining bytes, counting each distinct chunk once
+	Wire    int64      `json:"wire_bytes"`    // transfer size of the missing chunks; -1 if unknown
+	Pack    int64      `json:"pack_bytes"`    // size of the pack; -1 if there is none or it is unknown
+	Made    int64      `json:"made_bytes"`    // missing bytes that the pack reconstructs
+	Fetch   int64      `json:"fetch_bytes"`   // total download: the pack and the chunks it does not cover; -1 if unknown
+	Files   []diffFile `json:"files"`         // the files with the most missing bytes
+	More    int        `json:"more_files"`    // the number of changed files that Files omits
 }
 
 type diffFile struct {
@@ -140,13 +140,13 @@ type diffFile struct {
 	Why     string `json:"why"`
 }
 
-// diff compares each variant of fresh with the one that its robots had. progress, which may be nil,
-// is told of each pack that is made for it.
+// diff compares each variant of fresh with the corresponding variant of old. progress, which may be
+// nil, receives the progress of each pack that is built.
 func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, total int64)) (*DiffResult, error) {
 	out := &DiffResult{Schema: "starling.diff/v1", From: old.rel.Version, To: fresh.rel.Version, Variants: []diffVariant{}}
 	for _, v := range fresh.rel.Variants {
 		i := slices.IndexFunc(old.rel.Variants, func(w manifest.Variant) bool { return w.Name == v.Name || len(old.rel.Variants) == 1 })
-		from := &manifest.Manifest{} // nothing, for robots that had none
+		from := &manifest.Manifest{} // empty if old has no such variant
 		if i >= 0 {
 			var err error
 			if from, err = old.manifest(ctx, old.rel.Variants[i].Manifest); err != nil {
@@ -170,7 +170,7 @@ func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, 
 	return out, nil
 }
 
-// compare says what the manifests tell.
+// compare returns the differences that the two manifests alone reveal.
 func compare(name string, from, to *manifest.Manifest, fresh *comparedRelease) diffVariant {
 	cmp := delta.Compare(from, to)
 	d := diffVariant{Variant: name, Bytes: cmp.Bytes, Missing: cmp.Missing, Copied: cmp.Bytes - cmp.Missing, Wire: -1, Pack: -1, Fetch: -1, Files: []diffFile{}}
@@ -195,7 +195,8 @@ func compare(name string, from, to *manifest.Manifest, fresh *comparedRelease) d
 	return d
 }
 
-// packedAs names the compression of a file, if its bytes are at hand.
+// packedAs returns the compression format of a file in the image. It returns "" if the file is
+// small or uncompressed, or if its content is unavailable.
 func (s *comparedRelease) packedAs(m *manifest.Manifest, layout *manifest.Layout, entry int) string {
 	if s.file == nil || m.Entries[entry].Bytes < manifest.AverageChunkBytes {
 		return ""
@@ -206,7 +207,7 @@ func (s *comparedRelease) packedAs(m *manifest.Manifest, layout *manifest.Layout
 			if x.Entry == entry && x.Offset == 0 {
 				data, err := s.file.ReadChunk(m.Chunks[n])
 				if err != nil {
-					return "" // what is wrong with it is told when it is packed
+					return "" // building the pack reports the error
 				}
 				return bundle.PackedAs(data[at:])
 			}
@@ -216,7 +217,7 @@ func (s *comparedRelease) packedAs(m *manifest.Manifest, layout *manifest.Layout
 	return ""
 }
 
-// pack makes the pack to see how large it is.
+// pack builds and discards the pack in order to measure its size.
 func (d *diffVariant) pack(ctx context.Context, old, fresh *bundle.Bundle, from, to manifest.Digest, progress func(done, total int64)) error {
 	a, err := old.Image(from)
 	if err != nil {
@@ -237,7 +238,7 @@ func (d *diffVariant) pack(ctx context.Context, old, fresh *bundle.Bundle, from,
 	return nil
 }
 
-// notice is the agent's notice of a pack between two images, or nil.
+// notice returns the agent's notice of a pack between two images, or nil.
 func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifest) *delta.Notice {
 	if s.agent == nil {
 		return nil
@@ -285,7 +286,7 @@ func sayDiff(c *cli.Env, d *DiffResult) {
 	}
 }
 
-// rest says what a pack leaves to chunks.
+// rest returns a remark if the pack covers only part of the missing bytes.
 func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""
@@ -293,7 +294,7 @@ func (v *diffVariant) rest() string {
 	return fmt.Sprintf("; it makes %s of the new bytes, and the rest comes as chunks", human.FormatBytes(v.Made))
 }
 
-// percentOf is a share for people, with as many digits as it takes to be more than 0.
+// percentOf formats n as a percentage, with more decimals for very small values.
 func percentOf(n, of int64) string {
 	p := float64(n) * 100 / float64(of)
 	if p < 0.1 {

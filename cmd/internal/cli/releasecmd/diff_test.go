@@ -33,7 +33,7 @@ func starOf(t *testing.T, version string, files map[string][]byte) *comparedRele
 	return s
 }
 
-// random is n bytes that no compressor makes smaller.
+// random returns n incompressible bytes.
 func random(seed uint64, n int) []byte {
 	r, b := rand.New(rand.NewPCG(seed, 0)), make([]byte, n)
 	for i := range b {
@@ -42,11 +42,11 @@ func random(seed uint64, n int) []byte {
 	return b
 }
 
-// What a robot would fetch is told by file, with the reason, and for tools.
+// The diff lists a robot's download by file and with the reason, as a result and as text.
 func TestDiffOfTwoFiles(t *testing.T) {
 	nav, map1 := random(1, 1<<20), random(2, 700<<10)
 	moved := bytes.Clone(nav)
-	for i := 0; i+4 < len(moved); i += 80 { // a program that was linked anew
+	for i := 0; i+4 < len(moved); i += 80 { // simulate a relinked program
 		binary.LittleEndian.PutUint32(moved[i:], binary.LittleEndian.Uint32(moved[i:])+0x1a40)
 	}
 	packed := append([]byte("\x1f\x8b"), random(3, 200<<10)...)

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// formNeeds refuses what names no release of another component, before anybody is asked.
+// checkNeedsSyntax rejects malformed --needs values without contacting the agent.
 func (o *BuildFlags) formNeeds() error {
 	for _, text := range o.Needs {
 		if strings.HasSuffix(text, ".star") {
@@ -27,7 +27,7 @@ func (o *BuildFlags) formNeeds() error {
 	return nil
 }
 
-// lookUpNeeds are the needs that the flags name; find looks among the signed releases.
+// lookUpNeeds resolves the --needs flags. find looks up a signed release.
 func (o *BuildFlags) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
 	var out []manifest.Need
 	for _, text := range o.Needs {
@@ -59,7 +59,7 @@ func (o *BuildFlags) lookUpNeeds(find func(component, version string) (trust.Lis
 	return out, nil
 }
 
-// releaseIn is the release in a .star file.
+// releaseIn returns the release in a .star file.
 func releaseIn(file string) (*manifest.Release, error) {
 	b, err := bundle.Open(file)
 	if err != nil {

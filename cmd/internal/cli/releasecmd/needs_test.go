@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// What --needs names is signed as a component and its counter.
+// Each --needs value resolves to a component and its counter.
 func TestNeedsAreLookedUp(t *testing.T) {
 	find := func(component, version string) (trust.Listed, error) {
 		if version != "2.1" {
@@ -22,7 +22,7 @@ func TestNeedsAreLookedUp(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		needs []string
-		want  string // of the error; empty is none
+		want  string // part of the error; empty for success
 	}{
 		{"two", []string{"models/2.1", "maps/2.1"}, ""},
 		{"no component", []string{"2.1"}, "want COMPONENT/VERSION"},

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// checkProcessor refuses a variant whose container images do not run on a robot that would get it.
-// source names the images for people. platform is theirs, and may be empty.
+// checkProcessor rejects a variant whose container images cannot run on a robot that it matches.
+// source names the images in the error. platform is the images' platform, and may be empty.
 func checkProcessor(v *bundle.VariantSpec, source, platform string, robots []member.Member) error {
 	parts := strings.Split(platform, "/")
 	if len(parts) < 2 || parts[1] == "" {

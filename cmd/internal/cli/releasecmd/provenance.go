@@ -20,18 +20,19 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// builtTime is how long the swarm is asked for what a release says of its build.
+// provenanceTimeout bounds the requests for a release's build information.
 const builtTime = 10 * time.Second
 
-// A buildView is what a release says of its build, verified.
+// A buildView is the verified build information of a release.
 type buildView struct {
 	Version  string       `json:"version"`
-	Revision string       `json:"revision"` // empty if it does not say
+	Revision string       `json:"revision"` // empty if the release names none
 	Dirty    bool         `json:"dirty"`
-	Builder  string       `json:"builder"` // the key that has signed this
+	Builder  string       `json:"builder"` // the key that signed the provenance
 	Tool     string       `json:"tool"`
 	Locks    []locks.File `json:"locks"`
-	// Unverified is why revision and builder are not known, Unread why the locks are not.
+	// Unverified is the reason why Revision and Builder are unknown. Unread is the reason why Locks
+	// is unknown.
 	Unverified string `json:"unverified,omitempty"`
 	Unread     string `json:"unread,omitempty"`
 }
@@ -40,8 +41,8 @@ func (b *buildView) setProvenance(p *bundle.Provenance, builder envelope.Key) {
 	b.Revision, b.Dirty, b.Builder, b.Tool = locks.Plain(p.Source), isDirty(p.Source), builder.String(), locks.Plain(p.Tool)
 }
 
-// setLocks takes the records of all images; read returns that of one. They differ only where an image
-// was taken along from the release before.
+// setLocks merges the lock file records of all images. read returns the record of one image. The
+// records differ only if an image was carried over from the previous release.
 func (b *buildView) setLocks(rel *manifest.Release, read func(image manifest.Digest) ([]byte, error)) {
 	b.Locks = []locks.File{}
 	for _, v := range rel.Variants {
@@ -63,7 +64,7 @@ func (b *buildView) setLocks(rel *manifest.Release, read func(image manifest.Dig
 	}
 }
 
-// buildIn is what a .star file says of its build.
+// buildIn returns the build information in a .star file.
 func buildIn(file *bundle.Bundle) *buildView {
 	b := &buildView{Version: file.Release().Version}
 	b.setProvenance(file.Provenance())
@@ -96,7 +97,8 @@ func FetchBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *mani
 	return b
 }
 
-// imageFile reads a file from an image of the swarm; nil if the image has no such file.
+// imageFile reads a file from an image in this machine's store. It returns nil if the image has no
+// such file.
 func imageFile(ctx context.Context, v *operator.Operator, findHome func() (swarmdir.Dir, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
 	m, err := v.Manifest(ctx, d)
 	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
@@ -114,7 +116,7 @@ func imageFile(ctx context.Context, v *operator.Operator, findHome func() (swarm
 	return bundle.ReadFile(img, name, limit)
 }
 
-// build is what one of two releases says of its build.
+// build returns the build information of the release.
 func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildView {
 	if s.file != nil {
 		return buildIn(s.file)
@@ -129,7 +131,8 @@ type BuildChange struct {
 	Pins   []locks.Change `json:"dependencies"`
 }
 
-// changeOf compares two builds; before may be nil. Dependencies are compared only if both say theirs.
+// compareBuilds compares two builds. before may be nil. Dependencies are compared only if both
+// builds have lock files.
 func changeOf(before, now *buildView) *BuildChange {
 	out := &BuildChange{Now: now, Before: before, Pins: []locks.Change{}}
 	if before != nil && len(before.Locks) > 0 && len(now.Locks) > 0 {

@@ -64,7 +64,7 @@ type SignResult struct {
 	Schema    string           `json:"schema"`
 	File      string           `json:"file"`
 	Release   node.ReleaseName `json:"release"`
-	Published bool             `json:"published"` // the voters have it
+	Published bool             `json:"published"` // the voters have accepted the new trust metadata
 	Text      string           `json:"text"`
 }
 
@@ -97,7 +97,8 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 		Schema: "starling.signed/v1", File: file, Text: "the agent does not run and learns of it from the file",
 		Release: node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()},
 	}
-	// The swarm decides between two laptops before the file says that it is signed.
+	// Publish before the file is marked as signed, so that the swarm resolves a conflict between
+	// two laptops first.
 	if cl != nil {
 		done, err := c.NewOperator(cl).Publish(ctx, next)
 		if err != nil {
@@ -111,12 +112,13 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 	return out, safefile.Write(h.Path("trust"), next.Encode(), 0o600)
 }
 
-// renewWithin is how close to its expiry metadata is renewed although it has
-// nothing new to say; it lives for 30 days.
+// renewWithin is how long before its expiry the trust metadata is renewed even if it is unchanged.
+// The metadata is valid for 30 days.
 const renewWithin = 15 * 24 * time.Hour
 
-// publish adds a release with both keys. One that is listed already changes
-// nothing, unless the metadata is about to expire: then the operator's key renews it.
+// publish returns trust metadata that lists the release, signed with the owner's and the operator's
+// key. If the release is already listed, the metadata changes only if it is about to expire. In
+// that case the operator's key renews it.
 func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, base *trust.Bundle, file string, rel *manifest.Release) (*trust.Bundle, error) {
 	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
 	if err != nil {
@@ -171,7 +173,7 @@ func releaseImport(c *cli.Env) *cobra.Command {
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := os.Stat(args[0]); err != nil { // it may be there in parts
+			if _, err := os.Stat(args[0]); err != nil { // the file may have been split into parts
 				b, err := bundle.Open(args[0])
 				if err != nil {
 					return err

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// What a plan requires of the robots' drivers stands in the release: there every robot looks before it fetches,
-// also one that catches up when the rollout is over.
+// A plan's driver requirements are stored in the release. Every robot checks them there before it
+// downloads, including a robot that catches up after the rollout has ended.
 
 // Abilities are the values that --requires accepts.
 var Abilities = []string{"revert", "atomic", "ab", "no-reboot", "limits"}
@@ -33,7 +33,7 @@ func RequiresFlag(cmd *cobra.Command) *Requirements {
 	return r
 }
 
-// all is nil for a command without the flag.
+// all returns the requirements. r is nil for a command without the flag.
 func (r *Requirements) all() []string {
 	if r == nil || len(*r) == 0 {
 		return nil

@@ -22,7 +22,7 @@ func SplitCommand(text string) ([]string, error) {
 	}
 	call, simple := file.Stmts[0].Cmd.(*syntax.CallExpr)
 	simple = simple && len(file.Stmts) == 1 && len(call.Assigns) == 0 && len(file.Stmts[0].Redirs) == 0 && !file.Stmts[0].Background && !file.Stmts[0].Negated
-	bash := strings.HasPrefix(strings.TrimSpace(text), "source ") // a word of bash alone
+	bash := strings.HasPrefix(strings.TrimSpace(text), "source ") // "source" exists only in bash
 	syntax.Walk(file, func(n syntax.Node) bool {
 		switch n.(type) {
 		case *syntax.ParamExp, *syntax.CmdSubst, *syntax.ArithmExp, *syntax.ProcSubst:

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// settingsIn is that file in a directory; empty is none.
+// settingsIn returns the path of the settings file in dir, or "" if there is none.
 func settingsIn(dir string) string {
 	for _, name := range operator.SettingsFiles {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
@@ -28,7 +28,7 @@ func settingsIn(dir string) string {
 	return ""
 }
 
-// giveSettings gives a variant the settings in a file; empty is none.
+// loadSettings reads a settings file into a variant. It does nothing if file is empty.
 func giveSettings(v *bundle.VariantSpec, file string) error {
 	if file == "" {
 		return nil
@@ -94,7 +94,7 @@ func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
 	return config.PrintRelease(s)
 }
 
-// suit refuses settings that a driver would not heed.
+// checkDriverSupport rejects settings that the driver would ignore.
 func suit(s *manifest.Settings, driver string) error {
 	switch {
 	case s.Beside && driver != manifest.ContainerDriver:

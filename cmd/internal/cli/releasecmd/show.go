@@ -33,25 +33,26 @@ type ReleaseResult struct {
 	Floor     uint64           `json:"security_floor"`
 	Notes     string           `json:"notes"`
 	Warnings  []string         `json:"warnings"`
-	// Builder and Source are from the provenance; Root is the trust root that
-	// signed it, empty if nobody has. Both are known of files only.
+	// Builder and Source come from the provenance, and are set only for files. Root is the trust
+	// root under which the release is signed, or empty if it is unsigned.
 	Builder string `json:"builder,omitempty"`
 	Source  string `json:"source,omitempty"`
 	Root    string `json:"trust_root,omitempty"`
-	Stands  string `json:"stands,omitempty"` // "active", …; known of the agent only
-	// Packs are in the file; verify counts those only that the operator has signed.
+	Stands  string `json:"stands,omitempty"` // the status in the swarm, such as "active"; not set for files
+	// Packs is the number of packs in the file. "release verify" counts only packs that the
+	// operator has signed.
 	Packs int `json:"packs,omitempty"`
-	// Build is what the release says of its build.
+	// Build is the release's build information.
 	Build *buildView `json:"build,omitempty"`
 }
 
-// A needView is another component that a robot must run first, at this counter or above.
+// A needView is a dependency on another component, which must run at this counter or a higher one.
 type needView struct {
 	Component string `json:"component"`
 	Counter   uint64 `json:"counter"`
 }
 
-// A variantView is the form of a release for one kind of robot.
+// A variantView describes the image of a release for one kind of robot.
 type variantView struct {
 	Name   string            `json:"name"`
 	Match  map[string]string `json:"match"`
@@ -81,7 +82,7 @@ func viewBuilt(file string, r *manifest.Release, warnings []string) *ReleaseResu
 	return v
 }
 
-// sayRelease shows a release. t says the versions of what it needs; it may be nil.
+// printRelease prints a release. t resolves the versions of its dependencies, and may be nil.
 func sayRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Print("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
 	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
@@ -256,7 +257,8 @@ it says which root the file names: compare it with what you know.`,
 	return cmd
 }
 
-// verified says what was found in a bundle that is whole.
+// reportVerified checks the signatures and demands of a bundle whose content has been verified, and
+// prints the result.
 func verified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()

@@ -20,14 +20,15 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// dirtyMark ends the revision of a tree with changes that no commit has, as with git describe.
+// dirtyMark is the suffix of a revision with uncommitted changes, as in "git describe".
 const dirtyMark = "-dirty"
 
-// programDrivers run what lock files are about. Maps that lie in a repository do not depend on its go.mod.
+// programDrivers are the drivers whose images get lock file records by default. Data such as maps
+// does not depend on the go.mod of its repository.
 var programDrivers = []string{bundle.DefaultDriver, manifest.ContainerDriver, manifest.ComposeDriver}
 
-// gather puts into spec what can be found out about the build: its revision, and what its lock files
-// pin. Only what was asked for by name can stop the build; the rest are warnings.
+// addBuildInfo adds the revision and the pinned dependencies to spec. Problems with lock files that
+// --lock names are errors. Problems with detected information are warnings.
 func (o *BuildFlags) gather(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
 	var paths []string
 	for _, v := range spec.Variants {
@@ -68,7 +69,7 @@ func (o *BuildFlags) gather(ctx context.Context, spec *bundle.Spec) (warnings []
 	return warnings, nil
 }
 
-// origin is where what a variant is made of lies, without links.
+// origin returns the resolved path of the source that a variant is built from.
 func (o *BuildFlags) origin(path string) string {
 	if p := o.staged.in(path); p.source != "" {
 		path = p.source
@@ -79,7 +80,7 @@ func (o *BuildFlags) origin(path string) string {
 	return truePath(path)
 }
 
-// truePath is path from the root and without links, as far as that can be told.
+// resolvePath makes path absolute and resolves its symbolic links, as far as possible.
 func truePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
@@ -90,7 +91,7 @@ func truePath(path string) string {
 	return path
 }
 
-// repositoryOf is the top of the git repository that path lies in; empty if there is none.
+// repositoryOf returns the root of the git repository that contains path, or "" if there is none.
 func repositoryOf(path string) string {
 	for dir := path; ; dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {
@@ -108,12 +109,13 @@ func under(dir, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// lockFiles reads those that are named, or else those from each path up to the top of its project:
-// its repository, or without one the directory in which the command is typed.
+// lockFiles reads the lock files that --lock names. Without that flag, it reads those in each path
+// and its parents up to the project root. The project root is the root of the repository, or else
+// the working directory.
 func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.File, err error) {
 	here, seen := truePath("."), map[string]bool{}
 	for _, name := range o.locks {
-		if filepath.Base(name) == "go.sum" { // which of its versions are built, go.mod says
+		if filepath.Base(name) == "go.sum" { // go.mod lists the versions that are actually built
 			name = filepath.Join(filepath.Dir(name), "go.mod")
 		}
 		path := filepath.Join(truePath(filepath.Dir(name)), filepath.Base(name))
@@ -148,7 +150,8 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.F
 	return out, nil
 }
 
-// nameFrom is what a file is called from the top of its project: the same on every machine.
+// relativeName returns a file's path relative to the project root, which is the same on every
+// machine.
 func nameFrom(top, path string) string {
 	if rel, err := filepath.Rel(top, path); err == nil && filepath.IsLocal(rel) {
 		return rel
@@ -156,8 +159,9 @@ func nameFrom(top, path string) string {
 	return filepath.Base(path)
 }
 
-// revisionOf is the commit of the repository that paths lie in, or what somebody has said instead,
-// marked if the tree is dirty. With an error it is what was said.
+// revisionOf returns the commits of the repositories that contain paths, or said if the user has
+// named a revision. It appends dirtyMark if there are uncommitted changes. On error it returns
+// said.
 func revisionOf(ctx context.Context, paths []string, said string) (string, error) {
 	var tops, commits []string
 	dirty := false
@@ -189,23 +193,23 @@ func revisionOf(ctx context.Context, paths []string, said string) (string, error
 	return revision, nil
 }
 
-// isOutput reports whether a line of git status is about what builds leave behind and nobody has
-// committed: what is shipped, releases and signed plans.
+// isOutput reports whether a line of "git status" names an untracked build output: the shipped
+// path, a release or a signed plan.
 func isOutput(top, change string, paths []string) bool {
 	name, untracked := strings.CutPrefix(change, "?? ")
 	shipped := slices.ContainsFunc(paths, func(path string) bool { return under(filepath.Join(top, name), path) })
 	return untracked && (shipped || strings.HasSuffix(name, ".star") || strings.HasSuffix(name, ".plan"))
 }
 
-// isDirty reports whether a revision says so, as git or Go does.
+// isDirty reports whether a revision has git's or Go's suffix for uncommitted changes.
 func isDirty(revision string) bool {
 	return strings.HasSuffix(revision, dirtyMark) || strings.HasSuffix(revision, "+dirty")
 }
 
-// git asks the repository at top, and changes nothing there.
+// git runs a read-only git command in the repository at top.
 func git(ctx context.Context, top string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "git", append([]string{"--no-optional-locks", "-c", "core.fsmonitor=false", "-C", top}, args...)...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { // in a hook of git these name another repository
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { // inside a git hook these may name another repository
 		return strings.HasPrefix(e, "GIT_DIR=") || strings.HasPrefix(e, "GIT_WORK_TREE=") || strings.HasPrefix(e, "GIT_INDEX_FILE=")
 	})
 	out, err := cmd.Output()
@@ -216,11 +220,12 @@ func git(ctx context.Context, top string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// sourceIn is what the file at path says of its revision, if it holds this release; else nil.
+// sourceIn returns the revision recorded in the file at path, or nil if the file does not hold this
+// release.
 func sourceIn(path string, release manifest.Ref) *string {
 	b, err := bundle.Open(path)
 	if err != nil {
-		return nil // then it is found out anew
+		return nil // the revision is then detected again
 	}
 	defer b.Close()
 	if p, _ := b.Provenance(); b.Release().Ref() == release {

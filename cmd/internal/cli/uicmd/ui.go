@@ -26,9 +26,10 @@ import (
 )
 
 const (
-	// phoneTime is how long a phone is let in.
+	// phoneAccessTime is how long the URL for a phone stays valid.
 	phoneTime = time.Hour
-	// LiveHistoryBytes and playedHistoryBytes bound the frames that the slider reaches, packed.
+	// LiveHistoryBytes and playedHistoryBytes limit the compressed frames that the page's slider
+	// can reach, for a live swarm and for a recording.
 	LiveHistoryBytes, playedHistoryBytes = 32 << 20, 1 << 30
 )
 
@@ -44,7 +45,8 @@ type PageResult struct {
 	Schema   string `json:"schema"`
 	URL      string `json:"url"`
 	ReadOnly bool   `json:"read_only"`
-	// PhoneURL counts until PhoneUntil; Fingerprint is the SHA-256 of its certificate, if it has one.
+	// PhoneURL is valid until PhoneUntil. Fingerprint is the SHA-256 of its TLS certificate, if it
+	// has one.
 	PhoneURL    string    `json:"phone_url,omitempty"`
 	PhoneUntil  time.Time `json:"phone_until,omitzero"`
 	Fingerprint string    `json:"fingerprint,omitempty"`
@@ -101,7 +103,8 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 	return cmd
 }
 
-// watcher looks at this swarm, whose node must answer now. forecast is a file, or empty.
+// newWatcher returns a watcher of this swarm and its current status. It fails if the node is
+// unreachable. forecast is the path of a forecast file, or empty.
 func watcher(ctx context.Context, c *cli.Env, forecast string) (*sight.Watcher, *node.Status, error) {
 	expected, err := readForecast(forecast)
 	if err != nil {
@@ -180,7 +183,7 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 	return page, history.Add(&sight.Change{Time: last.Time, Forecast: expected})
 }
 
-// servePage serves until ctx ends, which is how it is meant to end. status is nil for a recording.
+// servePage serves the page until ctx ends, which is not an error. status is nil for a recording.
 func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Status, o uiOptions) error {
 	local, err := ui.Local(o.port)
 	if err != nil {
@@ -225,7 +228,8 @@ func sayPage(c *cli.Env, doc PageResult, code string) {
 	c.Note("Ctrl-C ends the page, and nothing else")
 }
 
-// phoneDoor opens at the address that was named, or else the one at which robots reach this machine.
+// listenForPhone listens on the address in --phone-at, or else on the address at which robots reach
+// this machine.
 func phoneDoor(status *node.Status, o uiOptions) (*ui.Door, error) {
 	const next = "starling ui --phone-at ADDRESS, with one that ip -brief address shows"
 	at, err := netip.ParseAddr(o.phoneAt)

@@ -27,15 +27,16 @@ import (
 )
 
 const (
-	// lostFor is how long the tree waits for an agent that has stopped answering: it may be starting anew.
+	// reconnectTimeout is how long the tree waits for an unreachable agent, which may be
+	// restarting.
 	lostFor = time.Minute
-	// lostLook is how often that is tried.
+	// reconnectInterval is the time between two attempts to reach the agent.
 	lostLook = 500 * time.Millisecond
-	// lastLookTime is how long the agent has for the tree that stays on the screen.
+	// finalTreeTimeout bounds the requests for the final tree, which stays on the screen.
 	lastLookTime = 2 * time.Second
 )
 
-// treeView is a view on the command's terminal; nil if there is none that the tree can have.
+// treeView returns a tree view on the command's terminal, or nil if there is no suitable terminal.
 func treeView(c *cli.Env, act action.Func) *tree.View {
 	in, typed := c.Terminal()
 	out, ok := c.Out.(*os.File)
@@ -46,7 +47,7 @@ func treeView(c *cli.Env, act action.Func) *tree.View {
 		return nil
 	}
 	if front, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP); err == nil && front != unix.Getpgrp() {
-		return nil // in the background, where to take the keys would stop the process
+		return nil // a background process would be stopped for reading the keyboard
 	}
 	style := tree.Style{ASCII: tree.NeedsASCII(os.Getenv), Colour: !c.NoColor && os.Getenv("NO_COLOR") == ""}
 	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(act)}
@@ -58,7 +59,7 @@ func withTreeErrors(act action.Func) action.Func {
 		result, err := act(ctx, passphrase, q)
 		switch {
 		case err == nil:
-		case errors.Is(err, ui.ErrPassphrase), problem.Of(err).Next == problem.Of(trust.ErrPassphrase).Next: // typed, or given
+		case errors.Is(err, ui.ErrPassphrase), problem.Of(err).Next == problem.Of(trust.ErrPassphrase).Next: // a wrong passphrase, typed or supplied in advance
 			return action.Result{}, tree.ErrPassphrase
 		case errors.Is(err, cli.ErrNoTerminal):
 			return action.Result{}, tree.ErrLocked
@@ -67,22 +68,23 @@ func withTreeErrors(act action.Func) action.Func {
 	}
 }
 
-// A treeWatch follows one rollout in a view. When and how that ends is decided as for the lines.
+// A treeWatch follows one rollout in the tree view. It ends under the same conditions as Follow.
 type treeWatch struct {
 	c    *cli.Env
 	cl   *api.Client
 	view *tree.View
-	id   atomic.Uint64 // of the rollout; after a bench run that of the next
+	id   atomic.Uint64 // the rollout's ID; changes when a bench run restarts the rollout
 }
 
-// followInTree is follow with the live tree in the place of lines. The last tree stays on the screen.
+// followInTree is like Follow, but shows the live tree instead of lines. The final tree stays on
+// the screen.
 func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, view *tree.View) (*node.RolloutView, error) {
 	s, err := cl.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r := operator.LatestRollout(s, id)
-	if r == nil { // there is none, or only its history
+	if r == nil { // the rollout does not exist, or is only in the history
 		return Follow(ctx, c, cl, id, nil)
 	}
 	w := &treeWatch{c: c, cl: cl, view: view}
@@ -100,13 +102,13 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 		c.Print("%s", plain.Lines(line))
 	}
 	if err != nil && end.Left {
-		c.Print("%s", problem.Of(err).Reason) // that is no error
+		c.Print("%s", problem.Of(err).Reason) // quitting is not reported as an error
 		return nil, problem.Outcome{Code: api.Interrupted}
 	}
 	return r, err
 }
 
-// live shows the view for as long as the rollout is followed.
+// live shows the view while the rollout is followed.
 func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Ending, err error) {
 	socket, err := w.c.Socket()
 	if err != nil {
@@ -119,9 +121,10 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 		if cl := eyes.Client(); cl != nil {
 			return cl.Explain(ctx, member.ID(robot))
 		}
-		return w.cl.Explain(ctx, member.ID(robot)) // which says why no node answers
+		return w.cl.Explain(ctx, member.ID(robot)) // its error explains why the node is unreachable
 	}
-	// --timeout ends the following, and that the view, which lets a question be answered first.
+	// --timeout stops w.follow, which in turn ends the view. The view first lets the user answer an
+	// open prompt.
 	following, stopFollowing := context.WithCancel(ctx)
 	looking, stopLooking := context.WithCancel(w.c.Signal)
 	var beside sync.WaitGroup
@@ -131,7 +134,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 	})
 	beside.Go(func() {
 		var f *sight.Frame
-		_ = eyes.Run(looking, func(change *sight.Change) error { // it fails only if this does
+		_ = eyes.Run(looking, func(change *sight.Change) error { // Run fails only if this callback does
 			f = change.Apply(f)
 			select {
 			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load()}:
@@ -148,15 +151,16 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 	case failed != nil:
 		err = problem.New(api.Failed, "starling watch --lines", "%v", failed)
 	case err == nil:
-	case gone && problem.Of(err).Code != api.Interrupted: // while the agent was away
+	case gone && problem.Of(err).Code != api.Interrupted: // the user quit while the agent was unreachable
 		err = problem.Ended(following, "stopped watching rollout %d: %s", w.id.Load(), problem.Of(err).Reason)
-	case !gone && ctx.Err() != nil && problem.Of(err).Code == api.Interrupted: // following does not tell that the time is over
+	case !gone && ctx.Err() != nil && problem.Of(err).Code == api.Interrupted: // the derived context does not report the timeout
 		err = problem.Ended(ctx, "%s", problem.Of(err).Reason)
 	}
 	return r, end, err
 }
 
-// follow returns the rollout when it is over. It outlasts an agent that is away for less than lostFor.
+// follow waits until the rollout has ended, and returns it. It tolerates an agent that is
+// unreachable for less than reconnectTimeout.
 func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 	again := time.NewTicker(lostLook)
 	defer again.Stop()
@@ -172,7 +176,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 				return r, err
 			}
 		}
-		// An agent that starts answers before it knows the rollout: any error is tried again.
+		// A restarting agent responds before it knows the rollout, so every error is retried.
 		if err == nil || time.Since(lost) > lostFor {
 			return r, err
 		}
@@ -184,7 +188,8 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 	}
 }
 
-// printEnd prints the tree of a rollout that is over, or only its sentence if the agent says no more.
+// printEnd prints the tree of a rollout that has ended. If the agent is unreachable, it prints only
+// the rollout's summary.
 func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
 	ctx, cancel := context.WithTimeout(ctx, lastLookTime)
 	defer cancel()
@@ -197,8 +202,9 @@ func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
 		w.c.Print("%s", r.Text)
 		return
 	}
-	look.Status.Rollout, look.Status.Beside = r, nil // the agent may show another one by now
-	// The tree is whole without these. For robots that are missing, sayMissing names the next step.
+	look.Status.Rollout, look.Status.Beside = r, nil // the agent may already show another rollout
+	// The explanation and the course are optional. If robots are pending, HintMissing prints the
+	// next step.
 	if x, err := w.cl.Explain(ctx, ""); err == nil && len(r.Missing) == 0 && !w.c.Quiet {
 		look.Explain = x
 	}
@@ -209,7 +215,7 @@ func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
 }
 
 func (w *treeWatch) print(scene tree.Scene) {
-	if width, height, err := term.GetSize(int(w.view.Out.Fd())); err == nil { // else the terminal has gone
+	if width, height, err := term.GetSize(int(w.view.Out.Fd())); err == nil { // fails if the terminal has been closed
 		fmt.Fprint(w.c.Out, tree.Picture(scene, w.view.Style, width, height))
 	}
 }

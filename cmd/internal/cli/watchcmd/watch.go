@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// codeOf is how a rollout with this status lets a wait end.
+// codeOf returns the result code of a wait that ends with this rollout status.
 func codeOf(status string) api.Code {
 	switch status {
 	case order.Finished.String():
@@ -138,7 +138,7 @@ type Watcher struct {
 	c         *cli.Env
 	cl        *api.Client
 	line      string
-	robots    map[string]string // what was last said of each
+	robots    map[string]string // the last text printed for each robot
 	bar       *downloadBar
 	downloads *downloads // nil until a robot downloads
 }
@@ -158,7 +158,7 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	return nil
 }
 
-// say prints a line above the progress bar.
+// printf prints a line above the progress bar.
 func (w *Watcher) say(format string, args ...any) {
 	w.bar.erase()
 	w.c.Print(format, args...)
@@ -218,8 +218,8 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	w.say("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
 }
 
-// stuck says why a rollout does not go on though nothing is wrong with it: the swarm cannot decide, or
-// robots that are watched are not there.
+// blockedReason returns why a healthy rollout makes no progress, as a suffix for its line. The
+// reason is a missing quorum or leader, or offline robots that must soak.
 func stuck(s *node.Status, r *node.RolloutView) string {
 	for _, w := range s.Warnings {
 		if !r.Final && (w.Code == "no_quorum" || w.Code == "no_leader" || w.Code == "watch_waits") {
@@ -238,7 +238,7 @@ type RobotStep struct {
 	Text    string    `json:"text"`
 }
 
-// showRobots prints the robots that have moved.
+// showRobots prints the robots whose state has changed.
 func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 	first := w.robots == nil
 	if first {
@@ -252,7 +252,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 		}
 		w.robots[string(n.ID)] = text
 		if first && strings.HasPrefix(text, "runs") {
-			continue // as it was before
+			continue // it was updated before the watch began
 		}
 		if w.c.JSON {
 			w.c.PrintJSONLine(RobotStep{"starling.step/v1", all.Time, r.ID, string(n.ID), text})
@@ -262,8 +262,8 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 	}
 }
 
-// robotText is how far a robot is with the rollout's release; empty if it has
-// nothing to do with it.
+// robotText describes a robot's progress with the rollout's release. It returns "" if the robot is
+// not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !cli.IsOnline(n) && slices.Contains(r.Open, string(n.ID)) {
 		return "is " + sight.StateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
@@ -274,7 +274,7 @@ func robotText(n *node.NodeView, r *node.RolloutView) string {
 	return ""
 }
 
-// reportOn is what a robot says of the rollout's release, or nil.
+// reportOn returns a robot's report on the rollout's release, or nil.
 func reportOn(n *node.NodeView, r *node.RolloutView) *node.ReportView {
 	for i := range n.Reports {
 		if rep := &n.Reports[i]; rep.Component == r.Component && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
@@ -347,7 +347,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 // HintNext prints the next step after a rollout has ended.
 func HintNext(c *cli.Env, r *node.RolloutView) {
 	if r.Status != order.Finished.String() {
-		c.Hint("why: starling rollout show %d", r.ID) // explain is about the one that is shown, which may be another
+		c.Hint("why: starling rollout show %d", r.ID) // "rollout explain" may refer to another rollout
 		return
 	}
 	HintMissing(c, r)

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// Who watches a rollout learns why it stands still when voters are switched off in its middle.
+// The watch shows why a rollout is blocked when voters go offline during it.
 func TestAWatchSaysThatVotersAreMissing(t *testing.T) {
 	s := &node.Status{Warnings: []node.Warning{{Code: "disk_full", Text: "the disk was full"}, {Code: "no_quorum", Text: "nothing new can start: switch on 1 of r01, r02"}}}
 	require.Equal(t, "; nothing new can start: switch on 1 of r01, r02", stuck(s, &node.RolloutView{}))
@@ -29,7 +29,7 @@ func TestRobotsThatMissAPartialRolloutDoNotFollow(t *testing.T) {
 	require.NotContains(t, out.String(), "follow by themselves")
 }
 
-// Another component's rollout may be the one that explain is about.
+// The hint names the rollout, because "rollout explain" may refer to that of another component.
 func TestWhoShippedWhatWasTakenBackIsToldWhere(t *testing.T) {
 	var out bytes.Buffer
 	HintNext(&cli.Env{Out: &out}, &node.RolloutView{ID: 15, Status: "reverted"})
