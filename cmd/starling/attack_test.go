@@ -24,7 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// Each script in testdata/attack is a row of the table in keys.md. It goes on from testdata/attack/swarm.
+// Each script in testdata/attack tests one row of the table in keys.md. It runs after the common
+// setup in testdata/attack/swarm.
 func TestAttack(t *testing.T) {
 	if os.Getenv("STARLING_LONG") == "" {
 		t.Skip("starts a swarm for each row: set STARLING_LONG=1")
@@ -44,8 +45,9 @@ func TestAttack(t *testing.T) {
 	testscript.Run(t, params)
 }
 
-// lastWord is `lastword KEYFILE SOCKET`: with an operator's key, and through that agent, it freezes updates and starts
-// the swarm anew, each with the highest number that there is. No command of starling does that.
+// lastWord implements the script command "lastword KEYFILE SOCKET". It uses an operator's key to
+// freeze updates and re-bootstrap the swarm through that agent, each with the highest possible
+// counter. No starling command can do this.
 func lastWord(ts *testscript.TestScript, _ bool, args []string) {
 	key, _, err := trust.OpenKey([]byte(ts.ReadFile(args[0])), []byte(ts.Getenv("STARLING_PASSPHRASE")))
 	ts.Check(err)

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A person who ends a generation that can decide is asked; one whose voters are gone is not, nor is
-// a script.
+// Ending a generation that still has a quorum needs confirmation at a terminal. There is no prompt
+// without a quorum, after conflicting orders, or in a script.
 func TestEndingAGenerationThatDecidesIsAskedFirst(t *testing.T) {
 	var status node.Status
 	ended := 0

@@ -5,9 +5,10 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// The tests open and seal keys a thousand times, and scrypt is made to be slow: that would be half of their work.
-// So the keys of this test binary are sealed cheaply. Programs that tests build, and package trust's own tests,
-// seal as users do.
+// scryptParams mirrors the type in package encrypted. The tests encrypt and decrypt keys about a
+// thousand times, and scrypt would take half of their run time. This test binary therefore uses
+// cheap parameters. Programs that the tests build, and the tests of package trust, use the real
+// ones.
 
 type scryptParams struct{ N, R, P int }
 
@@ -18,7 +19,7 @@ var sealedWith scryptParams
 var alsoOpened scryptParams
 
 func sealCheaply() {
-	if os.Getenv("STARLING_RELEASED") != "" || os.Getenv("STARLING_TEST_REAL_KEYS") != "" { // other programs open no cheap key
+	if os.Getenv("STARLING_RELEASED") != "" || os.Getenv("STARLING_TEST_REAL_KEYS") != "" { // other programs reject the cheap parameters
 		return
 	}
 	if sealedWith.N == 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The example runs against stand-ins for ROS 2, whose messages have the fields of diagnostic_msgs.
+// The example runs against ROS 2 stubs whose messages have the fields of diagnostic_msgs.
 func TestTheFeedOfDiagnostics(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rosStub stands for a robot's ROS 2, of which Debian has no Python packages.
+// rosStub replaces ROS 2, for which Debian has no Python packages.
 var rosStub = map[string]string{
 	"rclpy/__init__.py": "import time\ndef init(): pass\ndef spin(node):\n    while True:\n        node.tell(); time.sleep(1)\n",
 	"rclpy/node.py": "class Node:\n    def __init__(self, name): pass\n    def create_publisher(self, *_): return self\n    def create_timer(self, *_): pass\n" +
@@ -18,8 +18,8 @@ var rosStub = map[string]string{
 	"std_msgs/__init__.py": "", "std_msgs/msg.py": "class String:\n    def __init__(self, data): self.data = data\n",
 }
 
-// TestExamples builds the programs of the examples as their page says, and runs them as robots would. The
-// whole system of the page is in testdata/script/rauc.txtar.
+// TestExamples builds the example programs as their documentation describes, and runs them as
+// robots would. The example of a whole system image is tested in testdata/script/rauc.txtar.
 func TestExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts whole swarms")

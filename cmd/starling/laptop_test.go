@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-// laptopDamages are what a disk, or a person, does to a file.
+// laptopDamages are ways in which a disk or a user can damage a file.
 var laptopDamages = []struct {
 	name string
 	do   func(path string) error
@@ -36,7 +36,7 @@ var laptopDamages = []struct {
 	{"deleted", os.Remove},
 }
 
-// A laptop is an operator's home, whose commands run in this process.
+// A laptop is an operator's swarm directory. Its commands run in this process.
 type laptop struct {
 	t   *testing.T
 	dir string // holds home, passphrase, app.star
@@ -44,7 +44,7 @@ type laptop struct {
 
 func (l *laptop) home() swarmdir.Dir { return swarmdir.Dir(filepath.Join(l.dir, "home")) }
 
-// run runs a command line, and returns what a person would look at.
+// run runs a command line, and returns its exit code and combined output.
 func (l *laptop) run(ctx context.Context, args ...string) (code int, text string) {
 	var out bytes.Buffer
 	args = append(args, "--dir", string(l.home()), "--passphrase-file", filepath.Join(l.dir, "passphrase"))
@@ -59,11 +59,11 @@ func (l *laptop) must(args ...string) string {
 	return text
 }
 
-// waits is the status of a node that takes no part, and says what for.
+// waits matches a warning and its hint in the output of "starling status".
 var waits = regexp.MustCompile(`(?m)^! (.*\n→ .*)`)
 
-// agent runs the node while during runs. It returns how the agent ended if it did before
-// during could begin, or for what it waits; then ended is true.
+// agent starts the agent, calls during once the node has joined, and stops the agent. If the agent
+// exits early or cannot join, during is not called, ended is true, and text holds the reason.
 func (l *laptop) agent(during func()) (text string, ended bool) {
 	ctx, stop := context.WithCancel(l.t.Context())
 	defer stop()
@@ -98,8 +98,8 @@ func (l *laptop) agent(during func()) (text string, ended bool) {
 	}
 }
 
-// newLaptop is an operator's of a swarm that has started, with a release and all that commands
-// leave behind.
+// newLaptop returns the laptop of a bootstrapped swarm, with a release and all the files that
+// commands create.
 func newLaptop(t *testing.T) *laptop {
 	l := &laptop{t, t.TempDir()}
 	require.NoError(t, os.WriteFile(filepath.Join(l.dir, "passphrase"), []byte("correct horse\n"), 0o600))
@@ -119,7 +119,7 @@ func newLaptop(t *testing.T) *laptop {
 	return l
 }
 
-// files are those of the home, one of each kind of document.
+// files returns the files in the swarm directory, with only one file from each nested directory.
 func (l *laptop) files() (out []string) {
 	kinds := map[string]bool{}
 	require.NoError(l.t, filepath.WalkDir(string(l.home()), func(path string, e fs.DirEntry, err error) error {
@@ -138,7 +138,7 @@ func (l *laptop) files() (out []string) {
 	return out
 }
 
-// secrets are the keys in the home, by name.
+// secrets returns the contents of the key files, by name.
 func (l *laptop) secrets() map[string]string {
 	out := map[string]string{}
 	for _, name := range []string{"keys/owner.key", "keys/operator.key", "keys/spare.key", "node/key"} {
@@ -152,8 +152,8 @@ func (l *laptop) secrets() map[string]string {
 	return out
 }
 
-// typed is what came of the ordinary commands: for each that failed its error and what to do,
-// else what status warns of.
+// typed runs the everyday commands. It returns the warnings of "starling status", and the error and
+// hint of each command that failed.
 func (l *laptop) typed() string {
 	var said []string
 	try := func(args ...string) string {
@@ -166,7 +166,7 @@ func (l *laptop) typed() string {
 	}
 	text, ended := l.agent(func() {
 		for _, w := range waits.FindAllStringSubmatch(try("status"), -1) {
-			if !strings.Contains(w[1], "updates are frozen: a test") { // as before
+			if !strings.Contains(w[1], "updates are frozen: a test") { // expected: newLaptop froze updates
 				said = append(said, w[1])
 			}
 		}
@@ -180,9 +180,9 @@ func (l *laptop) typed() string {
 	return strings.Join(said, "; ")
 }
 
-// Each file of the operator's directory is damaged, one at a time, and the ordinary commands are
-// typed: they go on, or say what happened and what to do. No key is lost with another file, and
-// none is made anew over one that was there. The whole table is tried, and printed, by:
+// Each file in the operator's directory is damaged in turn, and the everyday commands are run. They
+// must succeed, or report the cause and the next step. Damage to one file must not lose another
+// key, and no existing key may be replaced by a new one. To run and print all combinations:
 //
 //	go test -v -run TestLaptopFileIsDamaged ./cmd/starling
 func TestLaptopFileIsDamaged(t *testing.T) {
@@ -195,7 +195,7 @@ func TestLaptopFileIsDamaged(t *testing.T) {
 	require.Len(t, before, 4)
 	files := l.files()
 	rows := make([]string, len(files)*len(laptopDamages))
-	t.Run("file", func(t *testing.T) { // ends when all have
+	t.Run("file", func(t *testing.T) { // waits for the parallel subtests
 		for i := range rows {
 			file, d := files[i/len(laptopDamages)], laptopDamages[i%len(laptopDamages)]
 			if !testing.Verbose() && i/len(laptopDamages)%len(laptopDamages) != i%len(laptopDamages) {
@@ -210,7 +210,7 @@ func TestLaptopFileIsDamaged(t *testing.T) {
 	t.Logf("\n| File | | What came of it |\n|---|---|---|\n%s", strings.Join(slices.DeleteFunc(rows, func(r string) bool { return r == "" }), "\n"))
 }
 
-// damaged says what came of a copy of the laptop in which one file is damaged.
+// damaged damages one file in a copy of the laptop, and returns how the commands reacted.
 func (l *laptop) damaged(t *testing.T, file string, do func(string) error, before map[string]string) string {
 	dir, err := os.MkdirTemp("", "laptop") // a socket's path must be short
 	require.NoError(t, err)
@@ -218,7 +218,7 @@ func (l *laptop) damaged(t *testing.T, file string, do func(string) error, befor
 	c := &laptop{t, filepath.Join(dir, "copy")}
 	require.NoError(t, os.CopyFS(c.dir, os.DirFS(l.dir)))
 	require.NoError(t, do(c.home().Path(file)))
-	if file != "node/ports" { // another copy listens there
+	if file != "node/ports" { // another copy may use these ports
 		require.NoError(t, os.Remove(c.home().Path("node", "ports")))
 	}
 	damaged := c.secrets()[file]
@@ -226,7 +226,7 @@ func (l *laptop) damaged(t *testing.T, file string, do func(string) error, befor
 	for name, key := range before {
 		if now := c.secrets()[name]; name != file {
 			require.Equal(t, key, now, "%s is another", name)
-		} else if now != key { // brought back from its copy is well
+		} else if now != key { // restoring the key from its copy is allowed
 			require.Equal(t, damaged, now, "%s was made anew", name)
 		}
 	}
@@ -234,5 +234,5 @@ func (l *laptop) damaged(t *testing.T, file string, do func(string) error, befor
 	return cmp.Or(strings.TrimSpace(said), "all goes on")
 }
 
-// digits is a digest in a file's name.
+// digits matches a digest in a file name.
 var digits = regexp.MustCompile(`[0-9a-f]{64}`)

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-// What a power cut leaves of a file that a command was writing goes when a command writes that file
-// again. Other people's files have other names.
+// A temporary file left by a power cut is removed when a command writes the same file again. Files
+// with other names are kept.
 func TestACommandTakesItsLeftoversAway(t *testing.T) {
 	dir := t.TempDir()
 	app := filepath.Join(dir, "app")

@@ -1,9 +1,9 @@
-// Command starling is the operator's command: it makes a swarm, lets robots in,
-// builds, signs and ships releases, and shows how they fare.
+// Command starling is the operator's command-line tool. It creates a swarm, invites robots, builds,
+// signs and ships releases, and shows the progress of rollouts.
 //
-// It talks to the agent on the same machine, "starling agent" on the operator's
-// laptop and starlingd on a robot, over a unix socket. What changes the swarm is
-// signed here with the operator's key: the agent that carries it decides nothing.
+// It connects to the agent on the same machine over a Unix socket. The agent is "starling agent" on
+// the operator's laptop and starlingd on a robot. Every change to the swarm is signed here with the
+// operator's key; the agent only forwards it.
 //
 // The commands are implemented in the packages below cmd/internal/cli.
 package main
@@ -40,7 +40,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 // thisMachine is the system that the program runs on. Tests replace it.
 var thisMachine = setup.Machine{UID: os.Getuid()}
 
-// packageVersion is set by the build of a package.
+// packageVersion is set at link time when a package is built.
 var packageVersion string
 
 // prometheusRules are rules for a Prometheus that scrapes nodes; testdata has their tests.

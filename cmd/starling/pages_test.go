@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
 )
 
-// pages are the texts of the manual, by path from the top of the repository.
+// pages returns the Markdown pages of the manual, keyed by their path in the repository.
 func pages(t *testing.T) map[string]string {
 	out := map[string]string{}
 	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md"} {
@@ -34,11 +34,11 @@ var (
 	inline = regexp.MustCompile("`((?:sudo )?starling [^`]+)`")
 )
 
-// What the manual says to type can be typed.
+// Every command line in the manual parses.
 func TestPagesParse(t *testing.T) {
 	typed := 0
 	for name, text := range pages(t) {
-		if name == "cmd/starling/reference.md" { // TestExamplesParse has its lines
+		if name == "cmd/starling/reference.md" { // covered by TestExamplesParse
 			continue
 		}
 		for _, m := range append(block.FindAllStringSubmatch(text, -1), inline.FindAllStringSubmatch(text, -1)...) {
@@ -49,7 +49,7 @@ func TestPagesParse(t *testing.T) {
 				}
 				t.Log(name, command)
 				if _, args, err := rootcmd.New(&cli.Env{}).Find(split(strings.TrimPrefix(command, "sudo "))[1:]); err == nil && len(args) == 0 {
-					typed++ // a command is named, and not what it is to do
+					typed++ // the page only names the command, without arguments
 					continue
 				}
 				parses(t, strings.TrimSpace(strings.Replace(command, " N", " 1", 1)))
@@ -66,7 +66,7 @@ var (
 	unsaid  = regexp.MustCompile("[^a-z0-9_ -]")
 )
 
-// Every link within the manual leads somewhere, to a heading too.
+// Every link within the manual points to an existing file and heading.
 func TestPagesAreLinked(t *testing.T) {
 	all := pages(t)
 	for name, text := range all {

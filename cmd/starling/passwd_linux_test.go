@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-// At a terminal each file that has a passphrase of its own is asked for, and the new one twice.
+// At a terminal, the command prompts for each distinct old passphrase, and twice for the new one.
 func TestPasswdAsksForEachPassphrase(t *testing.T) {
 	h := swarmdir.Dir(t.TempDir())
 	for role, p := range map[string]string{trust.RoleOperator: "correct horse", trust.RoleOwner: "another horse"} {
@@ -26,7 +26,7 @@ func TestPasswdAsksForEachPassphrase(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "starling", "key", "passwd", "--dir", string(h))
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = []string{"HOME=" + string(h)}, terminal, terminal, terminal
 	require.NoError(t, cmd.Start())
-	require.NoError(t, terminal.Close()) // so that reading ends with the command
+	require.NoError(t, terminal.Close()) // so that reads fail once the command exits
 	for _, step := range [][2]string{
 		{"operator.key: ", "correct horse"}, {"New passphrase: ", "battery staple"}, {"Once more: ", "battery staple"}, {"owner.key: ", "another horse"},
 	} {

@@ -6,8 +6,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// keep is `keep NAME REGEXP`: it puts what the last command has printed of it into a variable, as a person
-// copies a line.
+// keep implements the script command "keep NAME REGEXP". It stores the first match in the last
+// command's output in the variable NAME.
 func keep(ts *testscript.TestScript, _ bool, args []string) {
 	found := regexp.MustCompile(args[1]).FindString(ts.ReadFile("stdout"))
 	if found == "" {

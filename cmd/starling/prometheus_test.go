@@ -32,7 +32,7 @@ func needsPrometheus(t *testing.T, program string) {
 	}
 }
 
-// Each rule fires when it should and not before, and none lacks a test.
+// Every rule has a test, and fires when it should and not earlier.
 func TestPrometheusRules(t *testing.T) {
 	const file = "testdata/prometheus-rules-test.yml"
 	tests, err := os.ReadFile(file)
@@ -69,7 +69,7 @@ func TestPrometheusScrapesTheDemo(t *testing.T) {
 	}
 	becomes(fmt.Sprintf(`count by (job) (up == 1) == %d`, robots+1), "job", "starling")
 	becomes(`starling:watcher * 0 + on (instance) group_left (role) starling_node_info`, "role", "operator")
-	becomes(`ALERTS{alertname!~"StarlingDiskFull|StarlingBatteryLow|StarlingRolloutHeld"}`, "alertname") // the first two are this machine's own
+	becomes(`ALERTS{alertname!~"StarlingDiskFull|StarlingBatteryLow|StarlingRolloutHeld"}`, "alertname") // the first two depend on the test machine
 
 	operator := api.Dial(filepath.Join(dir, "home", "node", "api.sock"))
 	defer operator.Close()
@@ -83,7 +83,7 @@ func TestPrometheusScrapesTheDemo(t *testing.T) {
 	out, err = check.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
-	// Updates are frozen, and one deciding robot too many loses its power.
+	// Freeze updates, and kill enough voters to lose the quorum.
 	freeze := exec.CommandContext(t.Context(), "starling", "freeze", "--reason", "a test", "--yes")
 	freeze.Env = append(os.Environ(), "STARLING_PASSPHRASE="+demo.Passphrase, "STARLING_HOME="+filepath.Join(dir, "home"))
 	out, err = freeze.CombinedOutput()
@@ -105,9 +105,10 @@ func TestPrometheusScrapesTheDemo(t *testing.T) {
 	becomes(`ALERTS{alertname=~"StarlingUpdatesFrozen|StarlingQuorum.*",alertstate="firing"}`, "alertname", "StarlingQuorumLost", "StarlingUpdatesFrozen")
 }
 
-// startPrometheus runs one with the configuration that the demo has left. query returns one label of each series.
+// startPrometheus runs Prometheus with the configuration that the demo wrote. query returns the
+// value of one label for each series.
 func startPrometheus(t *testing.T, dir string) (query func(expr, label string) ([]string, error)) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // it does not say which port it gets
+	l, err := net.Listen("tcp", "127.0.0.1:0") // find a free port; Prometheus would not report its own choice
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
 	var log bytes.Buffer

@@ -31,7 +31,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 )
 
-// Scripts say these commands and flags.
+// Users' scripts depend on these commands and flags.
 func TestCommands(t *testing.T) {
 	root := rootcmd.New(&cli.Env{})
 	root.InitDefaultHelpCmd()
@@ -39,7 +39,8 @@ func TestCommands(t *testing.T) {
 	promise.Check(t, *update, "commands", promise.Commands(root))
 }
 
-// What help and manuals have shown goes on being understood, values of flags too.
+// Command lines that released help texts and manuals have shown still parse, including their flag
+// values.
 func TestReleasedExamplesParse(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("testdata", "released", "examples.txt"))
 	require.NoError(t, err)
@@ -48,8 +49,8 @@ func TestReleasedExamplesParse(t *testing.T) {
 	}
 }
 
-// Programs depend on the keys of what is printed with --json. Documents that come from the
-// agent are in the list of package api.
+// Programs depend on the keys of the --json output. Package api checks the documents that come from
+// the agent.
 func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openTerminal makes a pseudo terminal: what a person sees and types at, and what a command has.
+// openTerminal opens a pseudoterminal, and returns the user's end and the command's end.
 func openTerminal(t *testing.T) (person, command *os.File) {
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
@@ -32,15 +32,14 @@ func openTerminal(t *testing.T) (person, command *os.File) {
 	return person, command
 }
 
-// echoes reports whether a terminal shows what is typed.
+// echoes reports whether a terminal echoes its input.
 func echoes(t *testing.T, f *os.File) bool {
 	state, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	require.NoError(t, err)
 	return state.Lflag&unix.ECHO != 0
 }
 
-// Ctrl-C at any question ends the command, which has done nothing, and the terminal shows
-// again what is typed.
+// Ctrl-C at any prompt ends the command without side effects, and restores the terminal's echo.
 func TestCtrlCEndsEveryPrompt(t *testing.T) {
 	dir := t.TempDir()
 	env := []string{"HOME=" + dir, "PATH=" + os.Getenv("PATH"), "STARLING_TEST_ROOT=" + dir}

@@ -21,7 +21,7 @@ Made from the program's own help (` + "`go test ./cmd/starling -run TestReferenc
 
 `
 
-// The page of all commands says what the program says.
+// reference.md matches the program's help.
 func TestReference(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(referenceHead)
@@ -52,7 +52,7 @@ func TestReference(t *testing.T) {
 	require.Equal(t, string(want), got, "go test ./cmd/starling -run TestReference -update writes the page anew")
 }
 
-// writeCommand writes what help says of cmd. Flags that it shares with plan stand there.
+// writeCommand writes the help of cmd. Flags that it shares with plan are replaced by a link.
 func writeCommand(b *strings.Builder, cmd, plan *cobra.Command) {
 	fmt.Fprintf(b, "\n## %s\n\n", strings.TrimSuffix(cmd.UseLine(), " [flags]"))
 	text := cmd.Long
@@ -78,7 +78,8 @@ func writeCommand(b *strings.Builder, cmd, plan *cobra.Command) {
 	fmt.Fprintf(b, "\nAnd what the plan is to be: the flags of [%s](#starling-rollout-plan-release).\n", plan.CommandPath())
 }
 
-// otherNames are the paths that call cmd by its aliases, and those of the group that it is in.
+// otherNames returns the command paths that reach cmd through its own aliases or those of its
+// parent.
 func otherNames(cmd *cobra.Command) (out []string) {
 	parent := cmd.Parent()
 	for _, alias := range cmd.Aliases {

@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// While one robot has the released programs, today's commands do what such a swarm can, and
-// refuse the rest before anything is done. When that robot has today's, the swarm can do it all.
-// A release that has those features takes part in all of it.
+// While one robot runs the released version, the current commands perform what such a swarm
+// supports, and reject the rest without side effects. Once that robot is upgraded, every feature
+// works. If the released version already has these features, it takes part in all of them.
 func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
@@ -35,7 +35,8 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	s.rollsOutBeside()
 }
 
-// usesEveryFeature runs the commands that the first release refuses, while a released robot leads.
+// usesEveryFeature runs the commands that the first release rejects, while a robot of the released
+// version is the leader.
 func (s *terminal) usesEveryFeature() {
 	s.types(0, "starling swarm upgrade --yes")
 	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
@@ -45,8 +46,9 @@ func (s *terminal) usesEveryFeature() {
 	s.rollsOutBeside()
 }
 
-// keepsPinned pins a robot of each build. That of today stays until it may go on; the released
-// one knows no pins, and the operator is told. canary goes first, by name.
+// keepsPinned pins one robot of each version. The current one stays on its release until it is
+// unpinned. The released one does not support pins, so the operator gets a warning. canary is named
+// as the rollout's canary.
 func (s *terminal) keepsPinned(old, today, canary *machine) {
 	day := time.Now().AddDate(0, 3, 0).Format(time.DateOnly)
 	const warning = "may not know pins"
@@ -69,7 +71,8 @@ func (s *terminal) keepsPinned(old, today, canary *machine) {
 	require.Equal(s.t, []string{"1.0", "1.1"}, today.starts())
 }
 
-// refusesNewWishes leaves a rollout open, of which canary is watched.
+// refusesNewWishes checks that features of newer levels are rejected. It leaves a rollout open in
+// which canary is soaking.
 func (s *terminal) refusesNewWishes(canary *machine) {
 	s.source("1.2")
 	s.types(0, "starling ship ./1.2 --version 1.2 --plan quick.yaml --canary %s --watch 1h --detach --yes", canary.name)
@@ -87,8 +90,8 @@ func (s *terminal) refusesNewWishes(canary *machine) {
 	s.refuses("starling rollout skip r4", "to skip robots needs feature level 3, and the swarm is at 2", "→ starling rollout resume 2", "starling swarm upgrade")
 }
 
-// takesBackFirst replaces the open rollout: its canary goes back before the new release comes,
-// to a robot with a label first.
+// takesBackFirst replaces the open rollout. Its canary rolls back before the new rollout starts,
+// whose canary is selected by label.
 func (s *terminal) takesBackFirst(canary *machine) {
 	out := s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --replace --canary site=south --yes")
 	require.Contains(s.t, out, "rollout 2 is taken back first")
@@ -98,7 +101,7 @@ func (s *terminal) takesBackFirst(canary *machine) {
 	s.version = "1.3"
 }
 
-// upgrades raises the feature level as soon as the last released robot has today's programs.
+// upgrades raises the feature level as soon as the last robot runs the current version.
 func (s *terminal) upgrades(old *machine) {
 	s.refuses("starling swarm upgrade --yes", "waits for "+old.name+" (reads 2)", "→ update starling there")
 	s.restart(s.todays, old)
@@ -106,15 +109,15 @@ func (s *terminal) upgrades(old *machine) {
 	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
 }
 
-// choosesRobots leaves r4 out of a rollout.
+// choosesRobots excludes r4 from a rollout.
 func (s *terminal) choosesRobots() {
 	s.source("2.0")
 	s.types(0, "starling ship ./2.0 --version 2.0 --plan quick.yaml --only site=north --yes")
 	require.Equal(s.t, map[string]string{"r1": "2.0", "r2": "2.0", "r3": "2.0", "r4": "1.3"}, s.last())
 }
 
-// rollsOutBeside ships maps while a canary of app is watched, and then replaces the rollout of app:
-// nobody goes back, and that canary goes first.
+// rollsOutBeside ships maps while a canary of app is soaking, and then replaces the rollout of app.
+// No robot rolls back, and the same canary is updated first.
 func (s *terminal) rollsOutBeside() {
 	s.source("2.1")
 	s.types(0, "starling ship ./2.1 --version 2.1 --plan quick.yaml --canary r2 --watch 1h --detach --yes")

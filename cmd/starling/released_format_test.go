@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A robot that cannot read an image's manifest puts the release off, says why, and stays well: it
-// takes the next release that it can read. Robots of later releases take both.
+// A robot that cannot read an image's manifest defers the release, reports the reason and stays
+// healthy. It installs the next release that it can read. Robots with a later version install both.
 func TestReleasedSwarmPutsOffNamesWithABackslash(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {

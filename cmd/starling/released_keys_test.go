@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// TestReleasedSwarmFollowsARotation: all robots are of the release, and know no succession.
-// They follow new keys all the same, and open what they have written of them.
+// All robots run the released version, which may not support key rotation. They still accept the
+// new keys, and can read their stored state after a restart.
 func TestReleasedSwarmFollowsARotation(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {

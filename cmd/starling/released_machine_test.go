@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A build is a folder with the programs starling and starlingd.
+// A build is a directory with the programs starling and starlingd.
 type build string
 
 // buildToday builds the programs of this source tree.
@@ -31,27 +31,27 @@ func buildToday(t *testing.T) build {
 	return build(dir)
 }
 
-// patience bounds each wait. Everything takes seconds; a loaded machine is slow.
+// patience is the timeout of each wait. Each step takes seconds, but a loaded machine is slow.
 const patience = 3 * time.Minute
 
-// A machine is one member of a swarm: a directory that outlives the programs that run on
-// it.
+// A machine is one member of a swarm. Its directory persists across restarts and changes of
+// version.
 type machine struct {
 	t       *testing.T
 	name    string
 	program string // starling or starlingd
 	args    []string
 	env     []string
-	log     string // file for what its daemons say
-	data    string // folder where its application writes; empty for an operator's node
+	log     string // path of the daemon's log file
+	data    string // its application's data directory; empty for an operator's node
 	client  *api.Client
 
-	runs build     // since the last start
-	cmd  *exec.Cmd // of the last start
+	runs build     // the build that was started last
+	cmd  *exec.Cmd // the process that was started last
 	done chan struct{}
 }
 
-// start starts the machine's daemon and waits until it takes part.
+// start starts the machine's daemon and waits until it has joined the swarm.
 func (m *machine) start(b build) {
 	m.t.Helper()
 	log, err := os.OpenFile(m.log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
@@ -62,13 +62,13 @@ func (m *machine) start(b build) {
 	require.NoError(m.t, cmd.Start())
 	m.runs, m.cmd, m.done = b, cmd, done
 	go func() {
-		_ = cmd.Wait() // how it ended is in its log
+		_ = cmd.Wait() // its log shows why it exited
 		close(done)
 	}()
 	m.until("takes part", func(s *node.Status) bool { return s.Joined })
 }
 
-// stop ends the daemon as a service manager does; the application runs on.
+// stop stops the daemon with SIGTERM, as a service manager does. The application keeps running.
 func (m *machine) stop() {
 	m.t.Helper()
 	require.NoError(m.t, m.cmd.Process.Signal(syscall.SIGTERM))
@@ -79,13 +79,13 @@ func (m *machine) stop() {
 	}
 }
 
-// end kills the daemon. The application ends when its files are gone.
+// end kills the daemon. The application exits when its files are removed.
 func (m *machine) end() {
 	m.client.Close()
 	if m.done == nil {
 		return // it was never started
 	}
-	_ = m.cmd.Process.Kill() // ended already is as good
+	_ = m.cmd.Process.Kill() // it may have exited already
 	<-m.done
 	if data, err := os.ReadFile(m.log); m.t.Failed() && err == nil {
 		lines := strings.SplitAfter(string(data), "\n")
@@ -93,7 +93,7 @@ func (m *machine) end() {
 	}
 }
 
-// until waits until the machine's status is as wanted.
+// until waits until the machine's status satisfies the condition.
 func (m *machine) until(what string, is func(*node.Status) bool) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
@@ -129,7 +129,8 @@ func (m *machine) runsFirstRelease() bool {
 	return s.Order.BuildLevel <= 2
 }
 
-// runs reports whether a machine says that it runs this version of a component for good.
+// runs returns a condition that holds when a machine runs this version of a component and has
+// committed it.
 func runs(component, version string) func(*node.Status) bool {
 	return func(s *node.Status) bool {
 		return slices.ContainsFunc(s.Here, func(c node.ComponentView) bool {
@@ -138,13 +139,13 @@ func runs(component, version string) func(*node.Status) bool {
 	}
 }
 
-// memory is what a machine keeps over restarts, whichever build runs on it.
+// memory is the state that a machine must keep across restarts, whichever build it runs.
 type memory struct {
 	Swarm, Root, ID, Key string
-	Members              map[string]string // by name: number and labels
-	Releases             map[string]string // by version: digest
-	Rollouts             map[uint64]string // by number: the version, and what came of it
-	Starts               []string          // of its application, by version: a daemon's restart adds none
+	Members              map[string]string // index and labels, by name
+	Releases             map[string]string // digest, by version
+	Rollouts             map[uint64]string // version and status, by rollout ID
+	Starts               []string          // the version of each application start; a daemon restart adds none
 }
 
 func (m *machine) remembers() memory {
@@ -177,8 +178,8 @@ echo "$STARLING_VERSION $$" >> "$STARLING_DATA/starts"
 while [ -d "$STARLING_SLOT" ]; do sleep 0.5; done
 `
 
-// starts is started where no release was taken back: each version is there once, for nothing
-// that happens to a daemon may start the application anew.
+// starts is like started, for tests without a rollback. It requires each version to appear once,
+// because nothing that happens to the daemon may restart the application.
 func (m *machine) starts() []string {
 	m.t.Helper()
 	versions := m.started()
@@ -188,8 +189,8 @@ func (m *machine) starts() []string {
 	return versions
 }
 
-// started are the versions of the application in the order of its starts. The last one must be
-// running.
+// started returns the versions of the application in the order in which they were started. It
+// requires the last one to be running.
 func (m *machine) started() (versions []string) {
 	m.t.Helper()
 	if m.data == "" {
@@ -208,8 +209,8 @@ func (m *machine) started() (versions []string) {
 	return versions
 }
 
-// shortDir is a folder with a name that leaves room for those of sockets. Slots in it are
-// read-only, so that removing it takes two steps.
+// shortDir returns a temporary directory whose path is short enough for Unix sockets. The cleanup
+// first makes the read-only slots writable.
 func shortDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "released")
 	require.NoError(t, err)

@@ -13,18 +13,18 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A mixed swarm is an operator and robots on loopback, each with the programs of one
-// build or the other.
+// A mixed swarm is an operator and robots on the loopback interface. Each runs either the released
+// or the current build.
 type mixed struct {
 	t        *testing.T
 	dir      string
 	operator *machine
 	robots   []*machine
-	config   string // of robots that run starlingd, with places for the name and the invite
-	version  string // what runs everywhere
+	config   string // template for starlingd's configuration; takes the name and the invite
+	version  string // the version that all robots run
 }
 
-// found makes a swarm without robots, with the programs of b.
+// found creates a swarm without robots, using build b.
 func found(t *testing.T, b build) *mixed {
 	s := &mixed{t: t, dir: shortDir(t), config: releasedConfig, version: "1.0"}
 	s.cli(b, "init", "orchard", "--profile", "local")
@@ -35,15 +35,15 @@ func found(t *testing.T, b build) *mixed {
 	return s
 }
 
-// newMixed makes a swarm of four robots with the programs of b. It has shipped nothing
-// but what robots run first.
+// newMixed creates a swarm of four robots, using build b. Only the initial release has been
+// shipped.
 func newMixed(t *testing.T, b build) *mixed {
 	s := found(t, b)
 	invite := s.invite(b)
 	for _, name := range []string{"r1", "r2", "r3"} {
 		s.join(b, name, invite)
 	}
-	// The fourth comes by starling alone, which lays its directory out in its own way.
+	// The fourth robot runs starling instead of starlingd, and so has a different directory layout.
 	r := s.machine("r4", "r4", "node", "starling", "join", invite, "--dir", s.path("r4"), "--name", "r4", "--run")
 	s.robots = append(s.robots, r)
 	r.start(b)
@@ -52,7 +52,7 @@ func newMixed(t *testing.T, b build) *mixed {
 	return s
 }
 
-// releasedConfig is a robot's configuration as people have written it.
+// releasedConfig is a robot's configuration as users of the released version write it.
 const releasedConfig = `dir: state
 name: %s
 join: %q
@@ -72,7 +72,7 @@ func (s *mixed) join(b build, name, invite string) {
 	r.start(b)
 }
 
-// invite is a file that lets robots in, written by b.
+// invite writes an invite with build b, and returns its path.
 func (s *mixed) invite(b build) string {
 	s.t.Helper()
 	file := s.path(fmt.Sprintf("invite-%d.json", len(s.robots)))
@@ -80,8 +80,8 @@ func (s *mixed) invite(b build) string {
 	return file
 }
 
-// machine is a member whose files are in dir, the node's in state under it. It is not
-// started yet.
+// machine returns a member that has not been started. Its files are in dir, and its node's files in
+// dir/state.
 func (s *mixed) machine(name, dir, state, program string, args ...string) *machine {
 	require.NoError(s.t, os.MkdirAll(s.path(dir), 0o700))
 	m := &machine{
@@ -103,7 +103,7 @@ func (s *mixed) env() []string {
 	return []string{"STARLING_HOME=" + s.path("home"), "XDG_CONFIG_HOME=" + s.path("config"), "STARLING_PASSPHRASE=correct horse"}
 }
 
-// cli runs one command of the operator's to its end.
+// cli runs one operator command to completion.
 func (s *mixed) cli(b build, args ...string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
@@ -114,9 +114,9 @@ func (s *mixed) cli(b build, args ...string) {
 	require.NoError(s.t, err, "%s %q:\n%s", cmd.Path, args, out)
 }
 
-// source writes what a release is built of.
+// source writes the directory that a release is built from.
 func (s *mixed) source(version string) {
 	require.NoError(s.t, os.MkdirAll(s.path(version), 0o755))
-	// Its bytes differ from those of the last one: a robot that has them already starts nothing.
+	// Each version has different content, because a robot does not restart an unchanged image.
 	require.NoError(s.t, os.WriteFile(s.path(version, "run"), []byte(application+"# "+version+"\n"), 0o755))
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A terminal is where the operator of a mixed swarm types today's commands, in a folder with
-// the sources, the invites and the plan.
+// A terminal runs the operator's commands of the current build against a mixed swarm. Its working
+// directory holds the sources, the invites and the plan.
 type terminal struct {
 	*mixed
 	todays build
 }
 
-// twoComponents is the configuration of a robot with a second component beside app.
+// twoComponents is the configuration of a robot with the components app and maps.
 const twoComponents = releasedConfig + "  maps: {grace: 1s, min_healthy: 1s, healthy_deadline: 60s}\n"
 
 // quick is a plan that takes seconds.
@@ -35,8 +35,8 @@ waves: 100%
 batch: 50%
 `
 
-// newTerminal makes a swarm of today's programs but for one robot, which has the released ones
-// and leads. Of its four robots r4 alone is at the site south.
+// newTerminal creates a swarm of four robots in which only the leader runs the released build. Only
+// r4 has the label site=south.
 func newTerminal(t *testing.T, released build) *terminal {
 	todays := buildToday(t)
 	s := &terminal{found(t, todays), todays}
@@ -54,8 +54,8 @@ func newTerminal(t *testing.T, released build) *terminal {
 	return s
 }
 
-// types has a shell do what a person types, and returns what is to be read then. code is what it
-// must end with.
+// types runs a command line in a shell and returns its combined output. The command must exit with
+// code.
 func (s *terminal) types(code int, format string, args ...any) string {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
@@ -74,8 +74,8 @@ func (s *terminal) types(code int, format string, args ...any) string {
 	return string(out)
 }
 
-// refuses has a person type what the swarm cannot do. The answer has these words, and nothing is
-// signed, built or begun.
+// refuses runs a command line that the swarm must reject. The output must contain words, and
+// nothing may be signed, built or started.
 func (s *terminal) refuses(line string, words ...string) {
 	s.t.Helper()
 	knew, had := s.operator.remembers(), s.files()
@@ -87,7 +87,7 @@ func (s *terminal) refuses(line string, words ...string) {
 	require.Equal(s.t, had, s.files(), line)
 }
 
-// files are the digests of the operator's files, by name, but for what the node keeps.
+// files returns the digests of the operator's files by path, excluding the node's state.
 func (s *terminal) files() map[string]string {
 	s.t.Helper()
 	out, home := map[string]string{}, s.path("home")
@@ -107,7 +107,7 @@ func (s *terminal) files() map[string]string {
 	return out
 }
 
-// last is the newest version that each robot has started, by name.
+// last returns the version that each robot started most recently, by name.
 func (s *terminal) last() map[string]string {
 	s.t.Helper()
 	out := map[string]string{}
@@ -118,8 +118,7 @@ func (s *terminal) last() map[string]string {
 	return out
 }
 
-// first is the robot whose application was started before those of all others, of the starts
-// that were their last.
+// first returns the robot whose most recent application start is the earliest.
 func (s *terminal) first() string {
 	s.t.Helper()
 	var first fs.FileInfo

@@ -10,13 +10,14 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// releasedEnv names a folder with starling and starlingd as users have them.
+// releasedEnv is the environment variable that names a directory with the released starling and
+// starlingd.
 const releasedEnv = "STARLING_RELEASED"
 
-// A swarm that the released programs have made goes on with today's, one machine after
-// the other or all at once, and back again. After each step a release ships: one build
-// makes its file, the other signs it and rolls it out. Going back comes before all are of
-// today: only then may the swarm's feature level rise, which ends the way back.
+// A swarm created by the released build keeps working when it is upgraded to the current build, one
+// machine at a time or all at once, and when it is downgraded again. After each step, one build
+// creates a release and the other signs it and rolls it out. The downgrade comes before the full
+// upgrade, after which the feature level may rise and prevent a downgrade.
 func TestReleasedSwarmGoesOn(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
@@ -47,9 +48,8 @@ func TestReleasedSwarmGoesOn(t *testing.T) {
 	s.ship(todays, released, "1.5")
 }
 
-// ship rolls a release out until it runs everywhere. Each build reads a file that the
-// other has made: what one builds the other ships, and what comes out of the swarm again
-// is for the first.
+// ship rolls a release out to all robots. Each build reads a file that the other has written: ships
+// rolls out the file that builds has built, and builds verifies the file that ships exports.
 func (s *mixed) ship(builds, ships build, version string) {
 	s.t.Helper()
 	s.source(version)
@@ -72,8 +72,8 @@ func (s *mixed) ship(builds, ships build, version string) {
 
 func (s *mixed) all() []*machine { return append([]*machine{s.operator}, s.robots...) }
 
-// settle waits until every robot runs what was shipped last, every voter is there and one
-// leads.
+// settle waits until every robot runs the last shipped version, all voters are online and a leader
+// is elected.
 func (s *mixed) settle() {
 	s.t.Helper()
 	for _, r := range s.robots {
@@ -84,8 +84,8 @@ func (s *mixed) settle() {
 	})
 }
 
-// restart stops machines and starts them with the programs of b. They know what they
-// knew, and their applications have not noticed.
+// restart stops machines and starts them with build b. It checks that they keep their state and
+// that their applications are not restarted.
 func (s *mixed) restart(b build, which ...*machine) {
 	s.t.Helper()
 	before := map[string]memory{}
@@ -107,8 +107,8 @@ func (s *mixed) restart(b build, which ...*machine) {
 	}
 }
 
-// arrange restarts robots, one after the other, until the leader is of one build and all
-// others are of the other.
+// arrange restarts robots one at a time, until the leader runs the build leads and all others run
+// the build follow.
 func (s *mixed) arrange(leads, follow build) {
 	s.t.Helper()
 	for range 3 * len(s.robots) {
@@ -126,7 +126,7 @@ func (s *mixed) arrange(leads, follow build) {
 	require.Fail(s.t, "no robot leads for long enough to restart the others")
 }
 
-// leader is the robot that leads, as the operator sees it.
+// leader returns the current leader, as seen by the operator.
 func (s *mixed) leader() (leader *machine) {
 	s.operator.until("sees who leads", func(st *node.Status) bool {
 		i := slices.IndexFunc(s.robots, func(r *machine) bool { return r.name == string(st.Quorum.Leader) })

@@ -16,7 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Who changes something hears of what ages; who looks, asks for JSON or wants quiet does not.
+// Commands that change something print expiry warnings. Read-only commands, --json and --quiet do
+// not.
 func TestCommandsRemind(t *testing.T) {
 	dir, err := os.MkdirTemp("", "remind") // a socket's path must be short
 	require.NoError(t, err)

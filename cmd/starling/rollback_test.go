@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A robot that has nothing to go back to does not say that it goes back.
+// A robot without a previous release does not claim to be rolling back.
 func TestARobotThatCannotGoBackSaysSo(t *testing.T) {
 	view := node.ComponentView{Name: "app", Phase: "committed", Running: &node.ReleaseName{Version: "1.1"}, Reason: "nothing to go back to: rolled back by hand"}
 	path := cmdtest.AgentReturning(t, func(*http.Request) any { return view })

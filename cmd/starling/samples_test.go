@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// playedPages are those of the manual in which all output is what a script has printed.
+// playedPages are the manual pages in which scripts verify all sample output.
 var playedPages = []string{"keys.md", "passphrases.md", "audit.md"}
 
-// A sample is a command in a page, behind a prompt, and the lines below it.
+// A sample is a command that a page shows after a prompt, and the output below it.
 type sample struct {
 	command []string
 	output  string
@@ -23,7 +23,8 @@ type sample struct {
 
 var prompted = regexp.MustCompile(`^\w*\$ (starling .*?)(?: +#.*)?$`)
 
-// samplesOf are those with output. stray are lines of output that no command stands above.
+// samplesOf returns the samples in a page that have output. stray holds the output lines that
+// follow no command.
 func samplesOf(page string) (all []sample, stray []string, err error) {
 	data, err := os.ReadFile(page)
 	var found []*sample
@@ -50,7 +51,8 @@ func samplesOf(page string) (all []sample, stray []string, err error) {
 	return all, stray, err
 }
 
-// typedAs reports whether a command line begins as the sample's. Words of that with … or a space stand for any.
+// typedAs reports whether args begins with the sample's command. A word of the sample that contains
+// "…" or a space matches any word.
 func (s sample) typedAs(args []string) bool {
 	for i, word := range s.command {
 		if i == len(args) || word != args[i] && !strings.ContainsAny(word, "… ") {
@@ -60,13 +62,15 @@ func (s sample) typedAs(args []string) bool {
 	return true
 }
 
-// varying is what differs from run to run, and stands in a page for anything of its kind.
+// varying matches values that differ between runs. In a page, such a value matches any value of the
+// same kind.
 var varying = regexp.MustCompile(strings.Join([]string{
 	`(\b[0-9a-f]{64}\b)`, `(\b[0-9a-f]{8}\b)`, `(\d{4}-\d\d-\d\d)`, `(\d\d:\d\d:\d\d)`, `(\d\d:\d\d)`,
 	`([A-Z][a-z]{2} \d\d? [A-Z][a-z]+ \d{4})`, `(orchard\.[a-z0-9]{6})`, `(g1/\d+)`, `(platform=\w+/\w+)`,
 }, "|"))
 
-// pattern matches what the sample shows. … is anything within a line, or as a line of its own any lines.
+// pattern returns a regular expression for the sample's output. "…" matches any text within a line,
+// or any lines if it stands alone.
 func (s sample) pattern() *regexp.Regexp {
 	kinds := strings.Split(varying.String(), "|")
 	var out strings.Builder
@@ -87,7 +91,7 @@ func (s sample) pattern() *regexp.Regexp {
 			at = m[1]
 		}
 		out.WriteString(regexp.QuoteMeta(line[at:]))
-		if asked { // the answer and the end of its line are the terminal's echo
+		if asked { // the answer and its newline are only the terminal's echo
 			out.WriteString(`\[y/N\] `)
 		} else {
 			out.WriteString(`\n`)
@@ -96,8 +100,9 @@ func (s sample) pattern() *regexp.Regexp {
 	return regexp.MustCompile(`^` + strings.ReplaceAll(out.String(), "…", ".*") + `$`)
 }
 
-// sample PAGE CODE starling ARGS… runs a command that must end with this code, and print what a page of the
-// manual shows below it. Both streams are in stdout afterwards, in the order in which a terminal shows them.
+// sampleCmd implements the script command "sample PAGE CODE starling ARGS…". The command must exit
+// with CODE and print what the manual page shows for it. Afterwards stdout holds both streams,
+// interleaved as on a terminal.
 func sampleCmd(ts *testscript.TestScript, _ bool, args []string) {
 	page, code, command := args[0], args[1], args[2:]
 	all, _, err := samplesOf(page)
@@ -120,7 +125,7 @@ func sampleCmd(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// No output in these pages is written by hand.
+// A script verifies every sample output in playedPages.
 func TestSamplesArePlayed(t *testing.T) {
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	require.NoError(t, err)

@@ -23,8 +23,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// In scripts, what join --service and adopt change is in $WORK/root, and systemctl is a
-// double that runs the services there.
+// In scripts, "join --service" and "adopt" change files below $WORK/root. A fake systemctl runs the
+// services there.
 func TestMain(m *testing.M) {
 	sealCheaply()
 	testscript.Main(m, map[string]func(){"starling": func() {
@@ -33,11 +33,11 @@ func TestMain(m *testing.M) {
 	}, "systemctl": fakeSystemctl, "busctl": fakeBusctl})
 }
 
-// patience bounds a wait of a script.
+// patience is the timeout of each wait in a script.
 const patience = 3 * time.Minute
 
-// needs are the tools behind a condition of scripts. Root is needed beside them, and STARLING_CONTAINERS=1:
-// these scripts take minutes.
+// needs lists the tools that each script condition requires. These conditions also require root and
+// STARLING_CONTAINERS=1, because their scripts take minutes.
 var needs = map[string][]string{
 	"containers": {"podman", "runc", "busybox"},
 	"rauc":       {"rauc", "jq", "dbus-daemon", "mksquashfs", "openssl"},
@@ -53,7 +53,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, params)
 }
 
-// scriptParams are those of the scripts in a folder.
+// scriptParams returns the parameters for the scripts in dir.
 func scriptParams(t *testing.T, dir string) testscript.Params {
 	examples, err := filepath.Abs("examples")
 	if err != nil {
@@ -93,8 +93,8 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 	}
 }
 
-// withNetsim lets scripts call the simulator too: built here, but run where its sources
-// are not, so that it does not build itself once more for runs that replay exactly.
+// withNetsim builds netsim and puts it on the scripts' PATH. It runs outside its source tree, so
+// that it does not rebuild itself for deterministic replay.
 func withNetsim(t *testing.T, params *testscript.Params) {
 	dir := t.TempDir()
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir, "../netsim").CombinedOutput()
@@ -108,8 +108,8 @@ func withNetsim(t *testing.T, params *testscript.Params) {
 	}
 }
 
-// exits CODE starling ARGS… runs a command that must end with this code. What it
-// printed is for stdout and stderr to match.
+// exits implements the script command "exits CODE starling ARGS…". The command must exit with CODE.
+// Its output is available to the script commands stdout and stderr.
 func exits(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
@@ -131,7 +131,8 @@ func codeOfExec(ts *testscript.TestScript, args []string) int {
 	return -1
 }
 
-// until 'REGEXP' starling ARGS… repeats a command until its output matches.
+// until implements the script command "until 'REGEXP' starling ARGS…". It repeats the command until
+// its output matches.
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
@@ -144,11 +145,11 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		for _, k := range []string{"HOME", "XDG_CONFIG_HOME", "STARLING_PASSPHRASE", "STARLING_HOME", "PATH"} {
 			cmd.Env = append(cmd.Env, k+"="+ts.Getenv(k))
 		}
-		out, _ := cmd.CombinedOutput() // an agent that is not there yet is no failure
+		out, _ := cmd.CombinedOutput() // the agent may not be running yet
 		if want.Match(out) {
 			return
 		}
-		if ctx.Err() == nil { // else it was cut off
+		if ctx.Err() == nil { // otherwise the output is truncated
 			last = out
 		}
 		select {
@@ -159,8 +160,9 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// problem CODE starling ARGS… runs a command with --json that must fail: standard
-// output is one problem with this code, and the exit code is that of the table.
+// problemCmd implements the script command "problem CODE starling ARGS…". It runs the command with
+// --json. The command must print one problem with this code, and exit with the corresponding exit
+// code.
 func problemCmd(ts *testscript.TestScript, _ bool, args []string) {
 	code := codeOfExec(ts, append(args[1:], "--json"))
 	var p api.Problem
@@ -173,8 +175,8 @@ func problemCmd(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// json SCHEMA starling ARGS… runs a command with --json that must succeed and print
-// documents of which the first has this schema.
+// jsonCmd implements the script command "json SCHEMA starling ARGS…". It runs the command with
+// --json. The command must succeed and print JSON documents, the first of which has this schema.
 func jsonCmd(ts *testscript.TestScript, _ bool, args []string) {
 	if code := codeOfExec(ts, append(args[1:], "--json")); code != 0 {
 		ts.Fatalf("%s --json: exit code %d", strings.Join(args[1:], " "), code)
@@ -197,14 +199,15 @@ func jsonCmd(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// pasted FILE ARGS… joins with the text in the file, given in four words.
+// pasted implements the script command "pasted FILE ARGS…". It joins with the invite in FILE, split
+// into four arguments.
 func pasted(ts *testscript.TestScript, _ bool, args []string) {
 	line := strings.TrimSpace(ts.ReadFile(args[0]))
 	words := []string{"join", line[:50], line[50:51], line[51:120], line[120:]}
 	ts.Check(ts.Exec("starling", append(words, args[1:]...)...))
 }
 
-// damage FILE changes one byte in the middle of a file.
+// damage implements the script command "damage FILE". It flips one bit in the middle of the file.
 func damage(ts *testscript.TestScript, _ bool, args []string) {
 	path := ts.MkAbs(args[0])
 	data, err := os.ReadFile(path)
@@ -213,8 +216,8 @@ func damage(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(path, data, 0o644))
 }
 
-// program FILE SHIFT makes 2 MiB like those of a linked program: random code with an
-// address every 96 bytes, all of which move by SHIFT.
+// program implements the script command "program FILE SHIFT". It writes 2 MiB that resemble a
+// linked program: random code with an address every 96 bytes. SHIFT is added to each address.
 func program(ts *testscript.TestScript, _ bool, args []string) {
 	shift, err := strconv.ParseUint(args[1], 10, 32)
 	ts.Check(err)

@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The feature level rises when the operator says so, all members read it and no rollout is under way.
+// The feature level rises when the operator requests it, all members support it and no rollout is
+// in progress.
 func TestUpgradeOfTheSwarm(t *testing.T) {
 	at := func(level uint, l *node.LevelView) node.Status {
 		s := node.Status{Joined: true, Order: &node.OrderView{Level: level, BuildLevel: 4}, FeatureLevel: l, Quorum: node.Quorum{OK: true}}
@@ -38,8 +39,8 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		args   string
-		status node.Status   // at first
-		then   []node.Status // one after the other, while the command waits
+		status node.Status   // the initial status
+		then   []node.Status // sent in order while the command waits
 		code   int
 		asked  uint32
 		out    string

@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 )
 
-// fakeSystemctl runs the units in $STARLING_TEST_ROOT/etc/systemd/system as processes: as
-// much of systemd as join --service needs.
+// fakeSystemctl runs the units in $STARLING_TEST_ROOT/etc/systemd/system as processes. It
+// implements only what "join --service" needs.
 func fakeSystemctl() {
 	root := os.Getenv("STARLING_TEST_ROOT")
 	args := os.Args[1:]
@@ -38,7 +38,7 @@ func fakeSystemctl() {
 	case "restart":
 		err = errors.Join(stopUnit(root, unit), startUnit(root, unit))
 	case "list-units":
-		files, _ := filepath.Glob(filepath.Join(root, "etc/systemd/system/*.service")) // the pattern is good
+		files, _ := filepath.Glob(filepath.Join(root, "etc/systemd/system/*.service")) // the pattern is valid
 		for _, f := range files {
 			fmt.Println(filepath.Base(f), "loaded")
 		}
@@ -63,7 +63,7 @@ func openLog(root string) *os.File {
 	return f
 }
 
-// showUnit prints what systemctl show says of a unit.
+// showUnit prints a unit's properties like "systemctl show".
 func showUnit(root, unit string) {
 	file, load, state := filepath.Join(root, "etc/systemd/system", unit), "loaded", "inactive"
 	if to, err := os.Readlink(file); err == nil && to == "/dev/null" {
@@ -83,10 +83,10 @@ func showUnit(root, unit string) {
 	fmt.Println()
 }
 
-// unitKeys reads a unit and its drop-ins, of which the last word counts.
+// unitKeys reads a unit and its drop-ins. The last value of each key wins.
 func unitKeys(root, unit string) map[string]string {
 	file := filepath.Join(root, "etc/systemd/system", unit)
-	more, _ := filepath.Glob(file + ".d/*.conf") // the pattern is good
+	more, _ := filepath.Glob(file + ".d/*.conf") // the pattern is valid
 	keys := map[string]string{}
 	for _, f := range append([]string{file}, more...) {
 		text, err := os.ReadFile(f)
@@ -98,7 +98,7 @@ func unitKeys(root, unit string) map[string]string {
 	return keys
 }
 
-// fakeBusctl says what a unit starts.
+// fakeBusctl prints a unit's ExecStart property like busctl.
 func fakeBusctl() {
 	root, object := os.Getenv("STARLING_TEST_ROOT"), os.Args[len(os.Args)-3]
 	name := strings.NewReplacer("_2e", ".", "_2d", "-").Replace(path.Base(object))
@@ -110,7 +110,7 @@ func fakeBusctl() {
 	fmt.Println(string(data))
 }
 
-// startUnit starts what ExecStart says, and returns when it has said READY.
+// startUnit runs the unit's ExecStart. For Type=notify it waits for READY=1.
 func startUnit(root, unit string) error {
 	keys := unitKeys(root, unit)
 	argv := strings.Fields(keys["ExecStart"])
@@ -153,7 +153,7 @@ func startUnit(root, unit string) error {
 	}
 }
 
-// unitPid is the unit's process, or 0 if it does not run.
+// unitPid returns the unit's process ID, or 0 if it is not running.
 func unitPid(root, unit string) int {
 	data, err := os.ReadFile(filepath.Join(root, "run", unit+".pid"))
 	if err != nil {
@@ -164,12 +164,12 @@ func unitPid(root, unit string) int {
 		return 0
 	}
 	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && strings.Contains(string(stat), ") Z ") {
-		return 0 // ended, and nobody has asked how
+		return 0 // a zombie
 	}
 	return pid
 }
 
-// stopUnit asks the unit's process to end, and waits until it has.
+// stopUnit sends SIGTERM to the unit's process and waits until it has exited.
 func stopUnit(root, unit string) error {
 	pid := unitPid(root, unit)
 	if pid == 0 {
@@ -188,12 +188,12 @@ func stopUnit(root, unit string) error {
 	return os.Remove(filepath.Join(root, "run", unit+".pid"))
 }
 
-// endServices ends what a script has left running.
+// endServices kills the services that a script has left running.
 func endServices(root string) {
-	pids, _ := filepath.Glob(filepath.Join(root, "run", "*.pid")) // the pattern is good
+	pids, _ := filepath.Glob(filepath.Join(root, "run", "*.pid")) // the pattern is valid
 	for _, p := range pids {
 		if pid := unitPid(root, strings.TrimSuffix(filepath.Base(p), ".pid")); pid > 0 {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // gone already is as good
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited already
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write golden files")
 
-// leaves are all commands that do something.
+// leaves returns all visible commands that are more than a group of subcommands.
 func leaves(t *testing.T) []*cobra.Command {
 	var out []*cobra.Command
 	var walk func(*cobra.Command)
@@ -49,8 +49,7 @@ func TestExamplesParse(t *testing.T) {
 	}
 }
 
-// parses returns the command that a command line calls, if that can be understood. Robots
-// may need sudo before it.
+// parses checks that a command line parses, and returns its command. The line may start with sudo.
 func parses(t *testing.T, line string) *cobra.Command {
 	t.Helper()
 	words := split(strings.TrimPrefix(line, "sudo "))
@@ -62,7 +61,7 @@ func parses(t *testing.T, line string) *cobra.Command {
 	return found
 }
 
-// split is a command line in words; double quotes keep words together.
+// split splits a command line into words. Double quotes keep words together.
 func split(line string) []string {
 	var out []string
 	for i, part := range strings.Split(line, `"`) {
@@ -81,7 +80,7 @@ func split(line string) []string {
 	return out
 }
 
-// Whatever is wrong with the arguments, --json prints one problem.
+// With --json, every usage error prints exactly one problem document.
 func TestMisuseIsAProblem(t *testing.T) {
 	t.Setenv("STARLING_HOME", t.TempDir())
 	for _, cmd := range leaves(t) {
@@ -103,7 +102,7 @@ func TestMisuseIsAProblem(t *testing.T) {
 	}
 }
 
-// Scripts depend on the numbers: one is added, none is changed.
+// Scripts depend on the exit codes. New ones may be added, but none may change.
 func TestExitCodes(t *testing.T) {
 	code, out, _ := call(t, "help", "exit-codes")
 	require.Zero(t, code)
@@ -148,7 +147,8 @@ func TestReadmeParses(t *testing.T) {
 	require.Equal(t, 7, typed)
 }
 
-// A chat makes one long dash of the two of a flag, which would count as a file.
+// Chat programs turn the two hyphens of a flag into a long dash, which would be parsed as a file
+// name.
 func TestLongDashes(t *testing.T) {
 	for arg, want := range map[string]string{"—canary": "--canary", "–watch=3h": "--watch", "—json": "--json", "-—yes": "--yes"} {
 		var out, errs strings.Builder

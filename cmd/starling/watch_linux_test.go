@@ -24,7 +24,7 @@ type watched struct {
 
 const watchedPassphrase = "correct horse"
 
-// command has no passphrase unless env gives one.
+// command returns the command for a line. It has no passphrase unless env sets one.
 func (s watched) command(line string, env ...string) *exec.Cmd {
 	cmd := exec.Command("starling", strings.Fields(line)...)
 	cmd.Dir = s.dir
@@ -44,16 +44,17 @@ func (s watched) until(pattern, line string) {
 	var out []byte
 	for late, look := time.Now().Add(patience), time.Tick(50*time.Millisecond); !regexp.MustCompile(pattern).Match(out); <-look {
 		require.True(s.t, time.Now().Before(late), "%s never said %s:\n%s", line, pattern, out)
-		out, _ = s.command(line).CombinedOutput() // an agent that is not there yet is no failure
+		out, _ = s.command(line).CombinedOutput() // the agent may not be running yet
 	}
 }
 
-// start returns what waits for the exit code. What still runs when the test ends is stopped.
+// start starts cmd and returns a function that waits for its exit code. The command is stopped when
+// the test ends.
 func (s watched) start(cmd *exec.Cmd) (exit func() int) {
 	require.NoError(s.t, cmd.Start())
 	ended := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // its state has the code
+		_ = cmd.Wait() // ProcessState holds the exit code
 		close(ended)
 	}()
 	exit = func() int {
@@ -73,7 +74,7 @@ func (s watched) start(cmd *exec.Cmd) (exit func() int) {
 	return exit
 }
 
-// at types a command at a terminal of its own.
+// at runs a command line on a new terminal of the given size.
 func (s watched) at(width, height int, line string, env ...string) (*terminaltest.Terminal, *os.Process, func() int) {
 	term, cmd := terminaltest.New(s.t, width, height), s.command(line, env...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = term.TTY, term.TTY, term.TTY
@@ -142,7 +143,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 		return strings.Count(screen, "\n") == 40 && strings.Contains(screen, "canary")
 	}))
 
-	// It outlasts its agent.
+	// The tree survives a restart of the agent.
 	require.NoError(t, agent.Process.Signal(syscall.SIGTERM))
 	agentExit()
 	term.Shows(`s ago(.|\n)*^\? nothing new is seen: `)
@@ -160,7 +161,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.leavesInEveryWay()
 	s.printsLinesElsewhere()
 
-	// A passphrase that is given is not asked for, and the end of the rollout is that of the tree.
+	// A passphrase from the environment needs no prompt, and the tree exits when the rollout ends.
 	s.run("freeze --clear --yes")
 	term, _, exit = s.at(120, 40, "rollout watch 1", givenPassphrase)
 	term.Shows(`\[p\] resume`)
@@ -225,7 +226,7 @@ func (s watched) printsLinesElsewhere() {
 	require.NotContains(s.t, piped.String(), "\x1b")
 }
 
-// Libraries for terminals like to look at it as soon as a program starts, and in tmux to ask that.
+// Terminal libraries often query the terminal, or run tmux, as soon as a program starts.
 func TestOtherCommandsLeaveTheTerminalAlone(t *testing.T) {
 	s := watched{t, t.TempDir()}
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "tmux"), []byte("#!/bin/sh\n: >asked\n"), 0o755))
