@@ -1,4 +1,5 @@
-// What the page costs: node bench.js FILE.rec MINUTES plays a recording at the pace of life, twice a second as a living swarm is sent.
+// Measures the page's resource use. "node bench.js FILE.rec MINUTES" plays a recording in real time,
+// with two frames a second as for a live swarm.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// What a person can have signed.
+// The forms for actions that are signed with the operator's key.
 import { useState } from "preact/hooks";
 import { Trouble } from "./parts";
 import { post, problemOf } from "./server";
@@ -17,7 +17,7 @@ const actions = {
   plan: { title: "Ship a release", about: "The plan is shown before anything starts.", reason: false },
 };
 
-// The form that had the focus is gone when its answer is there.
+// The result replaces the form that had the focus, so it takes the focus.
 const takeFocus = (answer: HTMLElement | null) => answer?.focus();
 
 export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello; head?: Head; close: () => void }) {

@@ -1,4 +1,4 @@
-// How a rollout goes over time: beside its rehearsal, and metric by metric.
+// Charts of a rollout over time: its progress against the rehearsal, and its metrics.
 import { useMemo, useState } from "preact/hooks";
 import type { Frame } from "./frames";
 import { Panel, Sign } from "./parts";
@@ -28,7 +28,7 @@ export function CurvePanels(p: { frame: Frame; rollout: Rollout; living: boolean
 function Progress(p: { rollout: Rollout; points: Point[]; seconds: number[]; curves?: Curves; seenBy: string }) {
   const { rollout: r, points } = p;
   const forecast = p.curves?.forecast;
-  // A rehearsal counts from when the rollout has its result; the last of it holds from then on.
+  // The rehearsal's times count from curves.rehearsed. Its last value holds from then on.
   const shift = p.curves?.rehearsed ? (Date.parse(p.curves.rehearsed) - Date.parse(p.curves.began)) / 1000 : 0;
   const bands = forecast?.points.map((b) => ({ ...b, seconds: b.seconds + shift })) ?? [];
   const seconds = [...new Set([...p.seconds, ...bands.map((b) => b.seconds)])].sort((a, b) => a - b);
@@ -54,7 +54,10 @@ function Progress(p: { rollout: Rollout; points: Point[]; seconds: number[]; cur
   );
 }
 
-/** Values at other times: the last known, or with between those on a line. After the last there is none, unless between. */
+/**
+ * Resamples values at the wanted times, using the last known value, or linear interpolation if
+ * between is set. Times after the last sample yield null, unless between is set.
+ */
 function along(wanted: number[], times: number[], values: number[], between: boolean): (number | null)[] {
   let i = -1;
   return wanted.map((t) => {

@@ -1,4 +1,4 @@
-// All about one member.
+// The drawer with the details of one member.
 import type { ComponentChildren } from "preact";
 import type { Frame } from "./frames";
 import { Next, Sign, Trouble } from "./parts";
@@ -7,7 +7,7 @@ import { Sheet } from "./sheet";
 import type { Answer as Logs, Explanation, Member, MetricsView, MetricView, OwnView } from "./types";
 import { ago, bytes, clock, count, millis, number, span } from "./words";
 
-/** The drawer of a member. While the page shows the present, the member is asked for more than frames have. */
+/** Shows a member. In the live view it also requests details that frames do not contain. */
 export function Drawer(p: { frame: Frame; member: Member; present: boolean; close: () => void }) {
   const { member: m, frame } = p;
   const path = (more: string, there = true) => (p.present && there ? `members/${encodeURIComponent(m.name)}${more}` : undefined);

@@ -1,15 +1,15 @@
-// The frame that is shown, and where in time the page stands.
+// The displayed frame, and the page's position in time.
 import { useEffect, useState } from "preact/hooks";
 import { problemOf, stream } from "./server";
 import type { Change, Head, Member, Problem } from "./types";
 
 export interface Frame {
-  now: number; // in milliseconds, by the clock of who saw it
+  now: number; // in milliseconds, by the clock of the observing node
   head: Head;
-  members: Member[]; // by name
+  members: Member[]; // sorted by name
 }
 
-/** Where the page stands: at a moment, from which it plays speed times as fast as life, or else at the newest frame. */
+/** Playback starts from `at`, at `speed` times real time. Without `at`, the newest frame is shown. */
 export interface Position {
   at?: number;
   speed: number;
@@ -31,7 +31,10 @@ function apply(before: Frame | undefined, c: Change): Frame {
   return { now, head: c.head ?? before.head, members };
 }
 
-/** Follows a position. Where the stream breaks it says why, and tries again; ended is called when a play has reached the end. */
+/**
+ * Streams the frames for a position. If the stream breaks, it reports the problem and retries. It
+ * calls ended when playback reaches the end.
+ */
 export function useFrame(position: Position, ended: () => void): { frame?: Frame; broken?: Problem } {
   const [state, set] = useState<{ frame?: Frame; broken?: Problem }>({});
   useEffect(() => {

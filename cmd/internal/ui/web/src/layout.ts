@@ -1,4 +1,4 @@
-// Where members stand on the map: where they say that they are, or else near those that answer them soonest.
+// Places members on the map: at their reported positions, or else near their lowest-latency peers.
 import { forceCollide, forceLink, forceManyBody, forceSimulation, forceX, forceY, type SimulationNodeDatum } from "d3-force";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Member, OwnLink } from "./types";
@@ -7,7 +7,10 @@ export type Places = Map<string, { x: number; y: number }>;
 
 const metresInADegree = 111_320;
 
-/** The places that members report, in metres, north up. All are of one kind: that which more of them have. */
+/**
+ * Returns the reported positions in metres, north up. It uses either local or geographic coordinates,
+ * whichever more members report.
+ */
 export function reported(members: Member[]): Places {
   const of = (x: string, y: string): Places =>
     new Map(
@@ -24,7 +27,7 @@ export function reported(members: Member[]): Places {
   return earth;
 }
 
-/** The links of a member that are worth a line: those that carry an image, and its nearest. */
+/** Returns the links to draw for a member: those that transfer an image, and the nearest ones. */
 export function linksOf(m: Member, nearest: number): OwnLink[] {
   const all = m.mark === "away" ? [] : (m.own?.links ?? []);
   const near = all.filter((l) => l.round_trip_us > 0).sort((a, b) => a.round_trip_us - b.round_trip_us);
@@ -33,11 +36,15 @@ export function linksOf(m: Member, nearest: number): OwnLink[] {
 
 export const median = (values: number[]): number => values.sort((a, b) => a - b)[values.length >> 1] ?? 0;
 
-// A layout is worked on for so many milliseconds at a time, and is made anew at most so often for new links.
+// In milliseconds: the length of one slice of layout work, and the minimum time between two layouts
+// that are caused by new links.
 const slice = 5;
 const calm = 20_000;
 
-/** A layout by round trips. It changes when members come or go, and seldom else: people find robots where they were. */
+/**
+ * Lays out members by round-trip time. The layout changes when members join or leave, and rarely
+ * otherwise, so that robots stay where the user last saw them.
+ */
 export function useLayout(members: Member[], wanted: boolean): Places {
   const [places, set] = useState<Places>(new Map());
   const made = useRef({ at: -calm, told: 0 });

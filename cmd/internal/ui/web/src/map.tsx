@@ -1,4 +1,4 @@
-// Who is there, and who hears whom.
+// The map of the members and the links between them.
 import { useMemo } from "preact/hooks";
 import type { Frame } from "./frames";
 import { linksOf, median, type Places, reported, useLayout } from "./layout";
@@ -8,7 +8,7 @@ import type { Member } from "./types";
 import { ago, count, number } from "./words";
 
 const margin = 28;
-// A link is slow that takes so many times as long as most, and so many microseconds.
+// A link is slow if its round trip exceeds both slowTimes times the median and slowMicros.
 const slowTimes = 4;
 const slowMicros = 20_000;
 
@@ -82,7 +82,10 @@ function Dot(p: { member: Member; x: number; y: number; size: number; chosen: bo
   );
 }
 
-/** Puts places into the picture. True places keep their proportions, and who has none stands in a row below. */
+/**
+ * Scales positions to the picture. Real positions keep their aspect ratio, and members without a
+ * position go in a row at the bottom.
+ */
 function fit(places: Places, members: Member[], width: number, height: number, real: boolean) {
   const rest = real ? members.filter((m) => !places.has(m.name)) : [];
   const all = [...places.values()];
@@ -97,7 +100,7 @@ function fit(places: Places, members: Member[], width: number, height: number, r
   return { at, metres: width / across, unplaced: rest.length };
 }
 
-/** All links of a kind are one path. Of the chosen member all are drawn. */
+/** Returns one SVG path for each kind of link. All links of the selected member are included. */
 function linesOf(members: Member[], at: Places, chosen?: string) {
   const lines = { near: "", slow: "", own: "", carries: "" };
   const usual = median(members.flatMap((m) => m.own?.links.map((l) => l.round_trip_us) ?? []));

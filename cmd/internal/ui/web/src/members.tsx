@@ -1,11 +1,11 @@
-// All members as a table: what the map shows, for keyboards and screen readers too.
+// The table of members. It makes the map's content accessible to keyboards and screen readers.
 import { useMemo, useState } from "preact/hooks";
 import type { Frame } from "./frames";
 import { Chip, type Choose, markWords, Panel } from "./parts";
 import type { Member } from "./types";
 import { ago } from "./words";
 
-// So many rows are there before a person asks for all.
+// The number of rows that are shown until the user expands the table.
 const listed = 50;
 
 const labelWords = (m: Member) => Object.entries(m.labels ?? {}).map(([key, value]) => `${key}=${value}`).join(" ");

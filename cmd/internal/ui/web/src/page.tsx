@@ -1,4 +1,4 @@
-// The page: its head, its panels, and what lies over them.
+// The page: its header, its panels and its overlays.
 import { render } from "preact";
 import { useEffect, useErrorBoundary, useState } from "preact/hooks";
 import "uplot/dist/uPlot.min.css";
@@ -145,7 +145,7 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
 
 function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Position) => void; chosen?: string; choose: Choose; act?: Act }) {
   const { frame, choose } = p;
-  // A frame that cannot be drawn leaves the head, and with it the halt button.
+  // If a frame fails to render, the header with the freeze button stays usable.
   const [fault, tryAgain] = useErrorBoundary();
   const [picked, pick] = useState(0);
   if (fault) {

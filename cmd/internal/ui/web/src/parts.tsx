@@ -1,8 +1,8 @@
-// Small parts that all panels have.
+// Small components that the panels share.
 import type { ComponentChildren } from "preact";
 import type { Mark, Member, Problem } from "./types";
 
-/** The marks in the order of a legend, with what they say of a robot. */
+/** The status marks in legend order, with their descriptions. */
 export const markWords: Record<Mark, string> = {
   done: "runs it",
   busy: "on its way",
@@ -13,7 +13,7 @@ export const markWords: Record<Mark, string> = {
 };
 export const marks = Object.keys(markWords) as Mark[];
 
-/** Each mark has a shape of its own, so that none is told by its colour. */
+/** Each mark has its own shape, so that it can be recognized without colour. */
 export const Shapes = () => (
   <svg class="shapes" aria-hidden="true">
     <g id="done">
@@ -42,7 +42,7 @@ export const Shapes = () => (
   </svg>
 );
 
-/** A mark beside words that say the same, or with a label of its own. */
+/** A status mark. It needs a label unless adjacent text has the same meaning. */
 export const Sign = ({ mark, label }: { mark: Mark; label?: string }) => (
   <svg class={"sign " + mark} viewBox="-11 -11 22 22" role={label ? "img" : undefined} aria-label={label} aria-hidden={label ? undefined : true}>
     <use href={"#" + mark} />
@@ -85,7 +85,7 @@ export const Chip = (p: { name: string; mark: Mark; choose: Choose }) => (
 
 export const programOf = (m: Member | undefined, component: string) => m?.programs.find((p) => p.component === component);
 
-/** From when to when members have said what a panel shows. */
+/** Returns how many online members have reported their own state, and the oldest report's time. */
 export function saidBetween(members: Member[]): { n: number; oldest: number } {
   const times = members.flatMap((m) => (m.own && m.mark !== "away" ? [Date.parse(m.own.time)] : []));
   return { n: times.length, oldest: Math.min(...times) };

@@ -1,4 +1,4 @@
-// Pieces × robots: who has which part of the image.
+// The heat map of which robot has which pieces of the image.
 import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Frame } from "./frames";
 import { type Choose, Panel, saidBetween } from "./parts";
@@ -7,7 +7,7 @@ import type { Rollout } from "./types";
 import { ago, count } from "./words";
 
 const columns = 64;
-// Up to so many robots each row has its name.
+// Rows are labelled if there are at most this many robots.
 const namedRows = 24;
 
 export function PiecesPanel(p: { frame: Frame; rollout: Rollout; choose: Choose }) {

@@ -7,7 +7,10 @@ import { number, span } from "./words";
 
 type Values = (number | null)[];
 
-/** A line, and with low and high a band around it. Its kind is a colour and a dash of the style sheet's keys. */
+/**
+ * A line, with a band around it if low and high are set. kind selects the colour and the dash
+ * pattern, which match the legend keys in the style sheet.
+ */
 export interface Line {
   label: string;
   kind: "new" | "others" | "fetched" | "forecast";

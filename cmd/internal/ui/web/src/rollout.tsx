@@ -1,4 +1,4 @@
-// A rollout as its stages.
+// The panel that shows a rollout and its stages.
 import { useState } from "preact/hooks";
 import type { Act } from "./actions";
 import { byName, type Frame } from "./frames";
@@ -8,7 +8,7 @@ import { ago, count, span } from "./words";
 
 const stageWords: Record<Mark, string> = { done: "passed", busy: "under way", waiting: "held", idle: "to come", failed: "ended here", away: "" };
 const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
-// So many robots of the open stage get a line of their own.
+// The maximum number of robots in the current stage that get a line of their own.
 const lines = 6;
 
 export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose; act?: Act }) {
@@ -75,7 +75,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
   robots.sort((a, b) => urgency.indexOf(a.mark) - urgency.indexOf(b.mark) || byName(a, b));
   const told = s.open ? robots.filter((x) => x.mark === "failed" || (!s.all && s.batch.includes(x.name) && x.mark !== "done")).slice(0, lines) : [];
   const rest = robots.filter((x) => !told.includes(x) && (!s.all || (s.open && x.mark !== "done")));
-  const named = s.open ? 12 : 6; // until a person asks for all
+  const named = s.open ? 12 : 6; // until the user expands the list
   const batch = robots.find((x) => s.batch.includes(x.name) && x.program?.batch)?.program?.batch;
   const left = s.watch_ends ? (Date.parse(s.watch_ends) - p.now) / 1000 : 0;
   return (

@@ -1,8 +1,9 @@
-// What the page asks of the starling command that serves it.
+// The client for the starling command that serves the page.
 import { useEffect, useState } from "preact/hooks";
 import type { Change, Problem } from "./types";
 
-// The token leaves the address bar, so that no picture of the screen has it, and outlives a reload.
+// The token moves from the address bar to session storage. It then survives a reload, and does not
+// appear in screenshots.
 const token = (() => {
   const given = location.hash.slice(1);
   try {
@@ -10,7 +11,7 @@ const token = (() => {
     history.replaceState(null, "", location.pathname);
     return sessionStorage.getItem("token") ?? "";
   } catch {
-    return given; // a browser that keeps nothing: the token stays where it is
+    return given; // without session storage, the token stays in the address bar
   }
 })();
 addEventListener("hashchange", () => location.reload());
@@ -34,10 +35,10 @@ async function open(path: string, init: RequestInit): Promise<Response> {
 export const post = async <T>(path: string, body: object): Promise<T> =>
   (await open(path, { method: "POST", body: JSON.stringify(body) })).json();
 
-// A stream that says nothing for so long is taken to be broken: frames come twice a second.
+// The idle timeout of a stream, in milliseconds. Frames normally arrive twice a second.
 const patience = 12_000;
 
-/** Hands each change of a stream to take. It returns at the stream's end, and throws if it breaks. */
+/** Calls take for each change in a stream. Returns when the stream ends, and throws if it breaks. */
 export async function stream(query: string, signal: AbortSignal, take: (c: Change) => void): Promise<void> {
   const own = new AbortController();
   const abort = () => own.abort();
@@ -71,7 +72,10 @@ export interface Answer<T> {
   problem?: Problem;
 }
 
-/** The answer to a path, asked for again so many milliseconds after each, or never with 0. The last one stays until the next. */
+/**
+ * Fetches a path, and polls it with a pause of `every` milliseconds; 0 disables polling. The last
+ * response is kept until the next one arrives.
+ */
 export function useAnswer<T>(path: string | undefined, every: number): Answer<T> {
   const [answer, set] = useState<Answer<T>>({});
   useEffect(() => {

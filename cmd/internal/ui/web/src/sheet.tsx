@@ -2,8 +2,8 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 /**
- * A sheet lies over the page and under its head. It is not modal: nothing ever keeps a person from the halt button.
- * It takes the focus, closes on Escape, and gives the focus back.
+ * A sheet covers the page but not its header. It is not modal, so that the freeze button always works.
+ * It takes the focus, closes on Escape, and then restores the focus.
  */
 export function Sheet(p: { name: string; title: string; close: () => void; children: ComponentChildren }) {
   const box = useRef<HTMLDivElement>(null);

@@ -1,4 +1,4 @@
-// Dark or light: as the system has it, until a person says otherwise.
+// The dark or light theme. It follows the system setting until the user switches it.
 import { createContext } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
@@ -20,5 +20,5 @@ export function useTheme(): [Theme, () => void] {
   return [theme, () => set(!dark)];
 }
 
-/** A colour of the style sheet, for what is drawn on a canvas. */
+/** Returns a colour from the style sheet, for drawing on a canvas. */
 export const colour = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue("--" + name).trim();

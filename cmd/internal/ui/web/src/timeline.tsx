@@ -1,4 +1,4 @@
-// What happened, and the slider that goes there.
+// The list of events and the time slider.
 import { useMemo, useState } from "preact/hooks";
 import type { Frame, Position } from "./frames";
 import { Panel, Sign, Trouble } from "./parts";
@@ -8,7 +8,7 @@ import { clock, count, day } from "./words";
 
 export function TimelinePanel(p: { frame: Frame; position: Position; living: boolean; go: (to: Position) => void }) {
   const [query, ask] = useState("");
-  // A search is of all time. Without one, the list ends where the page stands.
+  // A search covers all events. Without a search, the list ends at the displayed time.
   const until = query.trim() || p.position.at === undefined ? "" : `&until=${p.frame.now}`;
   const { value, problem } = useAnswer<Found>(`events?q=${encodeURIComponent(query)}${until}`, p.living && !until ? 1000 : 0);
   const today = day(p.frame.now);

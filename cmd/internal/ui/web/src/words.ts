@@ -1,4 +1,4 @@
-// Numbers as people read them, in the units of the command line.
+// Formats numbers for display, in the same units as the command line.
 
 export function span(seconds: number): string {
   const s = Math.max(0, Math.round(seconds));
@@ -8,7 +8,7 @@ export function span(seconds: number): string {
   return `${Math.floor(s / 86400)} d`;
 }
 
-/** How old something is, roughly: it changes seldom, and so does the page. */
+/** Formats an age. It is rounded, so that the page changes less often. */
 export function ago(now: number, then: string | number): string {
   const s = (now - (typeof then === "string" ? Date.parse(then) : then)) / 1000;
   return s < 2 ? "just now" : span(s < 10 ? s : s < 60 ? s - (s % 5) : s - (s % 60)) + " ago";

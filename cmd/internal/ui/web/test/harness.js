@@ -1,4 +1,4 @@
-// Debian's chromium, and the starling command that $STARLING names.
+// The test harness. It uses Debian's chromium and the starling command in $STARLING.
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,26 +14,26 @@ const starling = process.env.STARLING ?? "starling";
 
 export const scratch = mkdtempSync(join(tmpdir(), "starling-page-"));
 
-// No command finds the swarms and keys of whoever runs the tests.
+// Keep commands away from the swarms and keys of the user who runs the tests.
 Object.assign(process.env, { XDG_CONFIG_HOME: join(scratch, "config"), STARLING_HOME: join(scratch, "none") });
 delete process.env.STARLING_PASSPHRASE;
 
-/** Pictures stay if $STARLING_PICTURES names a directory. */
+/** The directory for screenshots. They are kept if $STARLING_PICTURES names it. */
 export const pictures = process.env.STARLING_PICTURES ?? scratch;
 mkdirSync(pictures, { recursive: true });
 
 export const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
 
-/** What is done at the end, the last first. */
+/** Cleanup functions, which run in reverse order. */
 export const atEnd = [() => rmSync(scratch, { recursive: true }), () => browser.close()];
 after(async () => {
   for (const step of atEnd.reverse()) await step();
 });
 
-/** Runs a command to its end, and returns what it has printed. */
+/** Runs a command to completion, and returns its standard output. */
 export const run = async (args, env) => (await promisify(execFile)(starling, args, { env: { ...process.env, ...env } })).stdout;
 
-/** Starts a command that prints the address of a page. ended is its exit code and all that it has printed. */
+/** Starts a command that prints a page's URL. ended resolves to its exit code and its output. */
 export async function serve(args, env) {
   const child = spawn(starling, args, { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
   let said = "";
@@ -55,7 +55,10 @@ export async function serve(args, env) {
 export const wide = { width: 1440, height: 900 };
 export const narrow = { width: 390, height: 844 };
 
-/** Opens a page. page.faults are what it has thrown, what its policy has refused, and whom else it has asked. */
+/**
+ * Opens a page. page.faults collects its exceptions, its Content Security Policy violations and its
+ * requests to other origins.
+ */
 export async function open(url, options) {
   const page = await (await browser.newContext({ viewport: wide, timezoneId: "UTC", ...options })).newPage();
   page.setDefaultTimeout(Number(process.env.STARLING_PATIENCE ?? 120) * 1000);
@@ -78,7 +81,7 @@ export async function accessible(page) {
   assert.deepEqual(violations.map((v) => `${v.impact} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
 }
 
-/** Searches the time line, and goes to the oldest event that is found and is like a pattern. */
+/** Searches the timeline, and jumps to the oldest result that matches a pattern. */
 export async function goTo(page, query, like = /./) {
   const timeline = panel(page, "Time line");
   const answered = page.waitForResponse((r) => r.url().includes("events?q=" + encodeURIComponent(query)));

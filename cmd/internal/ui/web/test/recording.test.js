@@ -1,4 +1,5 @@
-// A simulated day, which $STARLING_DAY names: netsim run netsim/testdata/day.yaml --record FILE
+// Tests the recording of a simulated day in $STARLING_DAY. To create it:
+// netsim run netsim/testdata/day.yaml --record FILE
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The page of a living swarm: that of the demo, which is then left to the test.
+// Tests the page of a live swarm. The demo creates the swarm and leaves it running for the tests.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ test("the demo's page follows its story, also while the operator's node is kille
   const page = await open(demo.url);
   const meanwhile = (seen) => Promise.race([seen, demo.ended.then(({ code, said }) => assert.equal(code, 0, said)).then(() => seen)]);
   await meanwhile(sees(page.getByRole("banner"), /as seen by r\d\d just now/));
-  demo.signal("SIGPIPE"); // as a write to a browser that has left brings it
+  demo.signal("SIGPIPE"); // as after a write to a browser that has disconnected
   await meanwhile(sees(panel(page, "Time line"), /rollout 2 .*taken back/));
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "The demo steers this swarm");
@@ -163,7 +163,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   await accessible(page);
   await page.screenshot({ path: join(pictures, "drawer.png") });
 
-  // Half of the deciding robots go, and the drawer is still open.
+  // Half of the voters go offline while the drawer is open.
   const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
   for (const voter of (await status()).quorum.voters.slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
   await sees(page.locator(".notices"), /deciding robots/);
