@@ -18,7 +18,7 @@ import (
 )
 
 // demoTimeout ends a demo that hangs.
-const demoLimit = 5 * time.Minute
+const demoTimeout = 5 * time.Minute
 
 // Options configure Run.
 type Options struct {
@@ -44,13 +44,13 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 		return problem.Usage(fmt.Sprintf("--robots %d: want 6 to 40, so that there are canaries, two waves and four deciding robots", o.Robots))
 	}
 	if o.Keep = o.Keep || o.Prometheus; o.Prometheus {
-		if err := openToPrometheus(); err != nil {
+		if err := enablePrometheus(); err != nil {
 			return err
 		}
 	}
 	ctx, cancel, release := untilInterrupted(ctx)
 	defer release()
-	ctx, stop := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo did not end within %s", demoLimit))
+	ctx, stop := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("the demo did not end within %s", demoTimeout))
 	defer stop()
 	dir, err := safefile.TempDir("starling-demo-")
 	if err != nil {
@@ -60,14 +60,14 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 	if o.JSON {
 		lines = errOut
 	}
-	d := &demo{o: o, dir: dir, out: lines, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}
+	d := &demo{o: o, dir: dir, out: lines, onWriteError: cancel, began: time.Now(), robots: map[string]*demoRobot{}}
 	defer func() {
 		if o.Keep && err == nil {
 			return
 		}
-		err = errors.Join(err, d.end())
+		err = errors.Join(err, d.cleanUp())
 	}()
-	if err := d.showWhile(ctx, d.play); err != nil {
+	if err := d.runWithPage(ctx, d.play); err != nil {
 		if !errors.Is(ctx.Err(), context.Canceled) { // logs are of no use after an interrupt
 			d.showLogs(errOut)
 		}
@@ -79,7 +79,7 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 		}
 	}
 	if o.Keep {
-		d.sayHowToGoOn()
+		d.printKeepHelp()
 	}
 	if o.JSON {
 		enc := json.NewEncoder(out)
@@ -108,7 +108,7 @@ func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release f
 }
 
 // printKeepHelp explains how to use and stop the swarm that --keep leaves running.
-func (d *demo) sayHowToGoOn() {
+func (d *demo) printKeepHelp() {
 	self := human.ShellQuote(d.self)
 	if strings.Contains(self, "go-build") { // "go run" deletes its binary
 		self = "go run ./cmd/starling"

@@ -19,9 +19,9 @@ type demoFaults struct {
 	operator, robot, leader bool
 	robotName, leaderName   string
 	leaderless              bool      // the killed leader has not been restarted yet
-	missed                  time.Time // when the killed robot was first reported offline
+	offlineAt               time.Time // when the killed robot was first reported offline
 	witness                 string    // the leader at the time the robot was killed
-	robotBack               bool
+	robotRestarted          bool
 	err                     error
 }
 
@@ -42,11 +42,11 @@ func (m *demoFaults) done() []string {
 func (m *demoFaults) inject(ctx context.Context) {
 	s := m.d.newest()
 	if m.leaderless {
-		m.err = m.nextLeader()
+		m.err = m.restartLeader()
 		return
 	}
-	if m.robot && !m.robotBack {
-		m.err = m.robotReturns(ctx)
+	if m.robot && !m.robotRestarted {
+		m.err = m.restartRobot(ctx)
 		return
 	}
 	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.Stage != order.Wave.String() {
@@ -81,7 +81,7 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	}
 	m.operator = true
 	m.d.noteSeeds(s)
-	m.d.say("the operator's node is safe to leave: killed with SIGKILL")
+	m.d.printf("the operator's node is safe to leave: killed with SIGKILL")
 	return m.d.operator.signal(syscall.SIGKILL)
 }
 
@@ -104,7 +104,7 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 		if err := r.signal(syscall.SIGKILL); err != nil {
 			return err
 		}
-		m.d.say("%s was %d %% through its download: killed with SIGKILL", name, a.Progress/10)
+		m.d.printf("%s was %d %% through its download: killed with SIGKILL", name, a.Progress/10)
 		return nil
 	}
 	return nil
@@ -112,11 +112,11 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 
 // robotDowntime is how long the killed robot stays down after it is reported offline. It is long
 // enough to be visible on the web page.
-const demoAbsence = 2 * time.Second
+const robotDowntime = 2 * time.Second
 
 // restartRobot restarts the killed robot robotDowntime after the leader reports it offline.
-func (m *demoFaults) robotReturns(ctx context.Context) error {
-	if m.missed.IsZero() {
+func (m *demoFaults) restartRobot(ctx context.Context) error {
+	if m.offlineAt.IsZero() {
 		leader := m.d.robots[m.witness]
 		c := api.Dial(leader.socket)
 		defer c.Close()
@@ -125,11 +125,11 @@ func (m *demoFaults) robotReturns(ctx context.Context) error {
 			return fmt.Errorf("ask %s about %s: %w", leader.name, m.robotName, err)
 		}
 		if w.State == gossip.Dead.String() {
-			m.missed = time.Now()
+			m.offlineAt = time.Now()
 		}
-	} else if time.Since(m.missed) >= demoAbsence {
-		m.robotBack = true
-		m.d.say("the swarm has missed %s; it is started again, and goes on where it was", m.robotName)
+	} else if time.Since(m.offlineAt) >= robotDowntime {
+		m.robotRestarted = true
+		m.d.printf("the swarm has missed %s; it is started again, and goes on where it was", m.robotName)
 		return m.d.robots[m.robotName].start(m.d.self)
 	}
 	return nil
@@ -142,19 +142,19 @@ func (m *demoFaults) killLeader(s *node.Status) error {
 		return nil
 	}
 	m.leader, m.leaderless, m.leaderName = true, true, r.name
-	m.d.say("%s leads: killed with SIGKILL", r.name)
+	m.d.printf("%s leads: killed with SIGKILL", r.name)
 	return r.signal(syscall.SIGKILL)
 }
 
 // restartLeader restarts the killed leader once a new leader has been elected.
-func (m *demoFaults) nextLeader() error {
+func (m *demoFaults) restartLeader() error {
 	for _, name := range m.d.order {
-		s := m.d.robots[name].now()
+		s := m.d.robots[name].latest()
 		if name == m.leaderName || s == nil || !s.Self.Leader {
 			continue
 		}
 		m.leaderless = false
-		m.d.say("%s leads now; %s is started again", name, m.leaderName)
+		m.d.printf("%s leads now; %s is started again", name, m.leaderName)
 		return m.d.robots[m.leaderName].start(m.d.self)
 	}
 	return nil

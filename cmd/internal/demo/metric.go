@@ -22,26 +22,26 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	if err := d.startRollout(ctx, "1.2.1", "1s", "--watch", "3s,path_error_m"); err != nil {
 		return err
 	}
-	d.say("release 1.2.1 shipped with --watch path_error_m: it is healthy, and drives worse")
+	d.printf("release 1.2.1 shipped with --watch path_error_m: it is healthy, and drives worse")
 	status := func() string {
 		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
 			return s.Rollout.Status
 		}
 		return order.Running.String()
 	}
-	if err := d.until(ctx, "1.2.1 is held", func() bool { d.sayRollout("1.2.1"); return status() != order.Running.String() }); err != nil {
+	if err := d.until(ctx, "1.2.1 is held", func() bool { d.printRollout("1.2.1"); return status() != order.Running.String() }); err != nil {
 		return err
 	}
 	d.held = d.newest().Rollout
 	d.summary.HeldFor = d.held.Text
-	d.say("%s", d.summary.HeldFor)
+	d.printf("%s", d.summary.HeldFor)
 	if _, err := d.run(ctx, "rollback", "--yes", "--reason", "it drives worse"); err != nil {
 		return err
 	}
 	if err := d.until(ctx, "1.2.1 is taken back", func() bool { return status() == order.Reverted.String() && d.count("1.1") == d.o.Robots }); err != nil {
 		return err
 	}
-	d.say("the operator takes 1.2.1 back: all %d robots run 1.1", d.o.Robots)
+	d.printf("the operator takes 1.2.1 back: all %d robots run 1.1", d.o.Robots)
 	return nil
 }
 

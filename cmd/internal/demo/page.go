@@ -14,7 +14,7 @@ import (
 
 // runWithPage runs the scenario while it serves and records the web page. The page reads from the
 // operator's node, and from a robot once that node is killed.
-func (d *demo) showWhile(ctx context.Context, story func(context.Context) error) error {
+func (d *demo) runWithPage(ctx context.Context, story func(context.Context) error) error {
 	if d.o.Headless && d.o.Record == "" {
 		return story(ctx)
 	}
@@ -41,9 +41,9 @@ func (d *demo) showWhile(ctx context.Context, story func(context.Context) error)
 	if !d.o.Headless {
 		door, err := ui.Local(0)
 		if err != nil { // the demo is useful without the page
-			d.say("there is no page: %v", err)
+			d.printf("there is no page: %v", err)
 		} else {
-			d.say("watch it at %s", door.URL())
+			d.printf("watch it at %s", door.URL())
 			g.Go(func() error { return door.Serve(shown, page) })
 		}
 	}

@@ -21,7 +21,7 @@ scrape_configs:
 `
 
 // enablePrometheus makes every node that this process starts serve metrics on a free port.
-func openToPrometheus() error {
+func enablePrometheus() error {
 	return errors.Join(os.Setenv("STARLING_PROMETHEUS_ENABLED", "true"), os.Setenv("STARLING_PROMETHEUS_LISTEN", "127.0.0.1:0"))
 }
 

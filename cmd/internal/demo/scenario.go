@@ -39,7 +39,7 @@ func (d *demo) play(ctx context.Context) error {
 		return fmt.Errorf("find this program: %w", err)
 	}
 	d.summary = Summary{Schema: "starling.demo/v1", Robots: d.o.Robots}
-	for _, act := range []func(context.Context) error{d.found, d.shipGood, d.shipBad, d.shipWorse, d.sumUp} {
+	for _, act := range []func(context.Context) error{d.createSwarm, d.shipGood, d.shipBad, d.shipWorse, d.summarize} {
 		if err := act(ctx); err != nil {
 			return err
 		}
@@ -51,19 +51,19 @@ func (d *demo) play(ctx context.Context) error {
 }
 
 // createSwarm creates the keys and release 1.0, and starts the operator's node and the robots.
-func (d *demo) found(ctx context.Context) error {
+func (d *demo) createSwarm(ctx context.Context) error {
 	// The default ports cannot be used, because all nodes run on one machine.
 	if _, err := d.run(ctx, "init", "orchard", "--dir", d.home(), "--profile", "local", "--listen", "127.0.0.1:0"); err != nil {
 		return err
 	}
-	d.say("swarm made: owner and operator keys, root of trust")
+	d.printf("swarm made: owner and operator keys, root of trust")
 	if err := d.startOperator(ctx); err != nil {
 		return err
 	}
 	if err := d.publish(ctx, "1.0", ""); err != nil {
 		return err
 	}
-	d.say("operator's node runs, release 1.0 is published and seeded")
+	d.printf("operator's node runs, release 1.0 is published and seeded")
 	for _, m := range demoModels {
 		if _, err := d.run(ctx, "invite", "--model", m, "--uses", fmt.Sprint(d.o.Robots), "-o", filepath.Join(d.dir, "invite-"+m)); err != nil {
 			return err
@@ -75,14 +75,14 @@ func (d *demo) found(ctx context.Context) error {
 			return err
 		}
 	}
-	d.say("%d robots of 2 models started, each a process with its own key, ports and directory", d.o.Robots)
+	d.printf("%d robots of 2 models started, each a process with its own key, ports and directory", d.o.Robots)
 	began := time.Now()
 	err := d.until(ctx, "all robots run 1.0", func() bool { return d.count("1.0") == d.o.Robots })
 	if err != nil {
 		return err
 	}
 	voters := d.voters()
-	d.say("the swarm has started: %s decide; all %d robots run 1.0", strings.Join(voters, " "), d.o.Robots)
+	d.printf("the swarm has started: %s decide; all %d robots run 1.0", strings.Join(voters, " "), d.o.Robots)
 	d.summary.Voters, d.summary.JoinSeconds = voters, time.Since(began).Seconds()
 	return nil
 }
@@ -139,7 +139,7 @@ func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waiting until %s: %w", what, context.Cause(ctx))
-		case <-d.anyRobot().news:
+		case <-d.anyRobot().changed:
 		case <-tick.C:
 		}
 	}
@@ -163,7 +163,7 @@ func (d *demo) count(version string) int {
 // newest returns the newest status of any robot, or nil if there is none yet.
 func (d *demo) newest() *node.Status {
 	if r := d.newestRobot(); r != nil {
-		return r.now()
+		return r.latest()
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (d *demo) newestRobot() *demoRobot {
 	var best *demoRobot
 	var told *node.Status
 	for _, r := range d.robots {
-		s := r.now()
+		s := r.latest()
 		if s == nil || s.Order == nil {
 			continue
 		}
@@ -220,10 +220,10 @@ func (d *demo) shipGood(ctx context.Context) error {
 	if err := d.startRollout(ctx, "1.1", "1s"); err != nil {
 		return err
 	}
-	d.say("release 1.1 signed and shipped: a canary, then waves of 50 %% and 100 %%")
+	d.printf("release 1.1 signed and shipped: a canary, then waves of 50 %% and 100 %%")
 	m := &demoFaults{d: d}
 	err := d.until(ctx, "1.1 is done and all robots run it", func() bool {
-		d.sayRollout("1.1")
+		d.printRollout("1.1")
 		if m.err == nil {
 			m.inject(ctx)
 		}
@@ -239,12 +239,12 @@ func (d *demo) shipGood(ctx context.Context) error {
 	}
 	d.summary.ShipSeconds = time.Since(began).Seconds()
 	d.summary.Killed = m.done()
-	d.say("1.1 runs on %d of %d robots", d.count("1.1"), d.o.Robots)
+	d.printf("1.1 runs on %d of %d robots", d.count("1.1"), d.o.Robots)
 	return nil
 }
 
 // printRollout prints the progress of a rollout if it has changed.
-func (d *demo) sayRollout(version string) {
+func (d *demo) printRollout(version string) {
 	s := d.newest()
 	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != version {
 		return
@@ -281,7 +281,7 @@ func (d *demo) sayRollout(version string) {
 		return
 	}
 	d.progressAt = time.Now()
-	d.say("%s", line)
+	d.printf("%s", line)
 }
 
 // shipBad ships 1.2, whose payload fails its probe two seconds after it started.
@@ -289,7 +289,7 @@ func (d *demo) shipBad(ctx context.Context) error {
 	if err := d.startOperator(ctx); err != nil {
 		return err
 	}
-	d.say("the operator is back")
+	d.printf("the operator is back")
 	const fault = "sleep 2\necho 'navigation lost its heartbeat' > \"$STARLING_DATA/health\"\n"
 	if err := d.publish(ctx, "1.2", fault); err != nil {
 		return err
@@ -298,21 +298,21 @@ func (d *demo) shipBad(ctx context.Context) error {
 	if err := d.startRollout(ctx, "1.2", "10s"); err != nil {
 		return err
 	}
-	d.say("release 1.2 shipped: it starts well and fails two seconds later")
+	d.printf("release 1.2 shipped: it starts well and fails two seconds later")
 	err := d.until(ctx, "1.2 is taken back", func() bool {
-		d.sayRollout("1.2")
+		d.printRollout("1.2")
 		s := d.newest()
 		return s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Final && d.count("1.1") == d.o.Robots
 	})
 	if err != nil {
 		return err
 	}
-	d.summary.RevertSeconds, d.takenBack = time.Since(began).Seconds(), d.newest()
+	d.summary.RevertSeconds, d.rolledBack = time.Since(began).Seconds(), d.newest()
 	text, err := d.run(ctx, "rollout", "explain", "--addr", "unix:"+d.newestRobot().socket)
 	if err != nil {
 		return err
 	}
 	d.summary.Explain = strings.TrimSpace(strings.SplitN(text, "\n", 2)[0])
-	d.say("%s", d.summary.Explain)
+	d.printf("%s", d.summary.Explain)
 	return nil
 }

@@ -66,10 +66,10 @@ type records struct {
 }
 
 // summarize fetches every robot's records, checks the outcome against them and prints the summary.
-func (d *demo) sumUp(ctx context.Context) error {
+func (d *demo) summarize(ctx context.Context) error {
 	all := map[string]records{}
 	for _, name := range d.order {
-		rec, err := d.ask(ctx, d.robots[name])
+		rec, err := d.fetchRecords(ctx, d.robots[name])
 		if err != nil {
 			return fmt.Errorf("ask %s for its records: %w", name, err)
 		}
@@ -82,7 +82,7 @@ func (d *demo) sumUp(ctx context.Context) error {
 	return nil
 }
 
-func (d *demo) ask(ctx context.Context, r *demoRobot) (records, error) {
+func (d *demo) fetchRecords(ctx context.Context, r *demoRobot) (records, error) {
 	c := api.Dial(r.socket)
 	defer c.Close()
 	s, err := c.Status(ctx)
@@ -150,7 +150,7 @@ func (d *demo) check(all map[string]records) {
 	fact := func(held bool, what, seen string, args ...any) {
 		d.summary.Facts = append(d.summary.Facts, demoFact{what, held, fmt.Sprintf(seen, args...)})
 	}
-	s := d.takenBack
+	s := d.rolledBack
 	digests, took := map[string]int{}, 0
 	for _, name := range d.order {
 		digests[d.summary.Running[name]]++
@@ -199,7 +199,7 @@ func stageOf(s *node.Status) string {
 
 // canaries returns the robots that were allowed to switch to 1.2.
 func (d *demo) canaries() []string {
-	s := d.takenBack
+	s := d.rolledBack
 	if s.Rollout == nil {
 		return nil
 	}

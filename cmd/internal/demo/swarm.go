@@ -35,17 +35,17 @@ type demo struct {
 	out   io.Writer
 	began time.Time
 	// onWriteError is called when a write to out fails. It may be nil.
-	unread func()
+	onWriteError func()
 
 	operator *process
 	robots   map[string]*demoRobot
 	order    []string // robot names, in the order of their start
 
 	printing   sync.Mutex // serializes output and guards lastLine
-	lastSaid   string
+	lastLine   string
 	progressAt time.Time // when progress was last printed
 	summary    Summary
-	takenBack  *node.Status      // the status after 1.2 was rolled back
+	rolledBack *node.Status      // the status after 1.2 was rolled back
 	held       *node.RolloutView // the rollout of 1.2.1 when it was held
 }
 
@@ -54,12 +54,12 @@ type demoRobot struct {
 	name, model string
 	*process
 
-	mu     sync.Mutex
-	status *node.Status
-	news   chan struct{} // signals a new status; has capacity 1 and is shared by all robots
+	mu      sync.Mutex
+	status  *node.Status
+	changed chan struct{} // signals a new status; has capacity 1 and is shared by all robots
 }
 
-func (r *demoRobot) now() *node.Status {
+func (r *demoRobot) latest() *node.Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.status
@@ -67,7 +67,7 @@ func (r *demoRobot) now() *node.Status {
 
 // app returns the state of the robot's component, or zero before the first status.
 func (r *demoRobot) app() node.ComponentView {
-	s := r.now()
+	s := r.latest()
 	if s == nil || len(s.Here) == 0 {
 		return node.ComponentView{}
 	}
@@ -77,16 +77,16 @@ func (r *demoRobot) app() node.ComponentView {
 func (d *demo) home() string { return filepath.Join(d.dir, "home") }
 
 // printf prints a line with the elapsed time, unless it repeats the previous line.
-func (d *demo) say(format string, args ...any) {
+func (d *demo) printf(format string, args ...any) {
 	d.printing.Lock()
 	defer d.printing.Unlock()
 	text := fmt.Sprintf(format, args...)
-	if text == d.lastSaid {
+	if text == d.lastLine {
 		return
 	}
-	d.lastSaid = text
-	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), plain.Message(text)); err != nil && d.unread != nil {
-		d.unread()
+	d.lastLine = text
+	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), plain.Message(text)); err != nil && d.onWriteError != nil {
+		d.onWriteError()
 	}
 }
 
@@ -166,11 +166,11 @@ func (d *demo) startOperator(ctx context.Context) error {
 	if err := d.operator.start(d.self); err != nil {
 		return err
 	}
-	return d.answers(ctx, d.operator)
+	return d.awaitJoined(ctx, d.operator)
 }
 
 // awaitJoined waits until the node of a process reports that it has joined the swarm.
-func (d *demo) answers(ctx context.Context, p *process) error {
+func (d *demo) awaitJoined(ctx context.Context, p *process) error {
 	c := api.Dial(p.socket)
 	defer c.Close()
 	for {
@@ -220,7 +220,7 @@ func (d *demo) startRobotWith(ctx context.Context, name, model, text string, new
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
-	r := &demoRobot{name: name, model: model, news: news, process: &process{
+	r := &demoRobot{name: name, model: model, changed: news, process: &process{
 		args: []string{"agent", "--config", file}, log: filepath.Join(dir, "log"), socket: filepath.Join(dir, "state", "api.sock"),
 	}}
 	d.robots[name] = r
@@ -244,7 +244,7 @@ func (r *demoRobot) follow(ctx context.Context) {
 			r.status = s
 			r.mu.Unlock()
 			select {
-			case r.news <- struct{}{}:
+			case r.changed <- struct{}{}:
 			default:
 			}
 		}
@@ -257,7 +257,7 @@ func (r *demoRobot) follow(ctx context.Context) {
 }
 
 // cleanUp stops all nodes and the robots' programs, and removes the directory.
-func (d *demo) end() error {
+func (d *demo) cleanUp() error {
 	errs := []error{d.operator.signal(syscall.SIGTERM)}
 	for _, name := range d.order {
 		if err := d.robots[name].cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -267,11 +267,11 @@ func (d *demo) end() error {
 	for _, name := range d.order {
 		errs = append(errs, d.robots[name].signal(syscall.SIGTERM))
 	}
-	return errors.Join(append(errs, endPrograms(d.dir), removeAll(d.dir))...)
+	return errors.Join(append(errs, stopPrograms(d.dir), removeAll(d.dir))...)
 }
 
 // stopPrograms stops the robots' programs, which keep running after their agents exit.
-func endPrograms(dir string) error {
+func stopPrograms(dir string) error {
 	roots, err := filepath.Glob(filepath.Join(dir, "*", "state", "slots"))
 	if err != nil {
 		return err
@@ -351,7 +351,7 @@ func Stop(dir string, out io.Writer) error {
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
-	if err := errors.Join(endPrograms(dir), removeAll(dir)); err != nil {
+	if err := errors.Join(stopPrograms(dir), removeAll(dir)); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "ended %d processes and removed %s\n", len(p.Pids), dir)

@@ -85,32 +85,32 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 			return errors.Join(problem.New(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err), os.RemoveAll(dir))
 		}
 	}
-	t := &trial{o: o, bad: bad, demo: &demo{o: Options{Robots: o.Robots}, dir: dir, out: out, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}}
-	err = t.story(ctx, path)
+	t := &trial{o: o, impaired: bad, demo: &demo{o: Options{Robots: o.Robots}, dir: dir, out: out, onWriteError: cancel, began: time.Now(), robots: map[string]*demoRobot{}}}
+	err = t.runScenario(ctx, path)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		if len(t.order) == 0 {
 			t.showLogs(errOut)
 		}
-		t.lastWords(errOut)
+		t.printLogTails(errOut)
 	}
-	return errors.Join(err, t.end())
+	return errors.Join(err, t.cleanUp())
 }
 
 // A trial is a temporary swarm that runs the user's program.
 type trial struct {
 	*demo
-	o   *TryOptions
-	bad bool
+	o        *TryOptions
+	impaired bool
 }
 
-func (t *trial) story(ctx context.Context, path string) error {
+func (t *trial) runScenario(ctx context.Context, path string) error {
 	var err error
 	if t.self, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Watch+10*time.Minute, errors.New("it took too long"))
 	defer cancel()
-	for _, act := range []func(context.Context, string) error{t.found, t.update} {
+	for _, act := range []func(context.Context, string) error{t.createSwarm, t.update} {
 		if err := act(ctx, path); err != nil {
 			return err
 		}
@@ -119,9 +119,9 @@ func (t *trial) story(ctx context.Context, path string) error {
 }
 
 // createSwarm creates a swarm that runs the unchanged program.
-func (t *trial) found(ctx context.Context, path string) error {
+func (t *trial) createSwarm(ctx context.Context, path string) error {
 	init := []string{"init", "try", "--dir", t.home(), "--profile", "local", "--listen", "127.0.0.1:0"}
-	if t.bad {
+	if t.impaired {
 		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", badlink.Here(1), "--advertise", badlink.There(1)}
 	}
 	if _, err := t.run(ctx, init...); err != nil {
@@ -143,7 +143,7 @@ func (t *trial) found(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	t.say("robots start, each with its own copy of %s: %s", path, strings.Join(t.order, " "))
+	t.printf("robots start, each with its own copy of %s: %s", path, strings.Join(t.order, " "))
 	if err := t.until(ctx, "all robots have joined", func() bool { return t.joined() == t.o.Robots }); err != nil {
 		return err
 	}
@@ -152,14 +152,14 @@ func (t *trial) found(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	return t.runs(ctx, "1")
+	return t.awaitVersion(ctx, "1")
 }
 
 // config returns a robot's configuration. member is the robot's number in the impaired network.
 func (t *trial) config(name string, member int) string {
 	listen := `{gossip: "127.0.0.1:0", bulk: "127.0.0.1:0", control: "127.0.0.1:0"}`
 	profile := "profile: local\n"
-	if t.bad {
+	if t.impaired {
 		at := badlink.Here(member)
 		listen = fmt.Sprintf("{gossip: %q, bulk: %q, control: %q}", at+":7946", at+":7947", at+":7948")
 		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.There(member))
@@ -205,22 +205,22 @@ func (t *trial) update(ctx context.Context, path string) error {
 	if err := t.ship(ctx, changed, "2"); err != nil {
 		return err
 	}
-	t.say("an update goes out: the same program once more")
+	t.printf("an update goes out: the same program once more")
 	if _, err := t.run(ctx, "rollout", "start", "2", "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--batch", "50%",
 		"--watch", "1s", "--robot-hours", "1s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", t.o.Watch.String(),
 		"--healthy-deadline", (t.o.Watch + time.Minute).String(), "--silence-deadline", "3m", "--install-deadline", "5m", "--prefetch", "next"); err != nil {
 		return err
 	}
-	if err := t.runs(ctx, "2"); err != nil {
+	if err := t.awaitVersion(ctx, "2"); err != nil {
 		return err
 	}
-	t.say("good: %s ran it before and after an update", strings.Join(t.order, " "))
+	t.printf("good: %s ran it before and after an update", strings.Join(t.order, " "))
 	return nil
 }
 
 func (t *trial) joined() (n int) {
 	for _, r := range t.robots {
-		if s := r.now(); s != nil && s.Joined {
+		if s := r.latest(); s != nil && s.Joined {
 			n++
 		}
 	}
@@ -229,7 +229,7 @@ func (t *trial) joined() (n int) {
 
 // awaitVersion waits until all robots have committed a version. It fails if a program exits or a
 // robot rolls the version back.
-func (t *trial) runs(ctx context.Context, version string) error {
+func (t *trial) awaitVersion(ctx context.Context, version string) error {
 	ended := ""
 	err := t.until(ctx, "all robots run release "+version, func() bool {
 		for _, name := range t.order {
@@ -240,7 +240,7 @@ func (t *trial) runs(ctx context.Context, version string) error {
 				ended = name + " did not keep it: " + a.Reason
 			}
 		}
-		t.sayPhases(version)
+		t.printPhases(version)
 		return ended != "" || t.count(version) == t.o.Robots
 	})
 	if err != nil {
@@ -253,7 +253,7 @@ func (t *trial) runs(ctx context.Context, version string) error {
 }
 
 // printPhases prints each robot's phase for a version if any has changed.
-func (t *trial) sayPhases(version string) {
+func (t *trial) printPhases(version string) {
 	var words []string
 	for _, name := range t.order {
 		a := t.robots[name].app()
@@ -262,12 +262,12 @@ func (t *trial) sayPhases(version string) {
 		}
 	}
 	if len(words) > 0 {
-		t.say("release %s: %s", version, strings.Join(words, ", "))
+		t.printf("release %s: %s", version, strings.Join(words, ", "))
 	}
 }
 
 // printLogTails prints the tail of each program's log, because the logs are deleted with the swarm.
-func (t *trial) lastWords(w io.Writer) {
+func (t *trial) printLogTails(w io.Writer) {
 	for _, name := range t.order {
 		data, err := os.ReadFile(filepath.Join(t.dir, name, "state", "slots", "app", "log"))
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {

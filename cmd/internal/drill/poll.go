@@ -10,7 +10,7 @@ import (
 )
 
 // pollInterval is the time between two queries in Poll.
-const drillLook = 250 * time.Millisecond
+const pollInterval = 250 * time.Millisecond
 
 // Poll queries the node until so returns true or the time late has passed. A zero time means no
 // limit.
@@ -27,7 +27,7 @@ func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Sta
 		select {
 		case <-ctx.Done():
 			return false, ctx.Err()
-		case <-time.After(drillLook):
+		case <-time.After(pollInterval):
 		}
 	}
 	return false, nil

@@ -50,7 +50,7 @@ func (d *Record) Result() string {
 	return text
 }
 
-func drillSigned(file []byte) []byte { return append([]byte(Schema+"\x00"), file...) }
+func signedBytes(file []byte) []byte { return append([]byte(Schema+"\x00"), file...) }
 
 // Save signs and writes the record, and returns its path. It never replaces another record.
 func (d *Record) Save(h swarmdir.Dir, key ed25519.PrivateKey) (string, error) {
@@ -61,7 +61,7 @@ func (d *Record) Save(h swarmdir.Dir, key ed25519.PrivateKey) (string, error) {
 	}
 	data = append(data, '\n')
 	path := h.Path("drills", fmt.Sprintf("%s-%s-%.4s.json", d.Time.Format(TimeLayout), d.Drill, manifest.Sum(data)))
-	if err := errors.Join(os.MkdirAll(h.Path("drills"), 0o700), safefile.Write(path+".sig", ed25519.Sign(key, drillSigned(data)), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(h.Path("drills"), 0o700), safefile.Write(path+".sig", ed25519.Sign(key, signedBytes(data)), 0o644)); err != nil {
 		return "", err
 	}
 	return path, safefile.Write(path, data, 0o644)
@@ -97,7 +97,7 @@ func Load(h swarmdir.Dir) (*List, error) {
 		var d Record
 		data, err := os.ReadFile(path)
 		sig, unsigned := os.ReadFile(path + ".sig")
-		if errors.Join(err, unsigned, json.Unmarshal(data, &d)) != nil || !ed25519.Verify(key[:], drillSigned(data), sig) {
+		if errors.Join(err, unsigned, json.Unmarshal(data, &d)) != nil || !ed25519.Verify(key[:], signedBytes(data), sig) {
 			out.Unsigned = append(out.Unsigned, path)
 		} else {
 			out.Drills = append(out.Drills, d)

@@ -157,7 +157,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 }
 
 // observe records and prints an observation. The drill passes if all observations are good.
-func (r *drillRun) saw(good bool, format string, args ...any) {
+func (r *drillRun) observe(good bool, format string, args ...any) {
 	text := r.record.Add(good, format, args...)
 	if !r.c.JSON {
 		r.c.Print("%s", plain.Lines(text))
@@ -189,7 +189,7 @@ func (r *drillRun) simulate(ctx context.Context) error {
 		return problem.New(api.Failed, "netsim run "+r.scenario, "the simulator has not run: %v", err)
 	}
 	r.record.Rule = "the scenario ends as it expects, and every promise holds"
-	r.saw(err == nil, "netsim run %s\n%s", r.scenario, strings.TrimSpace(said.String()))
+	r.observe(err == nil, "netsim run %s\n%s", r.scenario, strings.TrimSpace(said.String()))
 	return nil
 }
 
@@ -210,7 +210,7 @@ func drillList(c *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.Result(out, func() { sayDrills(c, out) }); err != nil || len(out.Unsigned) == 0 {
+			if err := c.Result(out, func() { printDrills(c, out) }); err != nil || len(out.Unsigned) == 0 {
 				return err
 			}
 			return problem.Outcome{Code: api.BadSignature}
@@ -218,7 +218,7 @@ func drillList(c *cli.Env) *cobra.Command {
 	}
 }
 
-func sayDrills(c *cli.Env, all *drill.List) {
+func printDrills(c *cli.Env, all *drill.List) {
 	rows := [][]string{{"WHEN", "DRILL", "RESULT"}}
 	for _, d := range all.Drills {
 		rows = append(rows, []string{d.Time.Local().Format(time.DateTime), d.Drill, d.Result()})

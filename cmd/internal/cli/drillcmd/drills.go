@@ -72,16 +72,16 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	for _, n := range all.Nodes {
 		if n.Role == member.Robot.String() && !n.Revoked && n.State == gossip.Alive.String() {
 			if on++; !slices.Contains(out.Told, string(n.ID)) {
-				r.saw(false, "%s has not answered: starling node show %[1]s", n.ID)
+				r.observe(false, "%s has not answered: starling node show %[1]s", n.ID)
 			} else if !slices.Contains(out.Apart, string(n.ID)) {
-				r.saw(true, "%s has heard it, BUT ONLY BY ITS NODE; there: systemctl status starling-freeze, and is its UDP port open?", n.ID)
+				r.observe(true, "%s has heard it, BUT ONLY BY ITS NODE; there: systemctl status starling-freeze, and is its UDP port open?", n.ID)
 			}
 		}
 	}
-	r.saw(on > 0 && took <= r.limit, "%d robots are on; within %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
+	r.observe(on > 0 && took <= r.limit, "%d robots are on; within %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
 	t.Counter, t.Halted = t.Counter+1, false
 	if _, err = r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode()); err != nil {
-		r.saw(false, "updates are still frozen; see starling status: %s", problem.Of(err).Reason)
+		r.observe(false, "updates are still frozen; see starling status: %s", problem.Of(err).Reason)
 	}
 	return nil
 }
@@ -108,14 +108,14 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.saw(led, "another leads %s after %s was missed: %s", since(began), q.Leader, now.Text); !led {
+	if r.observe(led, "another leads %s after %s was missed: %s", since(began), q.Leader, now.Text); !led {
 		return nil
 	}
 	var out keycmd.RenewResult
-	if err := r.inner(ctx, keycmd.NewRenew, &out); err != nil {
+	if err := r.runCommand(ctx, keycmd.NewRenew, &out); err != nil {
 		return err
 	}
-	r.saw(out.Published && since(began) <= r.limit, "the swarm has decided after %s: %s", since(began), out.Text)
+	r.observe(out.Published && since(began) <= r.limit, "the swarm has decided after %s: %s", since(began), out.Text)
 	return nil
 }
 
@@ -125,23 +125,23 @@ func (r *drillRun) loseOperator(context.Context) error {
 	}
 	b, err := r.c.Keys().OpenBackup(r.arg, r.secret)
 	if err != nil {
-		r.saw(false, "the backup does not open: %s", problem.Of(err).Reason)
+		r.observe(false, "the backup does not open: %s", problem.Of(err).Reason)
 		return nil
 	}
 	s := r.v.Status
-	r.saw(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup of %s opens, and is of this swarm", cli.FormatDay(time.Unix(b.Made, 0)))
+	r.observe(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup of %s opens, and is of this swarm", cli.FormatDay(time.Unix(b.Made, 0)))
 	operator, _, err := trust.PublicOf(b.Operator)
-	r.saw(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "its operator's key counts")
+	r.observe(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "its operator's key counts")
 	spare := r.v.Roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
-	r.saw(spare != nil && spare.ID != s.Self.ID, "its spare node is a member, and not this laptop")
+	r.observe(spare != nil && spare.ID != s.Self.ID, "its spare node is a member, and not this laptop")
 	if len(b.Owner) == 0 {
 		r.c.Note("the owner's key is not in it: see that you find its own copy")
 	}
-	r.saw(s.Quorum.OK, "%s", s.Quorum.Text)
+	r.observe(s.Quorum.OK, "%s", s.Quorum.Text)
 	for _, seed := range s.Seeds {
 		rel, open := seed.Release, r.v.Swarm().OpenRollout(seed.Release.Component)
 		if rel.Digest == r.v.Swarm().Active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
-			r.saw(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
+			r.observe(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
 		}
 	}
 	return nil
@@ -149,7 +149,7 @@ func (r *drillRun) loseOperator(context.Context) error {
 
 // runCommand runs another command and decodes its JSON output into answer. The command does not
 // prompt, because the user has already confirmed the drill.
-func (r *drillRun) inner(ctx context.Context, command func(*cli.Env) *cobra.Command, answer any, args ...string) error {
+func (r *drillRun) runCommand(ctx context.Context, command func(*cli.Env) *cobra.Command, answer any, args ...string) error {
 	var out bytes.Buffer
 	c := *r.c
 	c.Out, c.JSON, c.Quiet, c.Yes = &out, true, true, true
@@ -203,8 +203,8 @@ func (r *drillRun) revert(ctx context.Context) error {
 		return now.Final && back()
 	})
 	if err == nil {
-		r.saw(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
-		r.saw(now.Status == order.Reverted.String(), "the swarm has taken it back: %s", now.Text)
+		r.observe(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
+		r.observe(now.Status == order.Reverted.String(), "the swarm has taken it back: %s", now.Text)
 	}
 	if !now.Final { // the robot must not install the failing release once it is back at work
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
@@ -231,6 +231,6 @@ func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 		}
 	}
 	out := &node.RolloutView{}
-	return out, r.inner(ctx, shipcmd.NewShip, out, image, "--version", "drill-"+r.record.Time.Format(drill.TimeLayout), "--component", r.component,
+	return out, r.runCommand(ctx, shipcmd.NewShip, out, image, "--version", "drill-"+r.record.Time.Format(drill.TimeLayout), "--component", r.component,
 		"--only", r.arg, "--bench", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
 }

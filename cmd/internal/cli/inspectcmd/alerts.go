@@ -31,12 +31,12 @@ log, and by the command and the webhook under alerts: in its configuration.`
 		if len(args) > 0 {
 			return cli.UnknownCommand(cmd, args[0])
 		}
-		return cli.Query(cmd.Context(), c, (*api.Client).Alerts, func(a *api.Alerts) { sayAlerts(c, a) })
+		return cli.Query(cmd.Context(), c, (*api.Client).Alerts, func(a *api.Alerts) { printAlerts(c, a) })
 	}
 	return cmd
 }
 
-func sayAlerts(c *cli.Env, a *api.Alerts) {
+func printAlerts(c *cli.Env, a *api.Alerts) {
 	if a.Watches == "nothing" {
 		c.Print("this node raises no alerts")
 		c.Hint("ask the operator's node or a base; a robot watches itself if it has alerts.command or alerts.webhook; alerts.disable switches rules off")
@@ -75,7 +75,7 @@ func sayAlerts(c *cli.Env, a *api.Alerts) {
 		rows = append(rows, []string{"", "an older Starling, which tells no battery, disk or threshold: " + firstNames(a.Older)})
 	}
 	for _, w := range a.Ways {
-		rows = append(rows, []string{w.Way, wayWords(w)})
+		rows = append(rows, []string{w.Way, describeChannel(w)})
 	}
 	c.Print("")
 	c.Table(rows)
@@ -100,13 +100,13 @@ Each is tried once; the exit code is 1 if one fails.`,
 					failed = problem.Outcome{Code: api.Failed}
 				}
 				return t, err
-			}, func(t *api.AlertTest) { sayAlertTest(c, t) })
+			}, func(t *api.AlertTest) { printAlertTest(c, t) })
 			return cmp.Or(err, failed)
 		},
 	}
 }
 
-func sayAlertTest(c *cli.Env, t *api.AlertTest) {
+func printAlertTest(c *cli.Env, t *api.AlertTest) {
 	var rows [][]string
 	next := ""
 	for _, w := range t.Ways {
@@ -150,7 +150,7 @@ type RulesResult struct {
 }
 
 // describeChannel returns the delivery statistics of an alert channel as text.
-func wayWords(w api.AlertWay) string {
+func describeChannel(w api.AlertWay) string {
 	text := fmt.Sprintf("%d sent", w.Sent)
 	if w.To != "" {
 		text += " to " + w.To

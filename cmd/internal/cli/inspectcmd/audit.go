@@ -155,7 +155,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 func auditCollector(v *operator.Operator) audited.Collector {
 	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
 	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
-		ctx, cancel := context.WithTimeout(ctx, auditPageTime)
+		ctx, cancel := context.WithTimeout(ctx, auditPageTimeout)
 		defer cancel()
 		p, err := v.Client.Audit(ctx, q)
 		if err != nil {
@@ -178,7 +178,7 @@ func auditCollector(v *operator.Operator) audited.Collector {
 
 // auditPageTimeout bounds the request for one page. It exceeds the node's own timeout for a member
 // on the slowest links.
-const auditPageTime = 2 * time.Minute
+const auditPageTimeout = 2 * time.Minute
 
 func verifyAudit(c *cli.Env, file, root string) error {
 	pin, err := c.TrustRoot(root)

@@ -23,9 +23,9 @@ const (
 	// These are the initial, minimum and maximum page size in bytes. The size doubles after a
 	// response that took less than a second, and drops to a quarter after a failure. Each page must
 	// cross the link within the timeout of one call.
-	firstPage, leastPage, mostPage = 16 << 10, 2 << 10, 48 << 10
+	firstPage, minPage, maxPage = 16 << 10, 2 << 10, 48 << 10
 	// retryDelay is the minimum delay before a failed request is retried.
-	lostPause = time.Second
+	retryDelay = time.Second
 )
 
 // NewLogs returns "starling logs".
@@ -83,7 +83,7 @@ func (r *logReader) run(ctx context.Context, follow bool) error {
 		defer cancel()
 	}
 	r.q.PageBytes = firstPage
-	all, err := r.last(first, follow)
+	all, err := r.tail(first, follow)
 	if err != nil {
 		return err
 	}
@@ -103,28 +103,28 @@ func (r *logReader) run(ctx context.Context, follow bool) error {
 }
 
 // fetchPage fetches the next page and adjusts the page size.
-func (r *logReader) ask(ctx context.Context) (*node.Logs, error) {
+func (r *logReader) fetchPage(ctx context.Context) (*node.Logs, error) {
 	asked := time.Now()
 	page, err := r.client.Logs(ctx, &r.q)
 	if err != nil {
-		r.q.PageBytes = max(r.q.PageBytes/4, leastPage)
+		r.q.PageBytes = max(r.q.PageBytes/4, minPage)
 		return nil, err
 	}
 	if r.q.Cursors = page.Cursors(); time.Since(asked) < time.Second {
-		r.q.PageBytes = min(2*r.q.PageBytes, mostPage)
+		r.q.PageBytes = min(2*r.q.PageBytes, maxPage)
 	}
 	return page, nil
 }
 
 // tail fetches the last lines, in as many pages as needed. Lines that are written meanwhile are
 // kept only if follow is set.
-func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
+func (r *logReader) tail(ctx context.Context, follow bool) (*node.Logs, error) {
 	var all *node.Logs
 	have := map[string][]node.LogLine{}
 	for wanted := true; wanted; {
-		small := r.q.PageBytes == leastPage
-		page, err := r.ask(ctx)
-		if problem.HasCode(err, api.Partly) && !small && (all != nil || r.isThere(ctx)) {
+		small := r.q.PageBytes == minPage
+		page, err := r.fetchPage(ctx)
+		if problem.HasCode(err, api.Partly) && !small && (all != nil || r.isOnline(ctx)) {
 			continue // the link may be too slow for this page size
 		}
 		if err != nil {
@@ -133,9 +133,9 @@ func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
 		all, wanted = page, false
 		for i := range all.Logs {
 			l := &all.Logs[i]
-			wanted = wanted || l.More && len(l.Lines) > 0 && printed(have[l.Name])+printed(l.Lines) < r.q.Lines
+			wanted = wanted || l.More && len(l.Lines) > 0 && countLines(have[l.Name])+countLines(l.Lines) < r.q.Lines
 			l.Lines = append(have[l.Name], l.Lines...)
-			for extra := printed(l.Lines) - r.q.Lines; !follow && extra > 0; l.Lines = l.Lines[:len(l.Lines)-1] {
+			for extra := countLines(l.Lines) - r.q.Lines; !follow && extra > 0; l.Lines = l.Lines[:len(l.Lines)-1] {
 				if l.Cursor = ""; !l.Lines[len(l.Lines)-1].Gap {
 					extra--
 				}
@@ -150,7 +150,7 @@ func (r *logReader) last(ctx context.Context, follow bool) (*node.Logs, error) {
 }
 
 // countLines counts the lines that are not gap markers.
-func printed(lines []node.LogLine) (n int) {
+func countLines(lines []node.LogLine) (n int) {
 	for _, l := range lines {
 		if !l.Gap {
 			n++
@@ -160,11 +160,13 @@ func printed(lines []node.LogLine) (n int) {
 }
 
 // isOnline reports whether the machine whose logs are requested is online.
-func (r *logReader) isThere(ctx context.Context) bool { return isHeard(ctx, r.client, r.q.Node) }
+func (r *logReader) isOnline(ctx context.Context) bool {
+	return isMemberOnline(ctx, r.client, r.q.Node)
+}
 
 // isMemberOnline reports whether a member is online according to gossip. It returns false if the
 // request to the agent fails.
-func isHeard(ctx context.Context, cl *api.Client, name string) bool {
+func isMemberOnline(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
 		return string(m.ID) == name && !m.Revoked && cli.IsOnline(&m)
@@ -181,7 +183,7 @@ func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 			return nil
 		case <-time.After(pause):
 		}
-		page, err := r.ask(ctx)
+		page, err := r.fetchPage(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -189,7 +191,7 @@ func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 			if !lost {
 				r.c.Note("-- %s; asking again", api.ProblemOf(err).Reason)
 			}
-			lost, pause = true, max(idle, lostPause)
+			lost, pause = true, max(idle, retryDelay)
 			continue
 		case err != nil:
 			return err

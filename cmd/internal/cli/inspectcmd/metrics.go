@@ -36,15 +36,15 @@ highest value; a dot is an hour without values.`,
   starling metrics --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*node.MetricsView, error) {
-				return askMetrics(ctx, cl, args)
-			}, func(v *node.MetricsView) { sayMetrics(c, v) })
+				return fetchMetrics(ctx, cl, args)
+			}, func(v *node.MetricsView) { printMetrics(c, v) })
 		},
 	}
 }
 
 // fetchMetrics fetches the metrics that match names. If the first name is a member, it queries that
 // member instead of this machine.
-func askMetrics(ctx context.Context, cl *api.Client, names []string) (*node.MetricsView, error) {
+func fetchMetrics(ctx context.Context, cl *api.Client, names []string) (*node.MetricsView, error) {
 	var id member.ID
 	var members []string
 	if len(names) > 0 {
@@ -82,12 +82,12 @@ func askMetrics(ctx context.Context, cl *api.Client, names []string) (*node.Metr
 	return v, nil
 }
 
-func sayMetrics(c *cli.Env, v *node.MetricsView) {
+func printMetrics(c *cli.Env, v *node.MetricsView) {
 	rows := [][]string{{"METRIC", "NOW", "AGE", "MIN", "MEDIAN", "MAX", "LAST DAY"}}
 	for _, m := range v.Metrics {
-		row := []string{m.Name, metricWords(m.Name, m.Value), cli.FormatAge(m.AgeSeconds), "-", "-", "-", "-"}
+		row := []string{m.Name, formatMetric(m.Name, m.Value), cli.FormatAge(m.AgeSeconds), "-", "-", "-", "-"}
 		if d := m.Day; d != nil {
-			row = append(row[:3], metricWords(m.Name, float64(d.Min)), metricWords(m.Name, float64(d.Median)), metricWords(m.Name, float64(d.Max)), sparkline(d))
+			row = append(row[:3], formatMetric(m.Name, float64(d.Min)), formatMetric(m.Name, float64(d.Median)), formatMetric(m.Name, float64(d.Max)), sparkline(d))
 		}
 		rows = append(rows, row)
 	}
@@ -111,7 +111,7 @@ func sayMetrics(c *cli.Env, v *node.MetricsView) {
 
 // formatMetric formats a value with four significant digits, or as an integer from 1000 upwards. It
 // formats a size if the name ends in "_bytes".
-func metricWords(name string, x float64) string {
+func formatMetric(name string, x float64) string {
 	switch size := math.Abs(x); {
 	case strings.HasSuffix(name, "_bytes") && x >= 0 && x < 1<<62:
 		return human.FormatBytes(int64(x))

@@ -29,7 +29,7 @@ import (
 
 // defaultWait is how long to retry a robot that has stopped responding. It is long enough for a
 // reboot.
-const defaultSilence = 3 * time.Minute
+const defaultWait = 3 * time.Minute
 
 // NewPreserve returns "starling preserve".
 func NewPreserve(c *cli.Env) *cobra.Command {
@@ -108,7 +108,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	}
 	p.file = cmp.Or(p.file, p.name+time.Now().UTC().Format("-20060102-150405.zip"))
 	if _, err := os.Lstat(p.file); err == nil {
-		return p.taken()
+		return p.existsError()
 	}
 	defer func() {
 		for _, f := range p.scratch {
@@ -127,7 +127,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	tellPreserved(p.c, p.file, checked, "")
+	printPreserved(p.c, p.file, checked, "")
 	p.c.Hint("keep a copy elsewhere; to read it: unzip -p %s SUMMARY.txt", human.ShellQuote(p.file))
 	if len(checked.Missing) == 0 {
 		return nil
@@ -138,7 +138,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	return problem.Outcome{Code: api.Partly}
 }
 
-func (p *preservation) taken() error {
+func (p *preservation) existsError() error {
 	return problem.New(api.Refused, "name a new file with -o", "%s is there already, and is never written over", p.file)
 }
 
@@ -156,7 +156,7 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 	if m := p.v.Roster.ByID(member.ID(p.name)); m == nil {
 		all.Missing = []string{"everything from " + p.name + " itself: it is revoked, and cannot be asked"}
 	} else {
-		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isHeard(ctx, p.v.Client, p.name))
+		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isMemberOnline(ctx, p.v.Client, p.name))
 		var disk *fs.PathError
 		if err != nil && (here || file == nil || ctx.Err() != nil || problem.HasCode(err, api.Unreachable) || errors.As(err, &disk)) {
 			return all, err
@@ -189,7 +189,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, nil, err
 	}
-	bar, told, wait := p.c.StartProgress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultSilence)
+	bar, told, wait := p.c.StartProgress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultWait)
 	defer bar.Done()
 	f := &preserved.Fetch{Ask: p.v.Client.Evidence, Progress: func(done, total int64) {
 		told = false
@@ -241,7 +241,7 @@ func (p *preservation) write(all preserved.Collection) (*preserved.Checked, erro
 		}
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return nil, p.taken()
+		return nil, p.existsError()
 	}
 	return checked, errors.Join(err, durable.SyncDir(filepath.Dir(p.file)))
 }
@@ -273,12 +273,12 @@ func checkPreserved(c *cli.Env, file, root string) error {
 	if pin == nil {
 		trusted += ", which you must know to be the swarm's"
 	}
-	tellPreserved(c, file, checked, trusted)
+	printPreserved(c, file, checked, trusted)
 	return nil
 }
 
 // printPreserved prints what an archive contains and what is missing from it.
-func tellPreserved(c *cli.Env, file string, p *preserved.Checked, trusted string) {
+func printPreserved(c *cli.Env, file string, p *preserved.Checked, trusted string) {
 	if c.JSON {
 		c.PrintJSON(PreserveResult{"starling.preserved/v1", file, *p})
 		return

@@ -42,7 +42,7 @@ then who is there, who decides, what runs, and what is being rolled out.`,
 				return err
 			}
 			s.Warnings = append(s.Warnings, keyWarnings(cmd.Context(), c, &operator.Operator{Client: cl, Status: s})...)
-			return c.Result(s, func() { sayStatus(c, s) })
+			return c.Result(s, func() { printStatus(c, s) })
 		},
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print one line for each change, until interrupted or --timeout")
@@ -72,7 +72,7 @@ func watchStatus(ctx context.Context, c *cli.Env, all func(func(*node.Status, er
 	return ctx.Err()
 }
 
-func sayStatus(c *cli.Env, s *node.Status) {
+func printStatus(c *cli.Env, s *node.Status) {
 	for _, w := range s.Warnings {
 		c.Print("%s %s", c.Color(cli.Yellow, "!"), w.Text)
 		if w.Next != "" {
@@ -81,11 +81,11 @@ func sayStatus(c *cli.Env, s *node.Status) {
 	}
 	if !s.Joined {
 		c.Print("%s", s.Text)
-		c.Table(hereRows(s))
+		c.Table(localRows(s))
 		return
 	}
 	m := s.Members
-	rows := [][]string{{"swarm", fmt.Sprintf("%s   %d robots of %d members: %s", s.Swarm, m.Robots, m.Total, memberWords(m))}}
+	rows := [][]string{{"swarm", fmt.Sprintf("%s   %d robots of %d members: %s", s.Swarm, m.Robots, m.Total, describeMembers(m))}}
 	quorum := "quorum OK"
 	if !s.Quorum.OK {
 		quorum = "not enough yet"
@@ -127,20 +127,20 @@ func sayStatus(c *cli.Env, s *node.Status) {
 	for i := range s.Beside {
 		rows = append(rows, []string{"beside it", s.Beside[i].Text}, []string{"", cli.FormatCounts(s.Beside[i].Counts)})
 	}
-	rows = append(rows, hereRows(s)...)
+	rows = append(rows, localRows(s)...)
 	rows = append(rows, seedRows(s)...)
 	rows = append(rows, transferRows(&s.Transfer)...)
 	rows = append(rows, congestionRows(s.Transfer.CongestionControl)...)
 	if s.Prometheus != "" {
 		rows = append(rows, []string{"prometheus", s.Prometheus})
 	}
-	rows = append(rows, []string{"view of", seenWords(s)})
+	rows = append(rows, []string{"view of", describeViewpoint(s)})
 	c.Table(rows)
 }
 
 // localRows returns the rows about this robot's own components, whether or not it has joined a
 // swarm.
-func hereRows(s *node.Status) [][]string {
+func localRows(s *node.Status) [][]string {
 	var rows [][]string
 	for _, here := range s.Here {
 		text := fmt.Sprintf("%s runs %s, phase %s", here.Name, here.Running, here.Phase)
@@ -194,7 +194,7 @@ func seedRows(s *node.Status) [][]string {
 	return rows
 }
 
-func memberWords(m node.MemberCounts) string {
+func describeMembers(m node.MemberCounts) string {
 	words := []string{fmt.Sprintf("%d alive", m.Alive)}
 	for _, w := range []struct {
 		n    int
@@ -207,7 +207,7 @@ func memberWords(m node.MemberCounts) string {
 	return strings.Join(words, ", ")
 }
 
-func seenWords(s *node.Status) string {
+func describeViewpoint(s *node.Status) string {
 	text := string(s.Self.ID)
 	if s.Self.Address != "" {
 		text += " at " + s.Self.Address

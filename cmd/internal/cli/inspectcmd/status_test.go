@@ -26,7 +26,7 @@ func TestWhatStatusSaysOfTheLevel(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var out bytes.Buffer
-			sayStatus(&cli.Env{Out: &out}, &node.Status{Joined: true, Swarm: "orchard-3", FeatureLevel: tt.level})
+			printStatus(&cli.Env{Out: &out}, &node.Status{Joined: true, Swarm: "orchard-3", FeatureLevel: tt.level})
 			require.Contains(t, out.String(), "orchard-3")
 			require.Equal(t, tt.line, bytes.Contains(out.Bytes(), []byte(line)), out.String())
 		})
@@ -44,7 +44,7 @@ func TestWhatStatusSaysOfTheRobotItself(t *testing.T) {
 			"app does not run, though 1.0.0 may: by hand\n": {Name: "app", Running: runs, Phase: "committed", Reason: "by hand", Stopped: "by hand"},
 		} {
 			var out bytes.Buffer
-			sayStatus(&cli.Env{Out: &out}, &node.Status{Joined: joined, Text: "is starting", Here: []node.ComponentView{here}})
+			printStatus(&cli.Env{Out: &out}, &node.Status{Joined: joined, Text: "is starting", Here: []node.ComponentView{here}})
 			require.Contains(t, out.String(), want)
 		}
 	}
@@ -55,7 +55,7 @@ func TestStatusShoutsOnlyWhenVotersAreMissing(t *testing.T) {
 	few := node.Quorum{Need: 3, Text: "0 of 4 deciding robots", Voters: make([]node.Voter, 4)}
 	for word, w := range map[string][]node.Warning{"not enough yet": nil, "TOO FEW ARE ON": {{Code: "no_quorum"}}} {
 		var out bytes.Buffer
-		sayStatus(&cli.Env{Out: &out}, &node.Status{Joined: true, Quorum: few, Warnings: w})
+		printStatus(&cli.Env{Out: &out}, &node.Status{Joined: true, Quorum: few, Warnings: w})
 		require.Contains(t, out.String(), word+": 0 of 4 deciding robots")
 	}
 }

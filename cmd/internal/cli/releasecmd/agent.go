@@ -28,7 +28,7 @@ import (
 // Stage converts compose files and Starling packages into temporary directories that can be built.
 // done removes them.
 func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done func(), err error) {
-	noteSlips(c, args, o)
+	warnPackageMismatch(c, args, o)
 	if o.Component != manifest.AgentComponent || len(args) == 0 {
 		if len(args) > 1 {
 			return func() {}, problem.New(api.Usage, "one for each kind of robot: --variant NAME=PATH,LABEL=VALUE; for packages of Starling: --component agent", "want one PATH")
@@ -129,7 +129,7 @@ var packageName = regexp.MustCompile(`^starling_([^_]+)_[a-z0-9]+\.deb$`)
 
 // warnPackageMismatch warns if the file name of a Starling package contradicts --component or
 // --version.
-func noteSlips(c *cli.Env, paths []string, o *BuildFlags) {
+func warnPackageMismatch(c *cli.Env, paths []string, o *BuildFlags) {
 	for _, path := range paths {
 		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {
 		case m == nil:

@@ -45,9 +45,9 @@ type BuildFlags struct {
 	plain, follow                             bool
 	requires                                  *Requirements
 
-	saidBefore *string              // the revision of the release that is being rebuilt, or nil
-	staged     stagedProjects       // see stageComposed
-	agents     []bundle.VariantSpec // the variants of a release of Starling itself; see stageAgents
+	previousSource *string              // the revision of the release that is being rebuilt, or nil
+	staged         stagedProjects       // see stageComposed
+	agents         []bundle.VariantSpec // the variants of a release of Starling itself; see stageAgents
 }
 
 // imageFlags defines the flags that determine the content of the images.
@@ -109,7 +109,7 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 				return err
 			}
 			return c.Result(viewBuilt(o.Out, rel, warnings), func() {
-				sayRelease(c, rel, nil)
+				printRelease(c, rel, nil)
 				c.Hint("starling release sign %s", human.ShellQuote(o.Out))
 			})
 		},
@@ -143,7 +143,7 @@ func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*mani
 				return err
 			}
 		}
-		gathered, err := o.gather(ctx, spec)
+		gathered, err := o.addBuildInfo(ctx, spec)
 		if err != nil {
 			return err
 		}
@@ -193,7 +193,7 @@ func (o *BuildFlags) Spec(args []string) (*bundle.Spec, error) {
 	if !manifest.ValidName(o.Component) {
 		return nil, problem.Usage(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", o.Component))
 	}
-	if err := o.formNeeds(); err != nil {
+	if err := o.checkNeedsSyntax(); err != nil {
 		return nil, err
 	}
 	spec := &bundle.Spec{
@@ -230,12 +230,12 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 	}
 	for i := range out {
 		out[i].Run, out[i].Requires = run, o.requires.all()
-		composeOf(&out[i])
+		detectCompose(&out[i])
 		home := out[i].Path
 		if out[i].Driver == manifest.ComposeDriver {
 			home, out[i].Path = filepath.Dir(home), cmp.Or(o.staged[composeSourceOf(&out[i])].dir, home)
 		}
-		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(home))); err != nil {
+		if err := loadSettings(&out[i], cmp.Or(o.settings, settingsIn(home))); err != nil {
 			return nil, err
 		}
 	}
@@ -361,7 +361,7 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 	again := *o
 	again.Counter, again.Out = before.Counter, o.Out+".again"
 	if o.source == "" { // the repository may have new commits although the content is unchanged
-		again.saidBefore = sourceIn(o.Out, before)
+		again.previousSource = sourceIn(o.Out, before)
 	}
 	defer os.Remove(again.Out)
 	rel, _, err := build(ctx, c, args, &again)

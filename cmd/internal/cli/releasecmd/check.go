@@ -123,7 +123,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) err
 		return err
 	}
 	if err := c.Result(out, func() {
-		sayFindings(c, out.Findings)
+		printFindings(c, out.Findings)
 		if out.Good {
 			c.Print("good to build: %d names, %s", names, human.FormatBytes(bytes))
 			if len(args) == 1 {
@@ -155,7 +155,7 @@ func (o *BuildFlags) dryRun(ctx context.Context, variants []bundle.VariantSpec, 
 		Component: manifest.DefaultComponent, Version: "1", Counter: 1,
 		Variants: variants, FollowLinks: o.follow, Examined: trees,
 	}
-	if _, err := o.gather(ctx, &spec); err != nil { // its warnings concern flags of the build
+	if _, err := o.addBuildInfo(ctx, &spec); err != nil { // its warnings concern flags of the build
 		return err
 	}
 	return bundle.Check(ctx, spec)
@@ -173,10 +173,10 @@ func (v *CheckResult) add(f findingView) {
 }
 
 // printFindings prints the findings, followed by a separate list of requirements for robots.
-func sayFindings(c *cli.Env, all []findingView) {
+func printFindings(c *cli.Env, all []findingView) {
 	for _, f := range all {
 		if !f.Need {
-			sayFinding(c, &f)
+			printFinding(c, &f)
 		}
 	}
 	var image string
@@ -194,7 +194,7 @@ func sayFindings(c *cli.Env, all []findingView) {
 }
 
 // printFinding prints a finding with its paths and its advice.
-func sayFinding(c *cli.Env, f *findingView) {
+func printFinding(c *cli.Env, f *findingView) {
 	colour := map[string]string{"refused": cli.Red, "fails": cli.Red, "note": cli.Yellow}[f.Weight]
 	weight := c.Color(colour, f.Weight) + plain.Safe(strings.Repeat(" ", len("refused")-len(f.Weight)))
 	switch {
@@ -223,7 +223,7 @@ func CheckDirectories(ctx context.Context, s *bundle.Spec) error {
 	dirs := *s
 	dirs.Variants = nil
 	for _, v := range s.Variants {
-		if err := startable(v); err != nil {
+		if err := checkExecutable(v); err != nil {
 			return err
 		}
 		if !bundle.IsArchive(v.Path) {
@@ -238,7 +238,7 @@ func CheckDirectories(ctx context.Context, s *bundle.Spec) error {
 }
 
 // checkExecutable rejects a directory whose program exists but is not executable.
-func startable(v bundle.VariantSpec) error {
+func checkExecutable(v bundle.VariantSpec) error {
 	run := "run"
 	if len(v.Run) > 0 {
 		run = v.Run[0]

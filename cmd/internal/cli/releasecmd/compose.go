@@ -106,7 +106,7 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 
 // detectCompose selects the compose driver if v.Path is named like a compose file. If the driver is
 // compose and v.Path is a directory, it sets v.Path to the compose file in that directory.
-func composeOf(v *bundle.VariantSpec) {
+func detectCompose(v *bundle.VariantSpec) {
 	if v.Driver == bundle.DefaultDriver && compose.Is(v.Path) {
 		v.Driver = manifest.ComposeDriver
 	}

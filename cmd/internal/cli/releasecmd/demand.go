@@ -84,7 +84,7 @@ func (d *Demand) Check(component string, b *buildView) error {
 	case d.revision && b.Revision == "":
 		lack("build it in its git repository, or name the revision with --source", "it does not say its revision")
 	case d.revision && b.Dirty:
-		lack("commit or ignore what git status lists, and build it again", "it was built from a tree with changes that no commit has (%s)", b.revisionWords())
+		lack("commit or ignore what git status lists, and build it again", "it was built from a tree with changes that no commit has (%s)", b.revisionText())
 	}
 	if len(d.builders) > 0 && !slices.Contains(d.builders, b.Builder) {
 		lack("build it with a key that is named (--builder-key), or name this one too", "its builder is %s", b.Builder)

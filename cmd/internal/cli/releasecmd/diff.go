@@ -53,8 +53,8 @@ each dependency that the lock files pin. Nothing is changed.`,
 			if err != nil {
 				return err
 			}
-			out.Build = changeOf(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
-			return c.Result(out, func() { sayDiff(c, out); PrintBuild(c, out.Build, len(out.Build.Pins)) })
+			out.Build = compareBuilds(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
+			return c.Result(out, func() { printDiff(c, out); PrintBuild(c, out.Build, len(out.Build.Pins)) })
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
@@ -255,7 +255,7 @@ func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifes
 	return x
 }
 
-func sayDiff(c *cli.Env, d *DiffResult) {
+func printDiff(c *cli.Env, d *DiffResult) {
 	for _, v := range d.Variants {
 		c.Print("%s → %s, variant %s: an image of %s, of which a robot has %s", d.From, d.To, v.Variant, human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
 		switch {

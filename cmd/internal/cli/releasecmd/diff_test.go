@@ -65,7 +65,7 @@ func TestDiffOfTwoFiles(t *testing.T) {
 
 	var out bytes.Buffer
 	c := &cli.Env{Out: &out}
-	sayDiff(c, d)
+	printDiff(c, d)
 	require.Regexp(t, `^1\.4\.2 → 1\.5\.0, variant all: an image of 1\.9 MiB, of which a robot has \d+\.\d KiB
   1\.\d MiB is new: 1\.\d MiB as chunks
   with a pack 2\d\d\.\d KiB, 1\d\.\d % of the image
@@ -79,6 +79,6 @@ $`, out.String())
 	require.NoError(t, err)
 	require.Zero(t, same.Variants[0].Fetch)
 	out.Reset()
-	sayDiff(c, same)
+	printDiff(c, same)
 	require.Contains(t, out.String(), "nothing is fetched")
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // checkNeedsSyntax rejects malformed --needs values without contacting the agent.
-func (o *BuildFlags) formNeeds() error {
+func (o *BuildFlags) checkNeedsSyntax() error {
 	for _, text := range o.Needs {
 		if strings.HasSuffix(text, ".star") {
 			continue

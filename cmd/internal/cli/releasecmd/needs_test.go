@@ -36,7 +36,7 @@ func TestNeedsAreLookedUp(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			o := BuildFlags{Component: "nav", Needs: tt.needs}
-			err := o.formNeeds()
+			err := o.checkNeedsSyntax()
 			var needs []manifest.Need
 			if err == nil {
 				needs, err = o.lookUpNeeds(find)

@@ -21,7 +21,7 @@ import (
 )
 
 // provenanceTimeout bounds the requests for a release's build information.
-const builtTime = 10 * time.Second
+const provenanceTimeout = 10 * time.Second
 
 // A buildView is the verified build information of a release.
 type buildView struct {
@@ -81,7 +81,7 @@ func buildIn(file *bundle.Bundle) *buildView {
 // FetchBuild returns what a release of the swarm states about its build, as far as this machine can
 // verify it.
 func FetchBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release) *buildView {
-	ctx, cancel := context.WithTimeout(ctx, builtTime)
+	ctx, cancel := context.WithTimeout(ctx, provenanceTimeout)
 	defer cancel()
 	b := &buildView{Version: rel.Version}
 	if data, err := v.Client.Document(ctx, join.ProvenanceDocument, rel.Provenance.String()); err != nil {
@@ -133,7 +133,7 @@ type BuildChange struct {
 
 // compareBuilds compares two builds. before may be nil. Dependencies are compared only if both
 // builds have lock files.
-func changeOf(before, now *buildView) *BuildChange {
+func compareBuilds(before, now *buildView) *BuildChange {
 	out := &BuildChange{Now: now, Before: before, Pins: []locks.Change{}}
 	if before != nil && len(before.Locks) > 0 && len(now.Locks) > 0 {
 		out.Pins = locks.Compare(before.Locks, now.Locks)
@@ -159,7 +159,7 @@ func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *man
 		return nil, err
 	}
 	if !from.IsZero() {
-		within, cancel := context.WithTimeout(ctx, builtTime)
+		within, cancel := context.WithTimeout(ctx, provenanceTimeout)
 		defer cancel()
 		if old, _, err := v.FetchRelease(within, from); err != nil {
 			before = &buildView{Version: from.Version, Locks: []locks.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not here"}
@@ -167,10 +167,10 @@ func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *man
 			before = FetchBuild(ctx, c, v, old)
 		}
 	}
-	return changeOf(before, now), nil
+	return compareBuilds(before, now), nil
 }
 
-func (b *buildView) revisionWords() string {
+func (b *buildView) revisionText() string {
 	text := b.Revision
 	if commit := strings.TrimSuffix(text, dirtyMark); len(commit) >= 40 && strings.Trim(commit, "0123456789abcdef") == "" {
 		text = commit[:12] + text[len(commit):]
@@ -181,7 +181,7 @@ func (b *buildView) revisionWords() string {
 	return cmp.Or(text, "not said")
 }
 
-func (b *buildView) builderWords() string {
+func (b *buildView) builderText() string {
 	if b.Unverified != "" {
 		return "not known"
 	}
@@ -197,12 +197,12 @@ func PrintBuild(c *cli.Env, x *BuildChange, most int) {
 		return
 	}
 	now, before := x.Now, cmp.Or(x.Before, x.Now)
-	revision, builder := now.revisionWords(), now.builderWords()
-	if was := before.revisionWords(); before.Revision != now.Revision {
+	revision, builder := now.revisionText(), now.builderText()
+	if was := before.revisionText(); before.Revision != now.Revision {
 		revision = was + " → " + revision
 	}
 	if before.Builder != now.Builder {
-		builder = before.builderWords() + " → " + builder
+		builder = before.builderText() + " → " + builder
 	}
 	c.Print("build: revision %s, builder %s", revision, builder)
 	warn := func(format string, args ...any) {
@@ -230,10 +230,10 @@ func PrintBuild(c *cli.Env, x *BuildChange, most int) {
 	if len(now.Locks) == 0 && now.Unread == "" && len(before.Locks) > 0 {
 		warn("%s names no lock files, and %s did", now.Version, before.Version)
 	}
-	sayPins(c, x, most)
+	printDependencies(c, x, most)
 }
 
-func sayPins(c *cli.Env, x *BuildChange, most int) {
+func printDependencies(c *cli.Env, x *BuildChange, most int) {
 	var files []string
 	for _, f := range x.Now.Locks {
 		if n := len(f.Unpinned); n > 0 {

@@ -201,12 +201,12 @@ func releaseLs(c *cli.Env) *cobra.Command {
   starling release ls --dir ./orchard`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Query(cmd.Context(), c, (*api.Client).Releases, func(all *node.Releases) { sayReleases(c, all) })
+			return cli.Query(cmd.Context(), c, (*api.Client).Releases, func(all *node.Releases) { printReleases(c, all) })
 		},
 	}
 }
 
-func sayReleases(c *cli.Env, all *node.Releases) {
+func printReleases(c *cli.Env, all *node.Releases) {
 	if len(all.Releases) == 0 {
 		c.Print("the owner has signed no release yet")
 		c.Hint("starling release build PATH --version V -o FILE.star")
@@ -216,7 +216,7 @@ func sayReleases(c *cli.Env, all *node.Releases) {
 	for i := range all.Releases {
 		r := &all.Releases[i]
 		rows = append(rows, []string{
-			r.Component + "/" + r.Version, fmt.Sprint(r.Counter), r.Digest.Short(), cli.OrDash(standsWords(r)),
+			r.Component + "/" + r.Version, fmt.Sprint(r.Counter), r.Digest.Short(), cli.OrDash(releaseStatus(r)),
 			cli.OrDash(strings.Join(r.Variants, " ")), cli.OrDash(strings.Join(r.Held, " ")), r.Notes,
 		})
 	}
@@ -231,7 +231,7 @@ func sayReleases(c *cli.Env, all *node.Releases) {
 	c.Print("trust metadata %d.%d, good until %s; %s", all.Trust.Root, all.Trust.Targets, all.Trust.Expires.Local().Format("2006-01-02"), word)
 }
 
-func standsWords(r *node.ReleaseView) string {
+func releaseStatus(r *node.ReleaseView) string {
 	var out []string
 	for _, w := range []struct {
 		is   bool

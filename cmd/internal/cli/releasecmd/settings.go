@@ -29,7 +29,7 @@ func settingsIn(dir string) string {
 }
 
 // loadSettings reads a settings file into a variant. It does nothing if file is empty.
-func giveSettings(v *bundle.VariantSpec, file string) error {
+func loadSettings(v *bundle.VariantSpec, file string) error {
 	if file == "" {
 		return nil
 	}
@@ -41,7 +41,7 @@ func giveSettings(v *bundle.VariantSpec, file string) error {
 	if err != nil {
 		return problem.New(api.Usage, "correct the file", "%s", strings.ReplaceAll(err.Error(), config.ErrConfig.Error()+": ", ""))
 	}
-	if err = suit(&s, v.Driver); err == nil {
+	if err = checkDriverSupport(&s, v.Driver); err == nil {
 		v.Settings, err = s.Encode()
 	}
 	if err == nil && s.Measure != nil {
@@ -95,7 +95,7 @@ func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
 }
 
 // checkDriverSupport rejects settings that the driver would ignore.
-func suit(s *manifest.Settings, driver string) error {
+func checkDriverSupport(s *manifest.Settings, driver string) error {
 	switch {
 	case s.Beside && driver != manifest.ContainerDriver:
 		return errors.New("beside is for --driver container: everything else stops before its successor starts")

@@ -83,7 +83,7 @@ func viewBuilt(file string, r *manifest.Release, warnings []string) *ReleaseResu
 }
 
 // printRelease prints a release. t resolves the versions of its dependencies, and may be nil.
-func sayRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
+func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Print("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
 	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
 	for _, v := range r.Variants {
@@ -158,7 +158,7 @@ func releaseShow(c *cli.Env) *cobra.Command {
 			out.Root, out.Build = v.Trust.Root().String(), FetchBuild(cmd.Context(), c, v, rel)
 			for i := range all.Releases {
 				if all.Releases[i].Digest == l.Ref.Digest {
-					out.Stands = standsWords(&all.Releases[i])
+					out.Stands = releaseStatus(&all.Releases[i])
 				}
 			}
 			if settings {
@@ -167,8 +167,8 @@ func releaseShow(c *cli.Env) *cobra.Command {
 				})
 			}
 			return c.Result(out, func() {
-				sayRelease(c, rel, v.Trust)
-				PrintBuild(c, changeOf(nil, out.Build), 0)
+				printRelease(c, rel, v.Trust)
+				PrintBuild(c, compareBuilds(nil, out.Build), 0)
 				c.Print("in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
 			})
 		},
@@ -203,9 +203,9 @@ func showFile(c *cli.Env, path string, settings bool) error {
 		})
 	}
 	return c.Result(out, func() {
-		sayRelease(c, rel, nil)
+		printRelease(c, rel, nil)
 		c.Print("built by %s with %s %s", key.Short(), out.Build.Tool, out.Build.Revision)
-		PrintBuild(c, changeOf(nil, out.Build), 0)
+		PrintBuild(c, compareBuilds(nil, out.Build), 0)
 		if out.Packs > 0 {
 			c.Print("packs that lead to it: %d", out.Packs)
 		}
@@ -249,7 +249,7 @@ it says which root the file names: compare it with what you know.`,
 			if err != nil {
 				return err
 			}
-			return verified(c, args[0], b, pin, &d)
+			return reportVerified(c, args[0], b, pin, &d)
 		},
 	}
 	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits; starling init and starling status print it")
@@ -259,7 +259,7 @@ it says which root the file names: compare it with what you know.`,
 
 // reportVerified checks the signatures and demands of a bundle whose content has been verified, and
 // prints the result.
-func verified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
+func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()
 	out := viewBuilt(path, rel, nil)
@@ -297,7 +297,7 @@ func verified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d
 		c.Print("%s: every byte is what the release promises", path)
 		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
 		c.Print("built by %s", key)
-		PrintBuild(c, changeOf(nil, out.Build), 0)
+		PrintBuild(c, compareBuilds(nil, out.Build), 0)
 		c.Print("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
 			c.Print("packs that lead to it: %d, of which the operator has signed %d; robots use no others", n, out.Packs)

@@ -29,13 +29,13 @@ var programDrivers = []string{bundle.DefaultDriver, manifest.ContainerDriver, ma
 
 // addBuildInfo adds the revision and the pinned dependencies to spec. Problems with lock files that
 // --lock names are errors. Problems with detected information are warnings.
-func (o *BuildFlags) gather(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
+func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
 	var paths []string
 	for _, v := range spec.Variants {
 		paths = append(paths, o.origin(v.Path))
 	}
-	if o.saidBefore != nil {
-		spec.Source = *o.saidBefore
+	if o.previousSource != nil {
+		spec.Source = *o.previousSource
 	} else if spec.Source, err = revisionOf(ctx, paths, o.source); err != nil && o.source == "" {
 		warnings = append(warnings, fmt.Sprintf("the release does not say its revision: %v; to name it: --source REVISION", err))
 	}
@@ -77,11 +77,11 @@ func (o *BuildFlags) origin(path string) string {
 	if file, _, tagged := strings.Cut(path, ":"); tagged && safefile.Missing(path) {
 		path = file
 	}
-	return truePath(path)
+	return resolvePath(path)
 }
 
 // resolvePath makes path absolute and resolves its symbolic links, as far as possible.
-func truePath(path string) string {
+func resolvePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
@@ -113,16 +113,16 @@ func under(dir, path string) bool {
 // and its parents up to the project root. The project root is the root of the repository, or else
 // the working directory.
 func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.File, err error) {
-	here, seen := truePath("."), map[string]bool{}
+	here, seen := resolvePath("."), map[string]bool{}
 	for _, name := range o.locks {
 		if filepath.Base(name) == "go.sum" { // go.mod lists the versions that are actually built
 			name = filepath.Join(filepath.Dir(name), "go.mod")
 		}
-		path := filepath.Join(truePath(filepath.Dir(name)), filepath.Base(name))
+		path := filepath.Join(resolvePath(filepath.Dir(name)), filepath.Base(name))
 		if seen[path] {
 			continue
 		}
-		f := locks.Read(path, nameFrom(cmp.Or(repositoryOf(path), here), path))
+		f := locks.Read(path, relativeName(cmp.Or(repositoryOf(path), here), path))
 		if f.Fault != "" {
 			return nil, problem.New(api.Usage, "correct it, or leave it out; --lock none alone leaves all out", "--lock %s: %s", name, f.Fault)
 		}
@@ -140,7 +140,7 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.F
 		}
 		for dir := path; !seen[dir]; dir = filepath.Dir(dir) {
 			for _, file := range locks.In(dir) {
-				out = append(out, locks.Read(file, nameFrom(top, file)))
+				out = append(out, locks.Read(file, relativeName(top, file)))
 			}
 			if seen[dir] = true; dir == top {
 				break
@@ -152,7 +152,7 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.F
 
 // relativeName returns a file's path relative to the project root, which is the same on every
 // machine.
-func nameFrom(top, path string) string {
+func relativeName(top, path string) string {
 	if rel, err := filepath.Rel(top, path); err == nil && filepath.IsLocal(rel) {
 		return rel
 	}

@@ -34,7 +34,7 @@ its last two seconds. It has no logs and no keys.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			w, _, err := watcher(cmd.Context(), c, forecast)
+			w, _, err := newWatcher(cmd.Context(), c, forecast)
 			if err != nil {
 				return err
 			}

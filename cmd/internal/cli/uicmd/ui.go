@@ -27,7 +27,7 @@ import (
 
 const (
 	// phoneAccessTime is how long the URL for a phone stays valid.
-	phoneTime = time.Hour
+	phoneAccessTime = time.Hour
 	// LiveHistoryBytes and playedHistoryBytes limit the compressed frames that the page's slider
 	// can reach, for a live swarm and for a recording.
 	LiveHistoryBytes, playedHistoryBytes = 32 << 20, 1 << 30
@@ -105,7 +105,7 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 
 // newWatcher returns a watcher of this swarm and its current status. It fails if the node is
 // unreachable. forecast is the path of a forecast file, or empty.
-func watcher(ctx context.Context, c *cli.Env, forecast string) (*sight.Watcher, *node.Status, error) {
+func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*sight.Watcher, *node.Status, error) {
 	expected, err := readForecast(forecast)
 	if err != nil {
 		return nil, nil, err
@@ -137,7 +137,7 @@ func readForecast(path string) (*sight.Forecast, error) {
 }
 
 func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Status, error) {
-	w, status, err := watcher(ctx, c, o.forecast)
+	w, status, err := newWatcher(ctx, c, o.forecast)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -191,7 +191,7 @@ func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Stat
 	}
 	doc, doors, code := PageResult{Schema: "starling.page/v1", URL: local.URL(), ReadOnly: page.Hands == nil}, []*ui.Door{local}, ""
 	if o.phone {
-		phone, err := phoneDoor(status, o)
+		phone, err := listenForPhone(status, o)
 		if err == nil {
 			code, err = ui.Code(phone.URL(), c.Color(cli.Red, "") != "")
 		}
@@ -210,12 +210,12 @@ func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Stat
 	if c.JSON {
 		c.PrintJSONLine(doc)
 	} else {
-		sayPage(c, doc, code)
+		printPage(c, doc, code)
 	}
 	return g.Wait()
 }
 
-func sayPage(c *cli.Env, doc PageResult, code string) {
+func printPage(c *cli.Env, doc PageResult, code string) {
 	c.Print("open %s", doc.URL)
 	if doc.PhoneURL != "" {
 		c.Print("\n%son a phone in this network, until %s: %s", plain.Safe(code), doc.PhoneUntil.Local().Format("15:04"), doc.PhoneURL)
@@ -230,7 +230,7 @@ func sayPage(c *cli.Env, doc PageResult, code string) {
 
 // listenForPhone listens on the address in --phone-at, or else on the address at which robots reach
 // this machine.
-func phoneDoor(status *node.Status, o uiOptions) (*ui.Door, error) {
+func listenForPhone(status *node.Status, o uiOptions) (*ui.Door, error) {
 	const next = "starling ui --phone-at ADDRESS, with one that ip -brief address shows"
 	at, err := netip.ParseAddr(o.phoneAt)
 	if o.phoneAt == "" && status != nil {
@@ -242,7 +242,7 @@ func phoneDoor(status *node.Status, o uiOptions) (*ui.Door, error) {
 	case err != nil || at.IsUnspecified() || at.Zone() != "":
 		return nil, problem.New(api.Usage, next, "--phone-at %q: want one IP address, without a port", o.phoneAt)
 	}
-	d, err := ui.Phone(at.Unmap(), o.act, phoneTime)
+	d, err := ui.Phone(at.Unmap(), o.act, phoneAccessTime)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return nil, problem.New(api.Usage, next, "%s is no address of this machine", at)
 	} else if err != nil {

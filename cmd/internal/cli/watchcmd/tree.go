@@ -29,11 +29,11 @@ import (
 const (
 	// reconnectTimeout is how long the tree waits for an unreachable agent, which may be
 	// restarting.
-	lostFor = time.Minute
+	reconnectTimeout = time.Minute
 	// reconnectInterval is the time between two attempts to reach the agent.
-	lostLook = 500 * time.Millisecond
+	reconnectInterval = 500 * time.Millisecond
 	// finalTreeTimeout bounds the requests for the final tree, which stays on the screen.
-	lastLookTime = 2 * time.Second
+	finalTreeTimeout = 2 * time.Second
 )
 
 // treeView returns a tree view on the command's terminal, or nil if there is no suitable terminal.
@@ -162,7 +162,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 // follow waits until the rollout has ended, and returns it. It tolerates an agent that is
 // unreachable for less than reconnectTimeout.
 func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
-	again := time.NewTicker(lostLook)
+	again := time.NewTicker(reconnectInterval)
 	defer again.Stop()
 	var lost time.Time
 	for {
@@ -177,7 +177,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 			}
 		}
 		// A restarting agent responds before it knows the rollout, so every error is retried.
-		if err == nil || time.Since(lost) > lostFor {
+		if err == nil || time.Since(lost) > reconnectTimeout {
 			return r, err
 		}
 		select {
@@ -191,7 +191,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 // printEnd prints the tree of a rollout that has ended. If the agent is unreachable, it prints only
 // the rollout's summary.
 func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
-	ctx, cancel := context.WithTimeout(ctx, lastLookTime)
+	ctx, cancel := context.WithTimeout(ctx, finalTreeTimeout)
 	defer cancel()
 	var look sight.Look
 	var err error

@@ -159,7 +159,7 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 }
 
 // printf prints a line above the progress bar.
-func (w *Watcher) say(format string, args ...any) {
+func (w *Watcher) printf(format string, args ...any) {
 	w.bar.erase()
 	w.c.Print(format, args...)
 }
@@ -199,7 +199,7 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	if s.Halted {
 		line = "UPDATES FROZEN: " + s.Halt + "; " + line
 	}
-	line += stuck(s, r)
+	line += blockedReason(s, r)
 	if n := r.Counts; n != nil {
 		line += fmt.Sprintf("   %d/%d run it", n.Committed, n.Robots-n.Apart)
 		if n.Failed > 0 {
@@ -215,12 +215,12 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 		return
 	}
 	colour := map[string]string{order.Finished.String(): cli.Green, order.Held.String(): cli.Yellow, order.RollingOff.String(): cli.Red, order.Reverted.String(): cli.Red}[r.Status]
-	w.say("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
+	w.printf("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
 }
 
 // blockedReason returns why a healthy rollout makes no progress, as a suffix for its line. The
 // reason is a missing quorum or leader, or offline robots that must soak.
-func stuck(s *node.Status, r *node.RolloutView) string {
+func blockedReason(s *node.Status, r *node.RolloutView) string {
 	for _, w := range s.Warnings {
 		if !r.Final && (w.Code == "no_quorum" || w.Code == "no_leader" || w.Code == "watch_waits") {
 			return "; " + w.Text
@@ -257,7 +257,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 		if w.c.JSON {
 			w.c.PrintJSONLine(RobotStep{"starling.step/v1", all.Time, r.ID, string(n.ID), text})
 		} else {
-			w.say("%s  #%d   %s %s", at, r.ID, n.ID, text)
+			w.printf("%s  #%d   %s %s", at, r.ID, n.ID, text)
 		}
 	}
 }

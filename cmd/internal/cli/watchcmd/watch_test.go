@@ -14,9 +14,9 @@ import (
 // The watch shows why a rollout is blocked when voters go offline during it.
 func TestAWatchSaysThatVotersAreMissing(t *testing.T) {
 	s := &node.Status{Warnings: []node.Warning{{Code: "disk_full", Text: "the disk was full"}, {Code: "no_quorum", Text: "nothing new can start: switch on 1 of r01, r02"}}}
-	require.Equal(t, "; nothing new can start: switch on 1 of r01, r02", stuck(s, &node.RolloutView{}))
-	require.Empty(t, stuck(s, &node.RolloutView{Final: true}), "it is over")
-	require.Empty(t, stuck(&node.Status{}, &node.RolloutView{}))
+	require.Equal(t, "; nothing new can start: switch on 1 of r01, r02", blockedReason(s, &node.RolloutView{}))
+	require.Empty(t, blockedReason(s, &node.RolloutView{Final: true}), "it is over")
+	require.Empty(t, blockedReason(&node.Status{}, &node.RolloutView{}))
 }
 
 func TestRobotsThatMissAPartialRolloutDoNotFollow(t *testing.T) {

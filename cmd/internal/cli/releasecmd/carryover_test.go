@@ -61,7 +61,7 @@ func TestKindsThatABuildLeavesOutGoAlong(t *testing.T) {
 				add(manifest.Variant{Name: v.Name, Match: v.Match})
 			}
 			for _, k := range leftOut(tt.next, tt.active, robots) {
-				got = append(got, fmt.Sprintf("%s %v: %s", k.variant.Name, k.variant.Match, k.who()))
+				got = append(got, fmt.Sprintf("%s %v: %s", k.variant.Name, k.variant.Match, k.robotNames()))
 				if k.variant.Name != "" {
 					add(k.variant)
 				}

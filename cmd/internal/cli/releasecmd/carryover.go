@@ -41,7 +41,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
 		img, err := openImage(ctx, v, h, k.variant.Manifest)
 		if k.variant.Name == "" || err != nil {
-			c.Note("warning: the build has nothing for %s: they keep %s, and one that joins later gets nothing%s", k.who(), from.Version, k.why(err))
+			c.Note("warning: the build has nothing for %s: they keep %s, and one that joins later gets nothing%s", k.robotNames(), from.Version, k.reason(err))
 			continue
 		}
 		open = append(open, img)
@@ -49,7 +49,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 			Name: k.variant.Name, Match: k.variant.Match, Path: img.Dir(), Image: img, Driver: k.variant.Driver, Run: k.variant.Run,
 			Requires: slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.variant.Requires, spec.Variants[0].Requires)))),
 		})
-		c.Note("the build has nothing for %s: their image of %s goes along, and nothing stops there", k.who(), from.Version)
+		c.Note("the build has nothing for %s: their image of %s goes along, and nothing stops there", k.robotNames(), from.Version)
 	}
 	return done, nil
 }
@@ -73,14 +73,14 @@ func openImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d mani
 
 // A robotGroup is a set of robots that match one variant of the active release and no variant of
 // the new one. variant.Name is empty if no labels select exactly these robots.
-type kind struct {
+type robotGroup struct {
 	variant manifest.Variant
 	robots  []string
 }
 
-func (k *kind) who() string { return strings.Join(human.Shorten(k.robots, 4), ", ") }
+func (k *robotGroup) robotNames() string { return strings.Join(human.Shorten(k.robots, 4), ", ") }
 
-func (k *kind) why(err error) string {
+func (k *robotGroup) reason(err error) string {
 	if err != nil {
 		return fmt.Sprintf(" (%v)", err)
 	}
@@ -88,20 +88,22 @@ func (k *kind) why(err error) string {
 }
 
 // leftOut returns the robots that no variant in next matches, grouped by the variant that they run.
-func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []kind {
-	var out []kind
+func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []robotGroup {
+	var out []robotGroup
 	names := map[string]bool{}
 	for _, v := range next {
 		names[v.Name] = true
 	}
 	for _, m := range robots {
 		old := active.For(m.Labels)
-		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return within(v.Robots(), m.Labels) }) {
+		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return matchesLabels(v.Robots(), m.Labels) }) {
 			continue
 		}
 		v := *old
-		v.Match = justThese(old.Match, m.Labels, next)
-		if i := slices.IndexFunc(out, func(k kind) bool { return k.variant.Manifest == v.Manifest && maps.Equal(k.variant.Match, v.Match) }); i >= 0 {
+		v.Match = disjointMatch(old.Match, m.Labels, next)
+		if i := slices.IndexFunc(out, func(k robotGroup) bool {
+			return k.variant.Manifest == v.Manifest && maps.Equal(k.variant.Match, v.Match)
+		}); i >= 0 {
 			out[i].robots = append(out[i].robots, string(m.ID))
 			continue
 		}
@@ -112,7 +114,7 @@ func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []membe
 			v.Name = ""
 		}
 		names[v.Name] = true
-		out = append(out, kind{v, []string{string(m.ID)}})
+		out = append(out, robotGroup{v, []string{string(m.ID)}})
 	}
 	return out
 }
@@ -120,7 +122,7 @@ func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []membe
 // disjointMatch returns match, extended with the robot's value for every label that the next
 // variants use. No robot can then match both the result and one of those variants. It returns nil
 // if the robot lacks such a label.
-func justThese(match, robot map[string]string, next []bundle.VariantSpec) map[string]string {
+func disjointMatch(match, robot map[string]string, next []bundle.VariantSpec) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, match)
 	for _, v := range next {
@@ -134,7 +136,7 @@ func justThese(match, robot map[string]string, next []bundle.VariantSpec) map[st
 }
 
 // matchesLabels reports whether a robot with these labels matches a variant.
-func within(match, labels map[string]string) bool {
+func matchesLabels(match, labels map[string]string) bool {
 	for k, want := range match {
 		if labels[k] != want {
 			return false
