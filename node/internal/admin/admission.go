@@ -15,24 +15,25 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// joinShare of the time for a call is what a robot's request to join waits here for
-// the swarm; the rest is for the way.
-const joinShare = 2
+// joinWaitDivisor sets how long a join request waits for the voters: Timing.Call divided by this
+// value. The rest of the call's timeout is left for the network.
+const joinWaitDivisor = 2
 
-// refusals are those that an operator can do something about. Only who has the invite gets
-// them, so strangers cannot fill the history.
+// refusals describes the refusals that an operator can act on. Only the holder of an invite can
+// cause them, so unknown peers cannot fill the history.
 var refusals = map[join.Refusal]string{
 	join.ExpiredAt: "its invite has expired",
 	join.UsedUp:    "its invite has been used up",
 	join.Withdrawn: "its invite was withdrawn",
 }
 
-// maxRefusals is how many robots that were turned away within an hour are recorded: whoever
-// holds an old invite may ask under any name.
+// maxRefusals limits the refused robots that are recorded per hour. The holder of an old invite can
+// send requests under any name.
 const maxRefusals = 16
 
-// noteRefusal records that a robot was turned away; once an hour, for it asks again and again.
-func (ad *Service) noteRefusal(name string, why join.Refusal) {
+// recordRefusal records a refused join in the history. It does so once per hour, because the robot
+// keeps retrying.
+func (ad *Service) recordRefusal(name string, why join.Refusal) {
 	text, ok := refusals[why]
 	if !ok {
 		return
@@ -48,31 +49,33 @@ func (ad *Service) noteRefusal(name string, why join.Refusal) {
 	ad.History.Record(model.Event{Kind: "not-let-in", Member: name, Text: text})
 }
 
-// whenKnown holds an acceptance back until the swarm has the roster with the robot in
-// it: before that other members take the robot for a stranger, and of two operators'
-// rosters only one will count. Before the first generation there is nobody to wait
-// for. If it takes too long the robot is told to ask again, which changes nothing.
-func (ad *Service) whenKnown(ctx context.Context, robot envelope.Key, r join.Reply) join.Reply {
+// awaitAdmission delays a successful reply until the voters have decided on a roster that contains
+// the robot. Until then other members would reject the robot, and a concurrent roster from another
+// operator could win.
+//
+// Before the first generation there are no voters to wait for. On a timeout the reply makes the
+// robot retry, which is idempotent.
+func (ad *Service) awaitAdmission(ctx context.Context, robot envelope.Key, r join.Reply) join.Reply {
 	if r.Refusal != join.None {
 		return r
 	}
-	patience := ad.Cluster.Timing.Call / joinShare
+	timeout := ad.Cluster.Timing.Call / joinWaitDivisor
 	if v := ad.Cluster.View(); ad.Cluster.IsLarge(v) {
-		if m := ad.ordered(v, robot); m != nil {
+		if m := ad.decidedMember(v, robot); m != nil {
 			r.Index, r.ID, r.Roster = m.Index, m.ID, v.Order.Roster.Digest
 			return r
 		}
-		patience = 0 // others are in line, and strangers' connections are few
+		timeout = 0 // other robots are queued, and connections from non-members are limited
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	wait := join.Reply{Format: join.ProtocolFormat, Refusal: join.Wait}
-	with := map[manifest.Digest]bool{} // rosters that have the robot in them
+	with := map[manifest.Digest]bool{} // rosters that contain the robot
 	for {
 		v := ad.Cluster.View()
 		m := v.Member(robot)
 		if m == nil {
-			return wait // another operator's roster came first: asked again, it gets into the next
+			return wait // another operator's roster won; a retry adds the robot to the next roster
 		}
 		with[v.RosterRef.Digest] = true
 		if v.Order == nil || with[v.Order.Roster.Digest] {
@@ -87,19 +90,19 @@ func (ad *Service) whenKnown(ctx context.Context, robot envelope.Key, r join.Rep
 	}
 }
 
-// ordered is the robot in the roster that the order names, or nil. In a large swarm the one
-// here is mostly newer: it has those in it who came since.
-func (ad *Service) ordered(v *verified.View, robot envelope.Key) *member.Member {
+// decidedMember returns the robot's entry in the roster that the order names, or nil. In a large
+// swarm the local roster is usually newer, because more robots have joined since.
+func (ad *Service) decidedMember(v *verified.View, robot envelope.Key) *member.Member {
 	if v.Order == nil || v.Trust == nil {
 		return nil
 	}
 	data, err := ad.Cluster.Docs.Get(join.RosterDocument, v.Order.Roster.Digest)
 	if err != nil {
-		return nil // not here yet: the robot asks again
+		return nil // not downloaded yet; the robot retries
 	}
 	roster, _, err := member.OpenRoster(data, v.Swarm, v.Trust.Roles().Roster)
 	if err != nil {
-		return nil // the keeper says what is wrong with it
+		return nil // the keeper reports the error
 	}
 	return roster.ByKey(robot)
 }
@@ -107,11 +110,11 @@ func (ad *Service) ordered(v *verified.View, robot envelope.Key) *member.Member 
 type joinJob struct {
 	request *join.Request
 	robot   envelope.Key
-	done    chan join.Reply // of depth 1
+	done    chan join.Reply // capacity 1
 }
 
-// handleJoin hands a request to the operator's goroutine, and answers when the swarm
-// knows the robot.
+// handleJoin passes a join request to the serve goroutine. It responds when the voters have
+// accepted the robot.
 func (ad *Service) handleJoin(ctx context.Context, robot envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeRequest(request)
 	if err != nil {
@@ -125,29 +128,29 @@ func (ad *Service) handleJoin(ctx context.Context, robot envelope.Key, request [
 	}
 	select {
 	case r := <-j.done:
-		ad.Discovery.RecheckAddress() // the robot may have come by another way than was thought
-		r = ad.whenKnown(ctx, robot, r)
+		ad.Discovery.RecheckAddress() // the robot may have connected through an unexpected address
+		r = ad.awaitAdmission(ctx, robot, r)
 		return r.Encode(), nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// admit checks a request, counts the use of the invite, and signs a roster with
-// the robot in it.
+// admit checks a join request, counts the use of the invite, and signs a roster that contains the
+// robot.
 func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join.Reply, error) {
 	now := time.Now()
 	e, why, err := ad.Book.UseIn(v.Generation(), j.request, j.robot, now)
 	r := join.Reply{Format: join.ProtocolFormat}
 	refuse := func(why join.Refusal) join.Reply {
-		ad.noteRefusal(j.request.Name, why)
+		ad.recordRefusal(j.request.Name, why)
 		r.Refusal = why.Sent()
 		return r
 	}
 	if err != nil || why != join.None {
 		return refuse(why), err
 	}
-	if m := v.Roster.ByKey(j.robot); m != nil { // asks again
+	if m := v.Roster.ByKey(j.robot); m != nil { // a repeated request
 		r.Index, r.ID, r.Roster = m.Index, m.ID, v.RosterRef.Digest
 		return r, nil
 	}
@@ -155,31 +158,32 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 		r.Refusal = join.KeyInUse
 		return r, nil
 	}
-	// Its use may have been counted long ago, for a roster that gave way.
+	// Check the invite again. Its use may have been counted long ago, for a roster that was
+	// superseded.
 	if why := e.Refusal(now); why == join.Withdrawn || why == join.ExpiredAt {
 		return refuse(why), nil
 	}
-	if e.UsedEarlier(j.robot) { // only a new start gives places away, and the roster forgets who was revoked there
+	if e.UsedEarlier(j.robot) { // the robot was revoked, and its roster slot was reused after a re-bootstrap
 		r.Refusal = join.KeyInUse
 		return r, nil
 	}
-	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // by another laptop's invite
+	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // already replaced through another laptop's invite
 		return refuse(join.UsedUp), nil
 	}
 	invite, next := &e.Invite, nextRoster(v.Roster)
-	place, former, ok := succeed(next, e.Replaces)
+	slot, former, ok := allocateReplacementSlot(next, e.Replaces)
 	if !ok {
 		return refuse(join.Full), nil
 	}
-	wish := cmp.Or(string(e.Replaces), j.request.Name)
+	requested := cmp.Or(string(e.Replaces), j.request.Name)
 	m := member.Member{
-		Index: place, ID: freeName(next, wish), Key: j.robot, Role: invite.Role,
+		Index: slot, ID: freeName(next, requested), Key: j.robot, Role: invite.Role,
 		Labels: map[string]string{member.PlatformLabel: j.request.Platform}, NoVote: invite.NoVote, JoinedAt: v.RosterRef.Epoch + 1,
 	}
 	for k, val := range invite.Labels {
 		m.Labels[k] = val
 	}
-	next.Members[place] = m
+	next.Members[slot] = m
 	waits := ad.publisher.mayWait(v)
 	if err := ad.SignRoster(ctx, v, next); err != nil {
 		return r, err
@@ -193,8 +197,8 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 	if former != "" {
 		ad.History.Record(model.Event{Kind: "replaced", Member: string(m.ID), Text: fmt.Sprintf("%s has a new computer; the one that was %[1]s until now is called %s", m.ID, former)})
 	}
-	if manifest.ValidName(wish) && member.ID(wish) != m.ID {
-		ad.History.Record(model.Event{Kind: "name-taken", Member: string(m.ID), Text: fmt.Sprintf("a second robot calls itself %s, and is %s in this swarm", wish, m.ID)})
+	if manifest.ValidName(requested) && member.ID(requested) != m.ID {
+		ad.History.Record(model.Event{Kind: "name-taken", Member: string(m.ID), Text: fmt.Sprintf("a second robot calls itself %s, and is %s in this swarm", requested, m.ID)})
 	}
 	return r, nil
 }

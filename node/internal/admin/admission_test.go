@@ -22,7 +22,7 @@ func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
 	ref := func(epoch uint64, name string) order.RosterRef {
 		return order.RosterRef{Epoch: epoch, Digest: manifest.Sum([]byte(name))}
 	}
-	// mine has the robot in it, at another place than the operator first gave it.
+	// mine contains the robot at another index than the operator first assigned.
 	mine := verified.View{RosterRef: ref(5, "mine"), Roster: &member.Roster{Members: []member.Member{{Index: 0, ID: "op", Key: other}, {Index: 1, ID: "r-2", Key: robot}}}}
 	theirs := verified.View{RosterRef: ref(5, "theirs"), Roster: &member.Roster{Members: []member.Member{{Index: 0, ID: "op", Key: other}}}}
 	ordered := func(v verified.View, r order.RosterRef) verified.View {
@@ -34,7 +34,7 @@ func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
 	accepted := join.Reply{Format: 1, Index: 9, ID: "r"}
 	for _, c := range []struct {
 		name  string
-		views []verified.View // one each second
+		views []verified.View // one per second
 		given join.Reply
 		want  join.Refusal
 		took  time.Duration
@@ -53,12 +53,12 @@ func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
 				n.Cluster.Keeper.SetView(c.views[0])
 				go func() {
 					for _, v := range c.views[1:] {
-						time.Sleep(time.Second) // virtual
+						time.Sleep(time.Second) // virtual time
 						n.Cluster.Keeper.SetView(v)
 					}
 				}()
 				began := time.Now()
-				r := n.whenKnown(t.Context(), robot, c.given)
+				r := n.awaitAdmission(t.Context(), robot, c.given)
 				require.Equal(t, c.want, r.Refusal)
 				require.Equal(t, c.took, time.Since(began))
 				if c.want == join.None {
@@ -73,7 +73,7 @@ func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
 func TestRefusalsAreBoundedUnderAnyName(t *testing.T) {
 	ad := New(Config{Cluster: clustertest.State(t, &verified.View{}), History: clustertest.History(t)})
 	for i := range 2 * maxRefusals {
-		ad.noteRefusal(fmt.Sprintf("r%d", i), join.UsedUp)
+		ad.recordRefusal(fmt.Sprintf("r%d", i), join.UsedUp)
 	}
 	require.Len(t, ad.History.All(), maxRefusals)
 }

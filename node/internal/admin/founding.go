@@ -16,18 +16,22 @@ import (
 )
 
 const (
-	// freshShare sets how long a probe response counts: timing.steady divided by this. That is
-	// longer than a typical fade, and shorter than gossip takes to declare a member dead.
-	freshShare = 3
-	// maxFounderProbes bounds the robots that are probed at a time. The others wait for gossip.
+	// freshnessDivisor sets how long a probe response is valid: the steady time divided by this
+	// value. That is longer than a typical fade, and shorter than gossip takes to declare a member
+	// dead.
+	freshnessDivisor = 3
+	// maxFounderProbes limits the robots that are probed at a time. The others must qualify through
+	// gossip.
 	maxFounderProbes = 2 * electorate.InitialVoters
 )
 
 // founding selects the voters of the first generation. A robot that joins and is then switched off
-// must not get a seat, so a founder must have been present for the steady time, and must still be.
+// must not become a voter. A robot therefore qualifies only if it has been online for the steady
+// time (Timing.FounderUp) and is still online.
 //
-// Gossip proves both if it has held the robot alive throughout. On a link that fades it never
-// does, because every fade causes a suspicion. Such a robot qualifies by responding to a probe.
+// Gossip proves both if it has reported the robot as alive throughout. That never happens on a link
+// that fades, because every fade causes a suspicion. Such a robot qualifies by responding to a
+// probe.
 //
 // founding does no I/O and is safe for concurrent use.
 type founding struct {
@@ -37,16 +41,17 @@ type founding struct {
 	robots map[member.Index]presence // bounded by the roster
 }
 
-// presence is a period in which a robot was never silent for as long as the steady time.
+// A presence is a period in which the gaps between a robot's signs of life were all shorter than
+// the steady time.
 type presence struct {
 	since, last time.Time // the first and the latest sign of life
-	responded   time.Time // to a probe; zero is never
+	responded   time.Time // the last probe response; zero if there was none
 }
 
-// A prospect is a robot that is present and may vote.
-type prospect struct {
+// A candidate is a robot that is online and may vote.
+type candidate struct {
 	seat      order.Voter
-	left      time.Duration // until it has been present for the steady time
+	left      time.Duration // time until it has been online for the steady time
 	qualified bool
 }
 
@@ -54,7 +59,7 @@ func newFounding(steady time.Duration) *founding {
 	return &founding{steady: steady, robots: map[member.Index]presence{}}
 }
 
-// seen records a sign of life. probed reports that it is the response to a probe.
+// seen records a sign of life. probed is true for the response to a probe.
 func (f *founding) seen(now time.Time, i member.Index, probed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,9 +73,9 @@ func (f *founding) seen(now time.Time, i member.Index, probed bool) {
 	f.robots[i] = p
 }
 
-// observe records what gossip reports.
-func (f *founding) observe(now time.Time, there map[member.Index]gossip.Member) {
-	for i, g := range there {
+// observe records the members' gossip states.
+func (f *founding) observe(now time.Time, members map[member.Index]gossip.Member) {
+	for i, g := range members {
 		switch g.State {
 		case gossip.Alive:
 			f.seen(now, i, false)
@@ -82,34 +87,34 @@ func (f *founding) observe(now time.Time, there map[member.Index]gossip.Member) 
 	}
 }
 
-// prospects lists the robots that are present and may vote, in roster order.
-func (f *founding) prospects(now time.Time, v *verified.View, there map[member.Index]gossip.Member) []prospect {
+// candidates lists the robots that are online and may vote, in roster order.
+func (f *founding) candidates(now time.Time, v *verified.View, members map[member.Index]gossip.Member) []candidate {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out []prospect
+	var out []candidate
 	for _, m := range v.Roster.Members {
-		g, heard := there[m.Index]
+		g, heard := members[m.Index]
 		p := f.robots[m.Index]
 		if !cluster.MayVote(&m) || !heard || g.State > gossip.Suspect || now.Sub(p.last) >= f.steady {
 			continue
 		}
-		c := prospect{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}
+		c := candidate{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}
 		c.left = max(0, f.steady-now.Sub(p.since))
 		c.qualified = g.State == gossip.Alive && now.Sub(g.Since) >= f.steady ||
-			c.left == 0 && now.Sub(p.responded) < f.steady/freshShare
+			c.left == 0 && now.Sub(p.responded) < f.steady/freshnessDivisor
 		out = append(out, c)
 	}
 	return out
 }
 
-// chooseFounders returns the first InitialVoters qualified prospects. If there are too few, it
-// returns the prospects that are worth probing instead.
-func chooseFounders(all []prospect) (voters, probe []order.Voter) {
+// chooseFounders returns the first InitialVoters qualified candidates. If there are too few, it
+// returns the candidates that are worth probing instead.
+func chooseFounders(all []candidate) (voters, probe []order.Voter) {
 	for _, c := range all {
 		if c.qualified {
 			voters = append(voters, c.seat)
 		}
-		if c.left == 0 { // also if it is qualified: its response must be fresh when its next fade begins
+		if c.left == 0 { // even if qualified: it needs a fresh response when its next fade begins
 			probe = append(probe, c.seat)
 		}
 	}
@@ -122,8 +127,8 @@ func chooseFounders(all []prospect) (voters, probe []order.Voter) {
 	return nil, probe[:min(len(probe), maxFounderProbes)]
 }
 
-// describe names the robots that the start waits for. It is empty if too few are present.
-func (f *founding) describe(all []prospect) string {
+// describe names the robots that the bootstrap is waiting for. It returns "" if too few are online.
+func (f *founding) describe(all []candidate) string {
 	if len(all) < electorate.InitialVoters {
 		return ""
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// foundingRun is a founding of four robots, r1 to r4, that gossip has held alive since time zero.
+// A foundingRun is a founding with four robots, r1 to r4, that have been alive in gossip since time
+// zero.
 type foundingRun struct {
 	*founding
 	v     *verified.View
@@ -52,11 +53,11 @@ func (r *foundingRun) choose() (voters, probe []string) {
 		}
 		return out
 	}
-	v, p := chooseFounders(r.prospects(r.now, r.v, r.there))
+	v, p := chooseFounders(r.candidates(r.now, r.v, r.there))
 	return names(v), names(p)
 }
 
-func (r *foundingRun) status() string { return r.describe(r.prospects(r.now, r.v, r.there)) }
+func (r *foundingRun) status() string { return r.describe(r.candidates(r.now, r.v, r.there)) }
 
 func TestFoundingNeedsNoProbesOnCleanLinks(t *testing.T) {
 	r := newFoundingRun()
@@ -111,8 +112,8 @@ func TestFoundingRestartsTheWaitAfterAnAbsence(t *testing.T) {
 	}
 }
 
-// A generation starts with robots that are on: a seat of one that is off would only
-// be missing.
+// A generation starts with online robots, because an offline voter would not contribute to the
+// quorum.
 func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	r := &member.Roster{Members: []member.Member{
 		{Index: 0, ID: "op", Role: member.Operator}, {Index: 1, ID: "off"}, {Index: 2, ID: "r02"}, {Index: 3, ID: "gone", Revoked: true},
@@ -146,7 +147,7 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	require.Equal(t, "the swarm starts when 4 robots that may decide have joined; 0 have", describeMissingVoters(v, there))
 }
 
-// Two operators' nodes that do not hear each other yet must not both write a genesis.
+// Two operators' nodes that are not connected yet must not both write a genesis.
 func TestOnlyTheFounderStartsUnasked(t *testing.T) {
 	require.True(t, BootstrapsAutomatically(&verified.View{Self: cluster.Founder}))
 	require.False(t, BootstrapsAutomatically(&verified.View{Self: 3}), "another operator's node")

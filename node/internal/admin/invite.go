@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// DefaultInviteLife is how long an invite counts if nothing else is asked.
+	// DefaultInviteLife is how long an invite is valid by default.
 	DefaultInviteLife = time.Hour
-	// MaxInviteLife bounds it: an invite is a key.
+	// MaxInviteLife limits how long an invite is valid, because an invite is a credential.
 	MaxInviteLife = 30 * 24 * time.Hour
 )
 
-// InviteRequest says what an invite shall be.
+// An InviteRequest holds the settings of a new invite.
 type InviteRequest struct {
-	// Labels are what the robots will have.
+	// Labels are assigned to the robots that join with the invite.
 	Labels map[string]string `json:"labels"`
-	// Uses is how many robots may use it; 0 is one.
+	// Uses is how many robots may use the invite. Zero means one.
 	Uses int `json:"uses"`
-	// Seconds is how long it counts; 0 is DefaultInviteLife.
+	// Seconds is how long the invite is valid. Zero means DefaultInviteLife.
 	Seconds int64 `json:"seconds"`
 	// Role is "robot" (or empty) or "base".
 	Role   string `json:"role"`
 	NoVote bool   `json:"no_vote"`
-	// Addresses are host:port of this node's bulk listener, as robots reach it;
-	// empty is what the node knows of itself.
+	// Addresses are the host:port addresses at which robots reach this node's bulk listener. If it
+	// is empty, the node detects its own addresses.
 	Addresses []string `json:"addresses"`
 }
 
-// Invite writes an invite into the operator's book and returns it.
+// Invite creates an invite, stores it in Book and returns it.
 func (ad *Service) Invite(ctx context.Context, r InviteRequest) (*join.Invite, error) {
 	var out *join.Invite
 	err := ad.Do(ctx, func(_ context.Context, v *verified.View) error {

@@ -15,20 +15,22 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// MaxPublicationBytes bounds an encoded Publication, or Handover.
+// MaxPublicationBytes limits the size of an encoded Publication, Handover or Succession.
 const MaxPublicationBytes = join.MaxMetaReplyBytes + 1<<10
 
-// A Publication is trust metadata or a roster that an operator has signed where no operator's
-// node runs, with the word that makes it the swarm's: so any member can bring it there.
+// A Publication holds trust metadata or a roster that an operator has signed on a machine without
+// an operator's node. It includes the signed publish decision, so any member can submit it to the
+// voters.
 type Publication struct {
 	Format uint   `cbor:"0,keyasint"`
-	Trust  []byte `cbor:"1,keyasint"` // trust.Bundle; empty stays as it is
-	Roster []byte `cbor:"2,keyasint"` // envelope; empty stays as it is
-	Word   []byte `cbor:"3,keyasint"` // envelope of a rollout.Publish; empty before the first generation
+	Trust  []byte `cbor:"1,keyasint"` // a trust.Bundle; empty means unchanged
+	Roster []byte `cbor:"2,keyasint"` // a signed roster; empty means unchanged
+	Word   []byte `cbor:"3,keyasint"` // a signed rollout.Publish; empty before the first generation
 }
 
-// Publish keeps what an operator has signed for whoever asks, and brings it to the voters. It
-// returns once this node goes by it, too. Errors are those of Propose and of the documents.
+// Publish stores the documents of an encoded Publication, so that other members can fetch them, and
+// proposes it to the voters. It returns once this node uses the new documents. Errors come from
+// Propose or from verifying the documents.
 func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	var p Publication
 	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "publication", 1, &p); err != nil {
@@ -38,7 +40,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 		return model.ErrNotReady
 	}
 	v := ad.Cluster.View()
-	if v.Order == nil { // nobody decides yet: it is the operator's node that knows
+	if v.Order == nil { // there are no voters yet, so the operator's node is authoritative
 		if !ad.Cluster.OperatorNode {
 			return fmt.Errorf("%w; the swarm has not started, and its operator's node alone can change it", model.ErrNotOperator)
 		}
@@ -48,11 +50,11 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	if err != nil {
 		return err
 	}
-	var word rollout.Publish
-	if err := errors.Join(e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Plan), e.Open(rollout.PublishFormat, &word)); err != nil {
+	var publish rollout.Publish
+	if err := errors.Join(e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Plan), e.Open(rollout.PublishFormat, &publish)); err != nil {
 		return err
 	}
-	if err := ad.keepPublished(v, &p); err != nil {
+	if err := ad.storePublished(v, &p); err != nil {
 		return err
 	}
 	if err := ad.Proposer.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: p.Word}); err != nil {
@@ -60,7 +62,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	}
 	for {
 		v := ad.Cluster.View()
-		if v.Trust.Ref().Timestamp >= word.Trust.Timestamp && v.RosterRef.Epoch >= word.Roster.Epoch {
+		if v.Trust.Ref().Timestamp >= publish.Trust.Timestamp && v.RosterRef.Epoch >= publish.Roster.Epoch {
 			return nil
 		}
 		select {
@@ -71,8 +73,9 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	}
 }
 
-// keepPublished verifies the documents and keeps them, so that voters find them here.
-func (ad *Service) keepPublished(v *verified.View, p *Publication) error {
+// storePublished verifies the documents and stores them, so that voters can fetch them from this
+// node.
+func (ad *Service) storePublished(v *verified.View, p *Publication) error {
 	roles := v.Roles()
 	if len(p.Trust) > 0 {
 		set, err := openTrust(v, p.Trust)
@@ -95,31 +98,11 @@ func (ad *Service) keepPublished(v *verified.View, p *Publication) error {
 	return nil
 }
 
-// A Handover is what a member must know to take part: whoever has the roster's word for its
-// key goes on from it. It holds the gossip key.
-type Handover struct {
-	Format  uint   `cbor:"0,keyasint"`
-	Profile string `cbor:"1,keyasint"`
-	// Documents are an encoded join.MetaReply, as a member would get it that knows nothing.
-	Documents []byte `cbor:"2,keyasint"`
-}
-
-// Handover is for the owner of this machine alone.
-func (ad *Service) Handover(ctx context.Context) (*Handover, error) {
-	if !ad.Cluster.IsReady() {
-		return nil, model.ErrNotReady
-	}
-	docs, err := ad.RPC.Dispatch(ctx, ad.Cluster.Key(), join.MetaProtocol, canonical.Encode(join.MetaRequest{Format: join.MetaFormat}))
-	if err != nil {
-		return nil, err
-	}
-	return &Handover{Format: 1, Profile: ad.Cluster.Profile, Documents: docs}, nil
-}
-
-// TakeTrust verifies new trust metadata and keeps it; the operator's goroutine then
-// publishes it. It waits until the voters have it too, and reports whether they do
-// when ctx ends. If another laptop was first, the error wraps ErrOvertaken and says what
-// was not published; the others are those of package trust.
+// TakeTrust verifies and stores new trust metadata, which the publisher then proposes. It waits
+// until the voters have decided on it or ctx ends, and reports whether they have.
+//
+// If another laptop published first, the error wraps ErrOvertaken and describes the unpublished
+// changes. Other errors come from package trust.
 func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool, err error) {
 	if !ad.Cluster.OperatorNode {
 		return false, model.ErrNotOperator
@@ -138,7 +121,7 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 	for {
 		v := ad.Cluster.View()
 		if v.Order == nil {
-			return false, nil // the genesis will carry it
+			return false, nil // the genesis will include it
 		}
 		if v.Trust.Ref() != ours.Ref() && !verified.Extends(ours, v.Trust, before.Trust) {
 			return false, fmt.Errorf("%w: %s", verified.ErrOvertaken, verified.LostTrust(ours, v.Trust))
@@ -154,7 +137,8 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 	}
 }
 
-// openTrust verifies a bundle by itself.
+// openTrust verifies a bundle against the swarm's root, without comparing it with the stored
+// versions.
 func openTrust(v *verified.View, bundle []byte) (*trust.Set, error) {
 	b, err := trust.DecodeBundle(bundle)
 	if err != nil {

@@ -14,25 +14,26 @@ import (
 )
 
 const (
-	// RenameProtocol carries a member's request for another name. The response is the name it got.
+	// RenameProtocol carries a member's request for a new name. The response is the assigned name.
 	RenameProtocol = "/starling/rename/1"
-	// MaxNameBytes bounds the request and the response.
+	// MaxNameBytes limits the size of the request and the response.
 	MaxNameBytes = 32
 )
 
-// HasName reports whether id is a name, or what a member gets when that is taken.
+// HasName reports whether id is name, or name with the numeric suffix that is added when it is
+// taken.
 func HasName(id member.ID, name string) bool {
 	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(text.Clip(name, 27))+`-\d+$`).MatchString(string(id))
 }
 
-// handleRename gives a member another name; admit has made sure that it is one.
+// handleRename renames the requesting member. The caller has already checked that peer is a member.
 func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	id, err := ad.rename(ctx, peer, string(request))
 	return []byte(id), err
 }
 
-// rename signs a roster in which the member with this key has the name, or that with a
-// number if another one has it.
+// rename signs a roster that gives name to the member with this key. It adds a numeric suffix if
+// the name is taken.
 func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
 	if !manifest.ValidName(name) {
 		return "", fmt.Errorf("%w: name %q", model.ErrRequest, name)
@@ -45,7 +46,7 @@ func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (i
 		if id = m.ID; HasName(id, name) {
 			return nil
 		}
-		if stays, err := ad.Book.Overruled(key, name); stays || err != nil { // an older build asks all the same
+		if stays, err := ad.Book.Overruled(key, name); stays || err != nil { // older builds request it even after replacing a member
 			return err
 		}
 		next := nextRoster(v.Roster)

@@ -14,30 +14,33 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A new computer in a robot is a new member with the old one's name and labels. All that the swarm
-// has decided names members by place and key, so nothing else passes to it: no seat, no batch.
+// A replacement computer in a robot is a new member with the old member's name and labels. The
+// swarm's decisions refer to members by index and key, so it inherits nothing else, such as being a
+// voter or being in a batch.
 
-// ReplacementSchema names a Replacement.
+// ReplacementSchema identifies the JSON format of a Replacement.
 const ReplacementSchema = "starling.replacement/v1"
 
-// A ReplaceRequest says what the new computer's invite shall be; both are as in an InviteRequest.
+// A ReplaceRequest holds the settings of the new computer's invite. Its fields have the same
+// meaning as in InviteRequest.
 type ReplaceRequest struct {
 	Seconds   int64    `json:"seconds"`
 	Addresses []string `json:"addresses"`
 }
 
-// A Replacement is what Replace did.
+// A Replacement is the result of Replace.
 type Replacement struct {
 	Schema string       `json:"schema"`
 	Invite *join.Invite `json:"invite"`
-	// Revoked is nil if the member was revoked before.
+	// Revoked is nil if the member was already revoked.
 	Revoked *Revocation `json:"revoked,omitempty"`
-	// Withdrawn are the ids of earlier invites for this name that nobody has used.
+	// Withdrawn lists the IDs of earlier, unused invites for this name.
 	Withdrawn []string `json:"withdrawn"`
 }
 
-// Replace revokes a robot or base, unless it is revoked, and writes the invite for the computer that
-// gets its name. A request that cannot be met revokes nobody. After an error it may be called again.
+// Replace revokes a robot or base station, if it is not revoked yet, and creates an invite for the
+// computer that takes over its name. An invalid request revokes nothing. It is safe to call Replace
+// again after an error.
 func (ad *Service) Replace(ctx context.Context, id member.ID, q ReplaceRequest) (*Replacement, error) {
 	out := &Replacement{Schema: ReplacementSchema}
 	var old member.Member
@@ -46,7 +49,7 @@ func (ad *Service) Replace(ctx context.Context, id member.ID, q ReplaceRequest) 
 			return err
 		}
 		out.Invite, err = ad.newInvite(v, InviteRequest{
-			Labels: inherited(old.Labels), Role: old.Role.String(), NoVote: old.NoVote, Seconds: q.Seconds, Addresses: q.Addresses,
+			Labels: inheritedLabels(old.Labels), Role: old.Role.String(), NoVote: old.NoVote, Seconds: q.Seconds, Addresses: q.Addresses,
 		})
 		return err
 	})
@@ -81,30 +84,32 @@ func replaceable(r *member.Roster, id member.ID) (member.Member, error) {
 	}
 }
 
-// inherited are the labels that say something of the robot. The platform is the new computer's own
-// word, and a pin keeps what a computer runs: the new one runs nothing yet.
-func inherited(labels map[string]string) map[string]string {
+// inheritedLabels returns the labels that describe the robot and not its computer. The new computer
+// reports its own platform. Pins are dropped, because the new computer runs no release yet.
+func inheritedLabels(labels map[string]string) map[string]string {
 	out := maps.Clone(labels)
 	maps.DeleteFunc(out, func(k, _ string) bool { return k == member.PlatformLabel || strings.HasPrefix(k, member.PinLabel("")) })
 	return out
 }
 
-// succeed is takePlace for the computer that gets a name which no unrevoked member has. The revoked
-// entry gives the name up, and is called former; that is empty if its place has gone to another.
-// The place is not the old one's while there is any other. An empty id replaces nobody.
-func succeed(r *member.Roster, id member.ID) (place member.Index, former member.ID, ok bool) {
+// allocateReplacementSlot is like allocateSlot, for a computer that takes over the name id. No
+// unrevoked member may have that name. An empty id replaces no member.
+//
+// The revoked entry is renamed to former. Its slot is reused only if no other is free, and former
+// is then empty.
+func allocateReplacementSlot(r *member.Roster, id member.ID) (slot member.Index, former member.ID, ok bool) {
 	old := model.RosterEntry(r, id)
 	if old == nil {
-		place, ok = takePlace(r)
-		return place, "", ok
+		slot, ok = allocateSlot(r)
+		return slot, "", ok
 	}
 	was := *old
 	was.ID = freeName(r, model.FormerName(id))
-	old.JoinedAt = 1 // not free
-	place, ok = takePlace(r)
+	old.JoinedAt = 1 // keep allocateSlot from choosing this slot
+	slot, ok = allocateSlot(r)
 	if r.Members[was.Index] = was; !ok {
-		place, ok = takePlace(r)
-		return place, "", ok
+		slot, ok = allocateSlot(r)
+		return slot, "", ok
 	}
-	return place, was.ID, true
+	return slot, was.ID, true
 }

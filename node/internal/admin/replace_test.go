@@ -11,16 +11,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// However long the name, and whether the old place is free or not, each computer gets another place
-// and each name stands once.
+// Each computer gets a new slot and all names stay unique, for any name length and whether or not
+// the old slot is free.
 func TestAReplacedComputerGivesUpItsName(t *testing.T) {
 	for _, id := range []member.ID{"r07", member.ID(strings.Repeat("r", 32))} {
 		r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{{ID: id, Key: envelope.Key{1}}}}
 		for i := range 12 {
 			old := model.RosterEntry(r, id)
-			old.Revoked, old.JoinedAt = true, uint64(i%3) // 0: freed by a new start
+			old.Revoked, old.JoinedAt = true, uint64(i%3) // 0 means freed by a re-bootstrap
 			was := *old
-			place, former, ok := succeed(r, id)
+			place, former, ok := allocateReplacementSlot(r, id)
 			require.True(t, ok)
 			require.NotEqual(t, was.Index, place)
 			was.ID = former

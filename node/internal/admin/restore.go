@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -24,20 +25,43 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Heir is an operator's node that takes the place of one that is lost.
+// A Handover is an export of the swarm's metadata. A node whose key is in the roster can start from
+// it. It contains the secret gossip key.
+type Handover struct {
+	Format  uint   `cbor:"0,keyasint"`
+	Profile string `cbor:"1,keyasint"`
+	// Documents is an encoded join.MetaReply with everything that a new member would receive.
+	Documents []byte `cbor:"2,keyasint"`
+}
+
+// Handover exports the swarm's metadata. The result is secret, and must be given only to the owner
+// of this machine.
+func (ad *Service) Handover(ctx context.Context) (*Handover, error) {
+	if !ad.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	docs, err := ad.RPC.Dispatch(ctx, ad.Cluster.Key(), join.MetaProtocol, canonical.Encode(join.MetaRequest{Format: join.MetaFormat}))
+	if err != nil {
+		return nil, err
+	}
+	return &Handover{Format: 1, Profile: ad.Cluster.Profile, Documents: docs}, nil
+}
+
+// A Heir describes a restored operator's node, which replaces a lost one.
 type Heir struct {
 	Swarm string
 	Root  manifest.Digest
-	// Key is the new node's, for which a roster has a member of role Operator.
+	// Key is the new node's key. The roster must have a member with this key and the role Operator.
 	Key ed25519.PrivateKey
-	// Documents are those of a Handover.
+	// Documents is the Documents field of a Handover.
 	Documents []byte
-	// Replaces is the member that is lost; the new node revokes it when it is among the others.
-	// Empty is nobody.
+	// Replaces names the lost member, or is empty. The new node revokes that member once it has
+	// reached the swarm.
 	Replaces member.ID
 }
 
-// MemberKey is the key of the member that a state directory is, made if there is none yet.
+// MemberKey returns the member key in the state directory at path. It creates the key if there is
+// none.
 func MemberKey(path string) (key ed25519.PrivateKey, err error) {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
@@ -48,8 +72,8 @@ func MemberKey(path string) (key ed25519.PrivateKey, err error) {
 	return d.Key()
 }
 
-// Restore makes a directory that belongs to no swarm yet the heir's. It verifies the
-// documents as if a member had sent them.
+// Restore initializes the state directory at path for a restored operator's node. The directory
+// must not belong to a swarm yet. The documents are verified as if a member had sent them.
 func Restore(path string, h *Heir) (id member.ID, err error) {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
@@ -72,10 +96,10 @@ func Restore(path string, h *Heir) (id member.ID, err error) {
 		return "", err
 	}
 	m := statedir.Membership{Format: 1, Swarm: h.Swarm, Root: h.Root, Index: me.Index, ID: me.ID, Operator: me.Key}
-	return me.ID, inherit(d, m, h, docs)
+	return me.ID, writeRestoredState(d, m, h, docs)
 }
 
-// member is the heir's entry in the roster.
+// member returns the restored node's entry in the roster.
 func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
 	b, err := trust.DecodeBundle(docs.Trust)
 	if err != nil {
@@ -96,9 +120,9 @@ func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
 	return me, nil
 }
 
-// inherit writes down what the documents say, the membership last but for what it vouches for:
-// without it the directory is nobody's, and Restore can be called again.
-func inherit(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaReply) error {
+// writeRestoredState writes the documents to the state directory. It writes the membership last.
+// Without that file the directory belongs to no swarm, so an interrupted Restore can be repeated.
+func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaReply) error {
 	if h.Replaces != "" {
 		if err := statedir.Save(d.Path("replaces"), h.Replaces); err != nil {
 			return err
@@ -130,9 +154,9 @@ func inherit(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaRepl
 	return d.SaveMembership(m)
 }
 
-// replace has a restored node take its place: it revokes the member that is lost, if one is,
-// and is no spare any more. It ends when the swarm has decided on both.
-func (ad *Service) replace(ctx context.Context) error {
+// finishRestore runs on a restored node. It revokes the lost member, if there is one, and removes
+// this node's spare label. It returns when the voters have decided on both changes.
+func (ad *Service) finishRestore(ctx context.Context) error {
 	path := ad.Cluster.Dir.Path("replaces")
 	lost, _, err := statedir.Load[member.ID](path)
 	if err != nil {
@@ -159,10 +183,10 @@ func (ad *Service) replace(ctx context.Context) error {
 	}
 }
 
-// takeOver signs the roster for that, if this node is among the others and knows what they
-// know: a roster made from an older one would give way.
+// takeOver signs the roster for finishRestore, but only after a successful pull from a member. A
+// roster that is based on an outdated one would be superseded.
 func (ad *Service) takeOver(ctx context.Context, lost member.ID) (err error) {
-	if !ad.amongOthers(ctx) {
+	if !ad.pullFromAnyMember(ctx) {
 		return nil
 	}
 	switch v := ad.Cluster.View(); {
@@ -174,9 +198,10 @@ func (ad *Service) takeOver(ctx context.Context, lost member.ID) (err error) {
 	return err
 }
 
-// amongOthers reports whether a member has just told this node what it missed. Gossip may hear
-// nobody yet: its key may have changed since the documents here were written.
-func (ad *Service) amongOthers(ctx context.Context) bool {
+// pullFromAnyMember pulls metadata from the first member that responds, and reports whether one
+// did. It also tries the address book, because gossip may not work yet: the gossip key may have
+// changed since the restored documents were exported.
+func (ad *Service) pullFromAnyMember(ctx context.Context) bool {
 	v := ad.Cluster.View()
 	for _, k := range ad.Cluster.Reachable(v) {
 		if ad.Syncer.Pull(ctx, k, "") == nil {
@@ -191,9 +216,9 @@ func (ad *Service) amongOthers(ctx context.Context) bool {
 	return false
 }
 
-// WithOperator is the roster after r, whose envelope has the digest previous, with one more
-// operator's node, called operator-2 after operator. A spare one is not switched on until
-// another is lost.
+// WithOperator returns the successor of r with an additional operator's node. previous is the
+// digest of r's envelope. The node is named after the first operator's node, for example
+// operator-2. A spare node stays offline until another one is lost.
 func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, spare bool) (*member.Roster, error) {
 	next := nextRoster(r)
 	next.Epoch, next.Previous = r.Epoch+1, previous
@@ -201,14 +226,14 @@ func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, 
 	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.Role == member.Operator }); i >= 0 {
 		base = string(r.Members[i].ID)
 	}
-	place, ok := takePlace(next)
+	slot, ok := allocateSlot(next)
 	if !ok {
 		return nil, fmt.Errorf("%w: %s", model.ErrRefused, join.Full.Text())
 	}
-	m := member.Member{Index: place, ID: freeName(next, base), Key: key, Role: member.Operator, Labels: map[string]string{}, JoinedAt: next.Epoch}
+	m := member.Member{Index: slot, ID: freeName(next, base), Key: key, Role: member.Operator, Labels: map[string]string{}, JoinedAt: next.Epoch}
 	if spare {
 		m.Labels[cluster.SpareLabel] = "yes"
 	}
-	next.Members[place] = m
+	next.Members[slot] = m
 	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
 }

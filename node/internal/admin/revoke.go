@@ -18,18 +18,19 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Revocation is what a revoke did.
+// A Revocation is the result of Revoke.
 type Revocation struct {
 	Schema   string             `json:"schema"`
 	Node     member.ID          `json:"node"`
-	Epoch    uint64             `json:"epoch"` // of the roster that no longer has it
+	Epoch    uint64             `json:"epoch"` // epoch of the roster that revokes the member
 	WasVoter bool               `json:"was_voter"`
-	Held     []model.ReportView `json:"held"` // what it was known to have: tell who must know
+	Held     []model.ReportView `json:"held"` // the releases it was known to hold, to assess the exposure
 	Text     string             `json:"text"`
 }
 
-// Revoke takes a member out of the roster for good and changes the gossip key. Robots learn
-// both with the roster; the member hears no more when the new key has gone round, see keyTurn.
+// Revoke permanently removes a member from the roster and rotates the gossip key. Robots receive
+// the new key with the roster. The revoked member cannot read gossip once the new key has
+// propagated; see verified.KeyPropagationPulls.
 func (ad *Service) Revoke(ctx context.Context, id member.ID) (out *Revocation, err error) {
 	err = ad.changeRoster(ctx, func() (err error) {
 		out, err = ad.revokeOnce(ctx, id)
@@ -71,9 +72,10 @@ func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, e
 	return out, err
 }
 
-// inviteWarning warns of an invite that a revoked machine has used, and with which it could come again under a new key.
+// inviteWarning returns a warning if the revoked machine's invite is still valid. The machine could
+// use it to join again under a new key.
 func (ad *Service) inviteWarning(key envelope.Key) string {
-	entries, _, err := ad.Book.List() // a damaged one lets nobody in
+	entries, _, err := ad.Book.List() // ignore damaged invites, which admit no robot
 	if err != nil {
 		return fmt.Sprintf("; whether its invite still counts is not known: %v", err)
 	}
@@ -85,8 +87,8 @@ func (ad *Service) inviteWarning(key envelope.Key) string {
 	return ""
 }
 
-// revoke signs a roster without the member and with a new gossip key. The key
-// before stays known for those who have not heard.
+// revoke signs a roster with member i revoked and a new gossip key. The previous key stays valid
+// for members that have not received the new one.
 func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index) error {
 	key := make([]byte, gossip.KeyBytes)
 	if _, err := rand.Read(key); err != nil {
@@ -94,14 +96,16 @@ func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index)
 	}
 	next := nextRoster(v.Roster)
 	next.Members[i].Revoked = true
-	// In the same roster: a laptop that is lost between two would pass for a backup, and its heir would leave it in.
+	// Remove this node's spare label in the same roster. A laptop that was lost between two
+	// separate rosters would still look like a spare, so the node restored in its place would not
+	// revoke it.
 	if me := next.At(v.Self); cluster.IsSpare(me) {
 		me.Labels = maps.Clone(me.Labels)
 		delete(me.Labels, cluster.SpareLabel)
 	}
-	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's may be lost with who made it
+	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's key may have been lost with its creator
 	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 || next.GossipKey == 0 {
-		return errLastNumber
+		return errCounterExhausted
 	}
 	if err := next.Check(); err != nil {
 		return err
@@ -114,5 +118,5 @@ func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index)
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
 		return err
 	}
-	return ad.checkKept(e)
+	return ad.checkNotSuperseded(e)
 }

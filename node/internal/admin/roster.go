@@ -19,36 +19,40 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// settleTries is how often a roster is signed because other operators' came first.
-const settleTries = 6
+// maxRosterAttempts limits how often a change is signed when other operators' rosters keep
+// superseding it.
+const maxRosterAttempts = 6
 
-// changeRoster has sign make a roster, and make it again if another operator's node signs one at the same
-// time and the swarm takes that. holds reports whether a roster has the change. Where the swarm decides nothing
-// for the time of a call it returns nil, and a roster that gives way later is a warning.
-func (ad *Service) changeRoster(ctx context.Context, sign func() error, holds func(*member.Roster) bool) error {
-	for range settleTries {
+// changeRoster calls sign to create a roster. It calls sign again if the voters choose a concurrent
+// roster from another operator's node. hasChange reports whether a roster contains the change.
+//
+// If the voters decide nothing within Timing.Call, changeRoster returns nil. A roster that is
+// superseded later causes a warning.
+func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
+	for range maxRosterAttempts {
 		if err := sign(); err != nil {
 			return err
 		}
-		if v := ad.awaitRoster(ctx); holds(v.Roster) {
+		if v := ad.awaitRoster(ctx); hasChange(v.Roster) {
 			return nil
 		}
 	}
 	return fmt.Errorf("%w: other operators change the members all the time; do it again", verified.ErrOvertaken)
 }
 
-// awaitRoster returns the view once the swarm has decided on its roster, if it has another operator's node.
+// awaitRoster waits up to Timing.Call until the voters have decided on the local roster, and
+// returns the current view. It does not wait if there is no other operator's node.
 func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
-	over := time.NewTimer(ad.Cluster.Timing.Call)
-	defer over.Stop()
+	timeout := time.NewTimer(ad.Cluster.Timing.Call)
+	defer timeout.Stop()
 	for {
 		v := ad.Cluster.View()
-		if !hasColleague(v) || v.Order == nil || v.Order.Roster == v.RosterRef {
+		if !hasOtherOperator(v) || v.Order == nil || v.Order.Roster == v.RosterRef {
 			return v
 		}
 		select {
 		case <-v.Superseded:
-		case <-over.C:
+		case <-timeout.C:
 			return v
 		case <-ctx.Done():
 			return v
@@ -56,36 +60,38 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 	}
 }
 
-// hasColleague reports whether another node may sign rosters. One that gossip does not hear may reach the voters all the same.
-func hasColleague(v *verified.View) bool {
+// hasOtherOperator reports whether another node may sign rosters. It ignores gossip, because a node
+// that appears offline may still reach the voters.
+func hasOtherOperator(v *verified.View) bool {
 	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
 		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && m.Labels[cluster.SpareLabel] == ""
 	})
 }
 
-// freeName is the wished name, with a number if it is taken or no name.
-func freeName(r *member.Roster, wish string) member.ID {
-	if !manifest.ValidName(wish) {
-		wish = "robot"
+// freeName returns the requested name, with a numeric suffix if it is taken. An invalid name is
+// replaced by "robot".
+func freeName(r *member.Roster, requested string) member.ID {
+	if !manifest.ValidName(requested) {
+		requested = "robot"
 	}
 	taken := func(id member.ID) bool {
 		return slices.ContainsFunc(r.Members, func(m member.Member) bool { return m.ID == id })
 	}
-	if !taken(member.ID(wish)) {
-		return member.ID(wish)
+	if !taken(member.ID(requested)) {
+		return member.ID(requested)
 	}
-	wish = text.Clip(wish, 27)
+	requested = text.Clip(requested, 27)
 	for i := 2; ; i++ {
-		if id := member.ID(wish + "-" + strconv.Itoa(i)); !taken(id) {
+		if id := member.ID(requested + "-" + strconv.Itoa(i)); !taken(id) {
 			return id
 		}
 	}
 }
 
-// SignRoster makes next the roster after the one in v, and keeps it.
+// SignRoster signs and stores next as the successor of the roster in v.
 func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *member.Roster) error {
 	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
-		return errLastNumber
+		return errCounterExhausted
 	}
 	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
 		return err
@@ -94,19 +100,19 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
 		return err
 	}
-	return ad.checkKept(e)
+	return ad.checkNotSuperseded(e)
 }
 
-// checkKept reports that a roster which was just signed gave way to another one.
-func (ad *Service) checkKept(e *envelope.Envelope) error {
+// checkNotSuperseded returns an error if another roster has superseded the just signed roster e.
+func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
 	if ad.Cluster.View().RosterRef.Digest != e.Digest() {
 		return fmt.Errorf("%w: its roster came first; do it again", verified.ErrOvertaken)
 	}
 	return nil
 }
 
-// SetLabels changes labels of a member in the next roster: an empty value takes a
-// label away. The platform is the robot's own word and stays.
+// SetLabels signs a roster with changed labels for a member. An empty value removes a label. The
+// platform label is reported by the robot and cannot be changed.
 func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[string]string) error {
 	return ad.changeRoster(ctx, func() error { return ad.labelOnce(ctx, id, change) }, func(r *member.Roster) bool {
 		m := r.ByID(id)
@@ -152,7 +158,7 @@ func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[strin
 	})
 }
 
-// nextRoster is a copy whose members can be changed.
+// nextRoster returns a copy of r with its own Members slice. The label maps are shared.
 func nextRoster(r *member.Roster) *member.Roster {
 	next := *r
 	next.Members = append([]member.Member(nil), r.Members...)

@@ -45,8 +45,8 @@ type Config struct {
 	Log        *slog.Logger
 }
 
-// A Service administers a swarm. On other nodes than an operator's, most of its methods return
-// ErrNotOperator.
+// A Service administers a swarm. Most of its methods return ErrNotOperator unless they run on an
+// operator's node.
 type Service struct {
 	Config
 	Proposer *voter.Proposer
@@ -60,6 +60,12 @@ type Service struct {
 	responses chan struct{} // a candidate for the first voters has responded; capacity 1
 }
 
+// A job is a function for the serve goroutine, which alone signs rosters and writes to Book.
+type job struct {
+	do   func(ctx context.Context, v *verified.View) error
+	done chan error // capacity 1
+}
+
 // New returns a Service without an operator's key.
 func New(cfg Config) *Service {
 	ad := &Service{
@@ -69,7 +75,7 @@ func New(cfg Config) *Service {
 	ad.Proposer = &voter.Proposer{Cluster: cfg.Cluster, RPC: cfg.RPC, Voter: cfg.Voter}
 	ad.publisher = &publisher{Cluster: cfg.Cluster, Proposer: ad.Proposer, Log: cfg.Log, key: ad.Signer}
 	ad.Proposer.Unpublished = func(v *verified.View, x *rollout.Extract) bool {
-		return cfg.Cluster.OperatorNode && ad.publisher.overtakes(v, x)
+		return cfg.Cluster.OperatorNode && ad.publisher.dependsOnUnpublished(v, x)
 	}
 	return ad
 }
@@ -92,19 +98,20 @@ func (ad *Service) Protocols() []rpc.Protocol {
 	}
 }
 
-// Run serves robots and people, and brings what the operator signed to the swarm:
-// apart, because without a quorum the one waits and the other must not.
+// Run serves join requests and operator commands, publishes signed documents, and finishes a
+// restore. These run in separate goroutines, because publishing blocks without a quorum and serving
+// must not.
 func (ad *Service) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return ad.serve(ctx) })
 	g.Go(func() error { return ad.publisher.run(ctx) })
-	g.Go(func() error { return ad.replace(ctx) })
+	g.Go(func() error { return ad.finishRestore(ctx) })
 	return g.Wait()
 }
 
-// serve lets robots in, does what is asked, and on the founder's node starts the first
-// generation when enough robots are there. All that signs for the operator happens
-// here, one after the other.
+// serve admits robots and runs the jobs from Do. On the founder's node it also bootstraps the first
+// generation when enough robots are online. All rosters are signed in this goroutine, one at a
+// time.
 func (ad *Service) serve(ctx context.Context) error {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
@@ -116,10 +123,10 @@ func (ad *Service) serve(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case j := <-ad.joins:
-			r, err := ad.admit(ctx, ad.Cluster.View(), j) // v may be past by now
+			r, err := ad.admit(ctx, ad.Cluster.View(), j) // v may be outdated by now
 			if err != nil {
 				ad.Log.Error("robot not let in", "err", err)
-				continue // no answer: the robot asks again
+				continue // send no response; the robot retries
 			}
 			if r.Refusal == join.None {
 				ad.founding.seen(time.Now(), r.Index, false)
@@ -136,9 +143,9 @@ func (ad *Service) serve(ctx context.Context) error {
 		if v = ad.Cluster.View(); !BootstrapsAutomatically(v) || ctx.Err() != nil {
 			continue
 		}
-		now, there := time.Now(), ad.Cluster.Members()
-		ad.founding.observe(now, there)
-		voters, probe := chooseFounders(ad.founding.prospects(now, v, there))
+		now, members := time.Now(), ad.Cluster.Members()
+		ad.founding.observe(now, members)
+		voters, probe := chooseFounders(ad.founding.candidates(now, v, members))
 		if tick {
 			for _, seat := range probe {
 				probes.Go(func() { ad.probeFounder(ctx, seat) })
@@ -147,20 +154,13 @@ func (ad *Service) serve(ctx context.Context) error {
 		if voters == nil {
 			continue
 		}
-		if err := ad.genesis(ctx, v, voters, "enough robots have joined"); err != nil && ctx.Err() == nil {
+		if err := ad.writeFirstGenesis(ctx, v, voters, "enough robots have joined"); err != nil && ctx.Err() == nil {
 			ad.Log.Warn("the first generation has not started, trying again", "err", err)
 		}
 	}
 }
 
-// job is what somebody wants done in the operator's goroutine, which alone signs
-// rosters and writes in the book.
-type job struct {
-	do   func(ctx context.Context, v *verified.View) error
-	done chan error // of depth 1
-}
-
-// Do runs do in the operator's goroutine with the newest view.
+// Do runs do in the serve goroutine with the newest view, and returns its error.
 func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verified.View) error) error {
 	if !ad.Cluster.OperatorNode {
 		return model.ErrNotOperator
@@ -185,7 +185,8 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 	}
 }
 
-// SetOperatorKey has an operator's node sign with another key from now on, which must count.
+// SetOperatorKey replaces the signing key of an operator's node. The key must be a valid operator
+// key of the swarm.
 func (ad *Service) SetOperatorKey(key ed25519.PrivateKey) error {
 	switch {
 	case !ad.Cluster.OperatorNode:
@@ -200,10 +201,10 @@ func (ad *Service) SetOperatorKey(key ed25519.PrivateKey) error {
 	return nil
 }
 
-// Signer is the operator's key.
+// Signer returns the operator's signing key.
 func (ad *Service) Signer() ed25519.PrivateKey { return *ad.key.Load() }
 
-// KeyIsValid reports whether the swarm goes by that key.
+// KeyIsValid reports whether the swarm accepts rosters signed with the operator's key.
 func (ad *Service) KeyIsValid(v *verified.View) bool {
 	return slices.Contains(v.Roles().Roster.Keys, envelope.KeyOf(ad.Signer()))
 }

@@ -35,22 +35,23 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// decades is a swarm of which two nodes have their files, the operator's laptop and a robot
-// that votes, and everybody else a key: what they would sign is signed.
-type decades struct {
+// A longRun is a simulated swarm. Two nodes have state directories: the operator's laptop and a
+// robot that is a voter. All other members are only keys, with which the test signs on their
+// behalf.
+type longRun struct {
 	t        *testing.T
-	council  *council
+	voters   *voterGroup
 	owner    ed25519.PrivateKey
 	operator ed25519.PrivateKey
-	people   []ed25519.PrivateKey // who may sign plans; the last is there just now
+	people   []ed25519.PrivateKey // signers of plans; the last is the current one
 	op       *machine
 	robot    *machine
-	ends     map[*machine]context.CancelFunc // of their keepers
+	ends     map[*machine]context.CancelFunc // stops each machine's keeper
 	keys     map[member.Index]ed25519.PrivateKey
 	app      *update.Updater
 	record   *recordfile.File
-	sequence uint64 // of health reports
-	counter  uint64 // of intents and halts
+	sequence uint64 // last sequence number of health reports
+	counter  uint64 // last counter of freeze tokens
 	count    struct{ orders, releases, joined, seats, people, generations, cuts int }
 }
 
@@ -60,10 +61,10 @@ type machine struct {
 	series *series.Store
 }
 
-// newDecades is a swarm of so many robots, four of which vote.
-func newDecades(t *testing.T, robots int) *decades {
-	d := &decades{t: t, owner: clustertest.NewKey(t), operator: clustertest.NewKey(t), ends: map[*machine]context.CancelFunc{}, keys: map[member.Index]ed25519.PrivateKey{}}
-	d.council = &council{t: t, ctx: t.Context(), dir: t.TempDir(), seats: map[envelope.Key]*councillor{}}
+// newLongRun returns a swarm with the given number of robots, four of which are voters.
+func newLongRun(t *testing.T, robots int) *longRun {
+	d := &longRun{t: t, owner: clustertest.NewKey(t), operator: clustertest.NewKey(t), ends: map[*machine]context.CancelFunc{}, keys: map[member.Index]ed25519.PrivateKey{}}
+	d.voters = &voterGroup{t: t, ctx: t.Context(), dir: t.TempDir(), seats: map[envelope.Key]*testVoter{}}
 	d.people = []ed25519.PrivateKey{d.operator}
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(d.owner)}, 1, []envelope.Key{envelope.KeyOf(d.operator)}, d.signers(), time.Now())
 	require.NoError(t, err)
@@ -100,16 +101,16 @@ func newDecades(t *testing.T, robots int) *decades {
 	d.record = recordfile.New(d.robot.Cluster.Dir.Path("state", "app", "record"), "app")
 	require.NoError(t, os.MkdirAll(d.robot.Cluster.Dir.Path("state", "app"), 0o700))
 	d.boot()
-	d.assemble()
+	d.startReplicas()
 	return d
 }
 
-func (d *decades) signers() trust.Signers {
+func (d *longRun) signers() trust.Signers {
 	return trust.Signers{Owner: []ed25519.PrivateKey{d.owner}, Operator: []ed25519.PrivateKey{d.operator}}
 }
 
-// node is one without a network, of the files in a directory.
-func (d *decades) node(path string) *machine {
+// node returns a machine without a network that uses the state directory at path.
+func (d *longRun) node(path string) *machine {
 	c := cluster.New(statedir.Dir(path), "mesh", cluster.Profiles["mesh"])
 	c.MarkReady()
 	n := &machine{Service: New(Config{Cluster: c, Discovery: discovery.New(discovery.Config{Cluster: c}), Log: clustertest.Log})}
@@ -117,8 +118,8 @@ func (d *decades) node(path string) *machine {
 	return n
 }
 
-// open reads a node's files, as its start does.
-func (d *decades) open(n *machine) {
+// open loads a node's files, as its startup does.
+func (d *longRun) open(n *machine) {
 	var err error
 	n.Cluster.PrivateKey, err = n.Cluster.Dir.Key()
 	require.NoError(d.t, err)
@@ -152,8 +153,8 @@ func (d *decades) open(n *machine) {
 	go func() { _ = k.Run(ctx) }()
 }
 
-// joined is the directory of a robot that has just been let in as a member.
-func (d *decades) joined(i member.Index) string {
+// joined returns a state directory for a robot that has just been admitted as member i.
+func (d *longRun) joined(i member.Index) string {
 	path, v := statedir.Dir(d.t.TempDir()), d.op.Cluster.View()
 	require.NoError(d.t, path.SaveKey(d.keys[i]))
 	require.NoError(d.t, halt.Create(path.Path("halt"), v.Swarm))
@@ -163,8 +164,8 @@ func (d *decades) joined(i member.Index) string {
 	return string(path)
 }
 
-// join lets a robot in by an invite of its own.
-func (d *decades) join() {
+// join admits a robot with a new invite.
+func (d *longRun) join() {
 	invite, err := d.op.Invite(d.t.Context(), InviteRequest{Labels: map[string]string{"model": "mk1"}, Addresses: []string{"192.0.2.1:7947"}})
 	require.NoError(d.t, err)
 	key := clustertest.NewKey(d.t)
@@ -182,16 +183,16 @@ func (d *decades) join() {
 	d.count.joined++
 }
 
-// alive are the members that are robots now, the oldest first.
-func (d *decades) alive() []member.Member {
+// alive returns the current robots, oldest first.
+func (d *longRun) alive() []member.Member {
 	all := d.op.Cluster.View().Roster.Robots()
 	slices.SortStableFunc(all, func(a, b member.Member) int { return int(a.JoinedAt) - int(b.JoinedAt) })
 	return all
 }
 
-// retire revokes the robot that has been there longest and does not vote.
-func (d *decades) retire() {
-	voters := d.council.leader().State().Electorate
+// retire revokes the oldest robot that is not a voter.
+func (d *longRun) retire() {
+	voters := d.voters.leader().State().Electorate
 	for _, m := range d.alive() {
 		if !voters.Has(m.Index) {
 			require.NoError(d.t, d.op.Do(d.t.Context(), func(ctx context.Context, v *verified.View) error { return d.op.revoke(ctx, v, m.Index) }))
@@ -200,9 +201,9 @@ func (d *decades) retire() {
 	}
 }
 
-// assemble starts the replicas of the newest generation.
-func (d *decades) assemble() {
-	d.hear()
+// startReplicas starts the replicas of the newest generation.
+func (d *longRun) startReplicas() {
+	d.propagate()
 	v := d.robot.Cluster.View()
 	d.robot.Voter.RemoveOldLogs(v)
 	for _, seat := range v.Electorate.Voters {
@@ -210,28 +211,28 @@ func (d *decades) assemble() {
 		if seat.Member == v.Self {
 			path = d.robot.Voter.LogDir(v)
 		}
-		d.council.sit(v, seat, d.keys[seat.Member], path)
+		d.voters.startReplica(v, seat, d.keys[seat.Member], path)
 	}
 	d.count.generations = int(v.Generation())
 }
 
-// hear has the laptop learn what voters have certified, and the robot what the laptop knows.
-func (d *decades) hear() {
-	if len(d.council.seats) > 0 {
-		l := d.council.certified()
+// propagate passes the certified orders to the laptop, and the laptop's metadata to the robot.
+func (d *longRun) propagate() {
+	if len(d.voters.seats) > 0 {
+		l := d.voters.certified()
 		r := &join.MetaReply{Order: verified.EncodeProofs(l.Certified()), Chain: verified.EncodeProofs(l.Chain()...)}
 		if l.Certified().Certificate == nil {
 			r = &join.MetaReply{}
 		}
-		d.learn(d.op, r)
+		d.offer(d.op, r)
 	}
 	if d.robot != nil {
-		d.tell(d.robot)
+		d.pull(d.robot)
 	}
 }
 
-// tell has a robot ask the laptop until it knows as much, and returns how often it asked.
-func (d *decades) tell(n *machine) (asked int) {
+// pull makes n pull from the laptop until it is up to date, and returns the number of requests.
+func (d *longRun) pull(n *machine) (asked int) {
 	for v := d.op.Cluster.View(); ; asked++ {
 		was := n.Cluster.View()
 		if was.Trust != nil && was.Trust.Ref() == v.Trust.Ref() && was.Pointer() == v.Pointer() && was.RosterRef == v.RosterRef && was.HaltCounter == v.HaltCounter {
@@ -243,13 +244,13 @@ func (d *decades) tell(n *machine) (asked int) {
 		}
 		r := &join.MetaReply{Trust: v.Trust.Bundle().Encode(), Roster: v.SealedRoster, Halt: v.SealedHalt, GossipKeys: v.GossipKeys, GossipKey: v.GossipKey}
 		metadata.AddOrders(v, q, r)
-		d.learn(n, r)
+		d.offer(n, r)
 		require.NotSame(d.t, was, n.Cluster.View(), "it does not get on")
 	}
 }
 
-// learn has a node take what it is told, and note what has changed.
-func (d *decades) learn(n *machine, r *join.MetaReply) {
+// offer passes metadata to a node's keeper and records the changes in its history.
+func (d *longRun) offer(n *machine, r *join.MetaReply) {
 	was := n.Cluster.View()
 	err := n.Cluster.Keeper.Offer(d.t.Context(), r)
 	if n == d.op {
@@ -260,26 +261,26 @@ func (d *decades) learn(n *machine, r *join.MetaReply) {
 	}
 }
 
-// publish makes the laptop's roster and trust metadata the swarm's.
-func (d *decades) publish() {
-	v, s := d.op.Cluster.View(), d.council.leader().State()
+// publish has the voters decide on the laptop's roster and trust metadata.
+func (d *longRun) publish() {
+	v, s := d.op.Cluster.View(), d.voters.leader().State()
 	p := &rollout.Publish{
 		Format: rollout.PublishFormat, Swarm: v.Swarm, ExpectTrust: s.Trust.Digest, ExpectRoster: s.Roster.Digest,
 		Trust: v.Trust.Ref(), Roster: v.RosterRef, Roles: v.Trust.Roles(),
 	}
-	require.NoError(d.t, d.council.decide(&rollout.Decision{Kind: rollout.KindPublish, Publish: p.Seal().Sign(d.operator).Encode()}))
+	require.NoError(d.t, d.voters.decide(&rollout.Decision{Kind: rollout.KindPublish, Publish: p.Seal().Sign(d.operator).Encode()}))
 	d.count.orders++
-	d.hear()
+	d.propagate()
 }
 
-// signs has the laptop take new trust metadata.
-func (d *decades) signs(b *trust.Bundle, err error) {
+// storeTrust stores new trust metadata on the laptop.
+func (d *longRun) storeTrust(b *trust.Bundle, err error) {
 	require.NoError(d.t, err)
 	require.NoError(d.t, d.op.Cluster.Keeper.OfferLocal(d.t.Context(), &join.MetaReply{Trust: b.Encode()}))
 }
 
-// boot has the robot and the laptop lose power while they write, and start again.
-func (d *decades) boot() {
+// boot simulates a power loss during writes on the robot and the laptop, and restarts both.
+func (d *longRun) boot() {
 	for _, n := range []*machine{d.op, d.robot} {
 		for _, name := range []string{"orders", "peers", "docs/roster/ab", "state/app/journal-a", "images/ab.journal"} {
 			path := n.Cluster.Dir.Path(name)
@@ -300,9 +301,8 @@ func (d *decades) boot() {
 	d.count.cuts++
 }
 
-// drive hands the robot's machine an event, and answers what it wants like a robot on which
-// all goes well.
-func (d *decades) drive(events ...update.Event) {
+// drive passes events to the robot's updater, and completes every resulting action successfully.
+func (d *longRun) drive(events ...update.Event) {
 	for len(events) > 0 {
 		actions := d.app.Step(time.Now(), events[0])
 		events = events[1:]
@@ -331,8 +331,8 @@ func (d *decades) drive(events ...update.Event) {
 	}
 }
 
-// ship takes a release to all robots, or has it fail on the first of them.
-func (d *decades) ship(bad bool) {
+// ship rolls out a release to all robots. A bad release fails on the first batch.
+func (d *longRun) ship(bad bool) {
 	d.count.releases++
 	n := uint64(d.count.releases)
 	image := make([]byte, 64<<10) // the manifest of an image of 100 MB
@@ -342,10 +342,10 @@ func (d *decades) ship(bad bool) {
 	rel := &manifest.Release{Format: manifest.ReleaseFormat, Component: "app", Version: fmt.Sprintf("1.%d", n), Counter: n, Variants: []manifest.Variant{
 		{Name: "all", Manifest: manifest.Sum(image), ManifestBytes: uint64(len(image)), Bytes: 100 << 20, Driver: "dirslot"},
 	}}
-	d.signs(trust.Publish(d.op.Cluster.View().Trust.Bundle(), []*manifest.Release{rel}, d.signers(), time.Now()))
+	d.storeTrust(trust.Publish(d.op.Cluster.View().Trust.Bundle(), []*manifest.Release{rel}, d.signers(), time.Now()))
 	d.publish()
 
-	v, s := d.op.Cluster.View(), d.council.leader().State()
+	v, s := d.op.Cluster.View(), d.voters.leader().State()
 	p := rollout.DefaultPlan()
 	p.Swarm, p.Release, p.Created, p.Expires = v.Swarm, rel.Ref(), time.Now().Unix(), time.Now().Add(14*24*time.Hour).Unix()
 	if i := slices.IndexFunc(s.Components, func(c order.Component) bool { return c.Name == "app" }); i >= 0 {
@@ -356,7 +356,7 @@ func (d *decades) ship(bad bool) {
 	x, err := rollout.NewExtract(&p, rel, v.Roster, s.Roster, s.Trust.Digest)
 	require.NoError(d.t, err)
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: v.Swarm, Counter: n, Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}
-	require.NoError(d.t, d.council.decide(&rollout.Decision{Kind: rollout.KindStart, Start: &rollout.Start{
+	require.NoError(d.t, d.voters.decide(&rollout.Decision{Kind: rollout.KindStart, Start: &rollout.Start{
 		Intent: in.Seal().Sign(person).Encode(), Plan: sealed.Encode(), Release: rel.Encode(), Extract: x,
 	}}))
 	for _, n := range []*machine{d.op, d.robot} {
@@ -365,15 +365,15 @@ func (d *decades) ship(bad bool) {
 			require.NoError(d.t, err)
 		}
 	}
-	d.carry(rel, bad)
+	d.finishRollout(rel, bad)
 }
 
-// carry brings the open rollout to its end.
-func (d *decades) carry(rel *manifest.Release, bad bool) {
+// finishRollout drives the current rollout until it ends.
+func (d *longRun) finishRollout(rel *manifest.Release, bad bool) {
 	for range 2000 {
-		s := d.council.leader().State()
+		s := d.voters.leader().State()
 		if s.Rollout.Status.Final() {
-			d.hear()
+			d.propagate()
 			require.Equal(d.t, bad, s.Rollout.Status != order.Finished, s.Rollout.Reason)
 			return
 		}
@@ -382,22 +382,22 @@ func (d *decades) carry(rel *manifest.Release, bad bool) {
 			reports = append(reports, d.health(s, member.Index(i), bad))
 		}
 		if s.Rollout.Open.Has(1) && d.app.Status().Release != rel.Ref() {
-			d.hear()
+			d.propagate()
 			d.drive(update.GateOpen{}, update.Wanted{Release: rel.Ref(), Variant: &rel.Variants[0], MayArm: true, Rollout: s.Rollout.ID}, update.Probe{OK: true})
 			time.Sleep(2 * update.DefaultMinHealthy)
 			d.drive(update.Probe{OK: true}, update.Tick{})
 		}
 		for some := range slices.Chunk(reports, rollout.MaxObserved) {
-			_ = d.council.decide(&rollout.Decision{Kind: rollout.KindObserve, Observe: some}) // refused if it brings nothing new
+			_ = d.voters.decide(&rollout.Decision{Kind: rollout.KindObserve, Observe: some}) // refused if it contains nothing new
 		}
-		_ = d.council.decide(&rollout.Decision{Kind: rollout.KindAdvance})
+		_ = d.voters.decide(&rollout.Decision{Kind: rollout.KindAdvance})
 		time.Sleep(5 * time.Minute)
 	}
-	require.Fail(d.t, "the rollout does not end: "+rollout.Explain(d.council.leader().State().Order()))
+	require.Fail(d.t, "the rollout does not end: "+rollout.Explain(d.voters.leader().State().Order()))
 }
 
-// health is what a robot says of the release that is rolled out.
-func (d *decades) health(s *rollout.State, i member.Index, bad bool) []byte {
+// health returns a robot's signed report on the release of the current rollout.
+func (d *longRun) health(s *rollout.State, i member.Index, bad bool) []byte {
 	d.sequence++
 	r := s.Rollout
 	h := member.Health{
@@ -410,56 +410,56 @@ func (d *decades) health(s *rollout.State, i member.Index, bad bool) []byte {
 	return h.Seal(s.Swarm).Sign(d.keys[i]).Encode()
 }
 
-// reseat gives the seat that has been held longest, but for the robot's, to a robot without one.
-func (d *decades) reseat() {
-	v, e := d.op.Cluster.View(), d.council.certified().State().Electorate
+// replaceVoter replaces a voter, other than d.robot, with the oldest robot that is not a voter.
+func (d *longRun) replaceVoter() {
+	v, e := d.op.Cluster.View(), d.voters.certified().State().Electorate
 	out := e.Voters[0]
 	if out.Member == 1 {
 		out = e.Voters[1+d.count.seats%3]
 	}
 	for _, m := range d.alive() {
 		if !e.Has(m.Index) {
-			d.council.swap(v, out.Key, order.Voter{Member: m.Index, Key: m.Key, Server: fmt.Sprintf("%s-v%d", m.ID, e.Version+1)}, d.keys)
+			d.voters.swap(v, out.Key, order.Voter{Member: m.Index, Key: m.Key, Server: fmt.Sprintf("%s-v%d", m.ID, e.Version+1)}, d.keys)
 			d.count.seats++
-			d.hear()
+			d.propagate()
 			return
 		}
 	}
 }
 
-// succeed lets another person sign plans in place of the one before.
-func (d *decades) succeed() {
+// rotatePlanSigner replaces the person who signs plans.
+func (d *longRun) rotatePlanSigner() {
 	key := clustertest.NewKey(d.t)
 	roles := d.op.Cluster.View().Trust.Roles()
 	roles.Plan = envelope.Keys{Keys: []envelope.Key{envelope.KeyOf(d.operator), envelope.KeyOf(key)}, Threshold: 1}
-	d.signs(trust.Delegate(d.op.Cluster.View().Trust.Bundle(), roles, d.signers(), time.Now()))
+	d.storeTrust(trust.Delegate(d.op.Cluster.View().Trust.Bundle(), roles, d.signers(), time.Now()))
 	d.people = append(d.people, key)
 	d.count.people++
 }
 
-// renew begins a new generation if the node asks for one, as Renew does when the voters agree.
-func (d *decades) renew() {
+// renew starts a new generation if a renewal is due, as Renew does after the voters confirm.
+func (d *longRun) renew() {
 	v := d.op.Cluster.View()
 	if RenewalReason(v) == "" {
 		return
 	}
 	g := v.NextGenesis(v.Electorate.Voters, "the operator renewed the generation")
-	g.Counters = d.council.leader().State().Counters
-	d.council.end()
+	g.Counters = d.voters.leader().State().Counters
+	d.voters.end()
 	require.NoError(d.t, d.op.writeGenesis(d.t.Context(), g))
-	require.NoError(d.t, d.op.freePlaces(d.t.Context(), d.op.Cluster.View()))
-	d.assemble()
+	require.NoError(d.t, d.op.freeSlots(d.t.Context(), d.op.Cluster.View()))
+	d.startReplicas()
 }
 
-// stop halts the swarm, and ends that.
-func (d *decades) stop() {
+// freeze freezes updates and unfreezes them again.
+func (d *longRun) freeze() {
 	for _, halted := range []bool{true, false} {
 		d.counter++
 		token := halt.Token{Format: halt.Format, Swarm: d.op.Cluster.View().Swarm, Counter: d.counter, Halted: halted, Reason: "a person on the field"}
-		d.learn(d.op, &join.MetaReply{Halt: token.Seal().Sign(d.operator).Encode()})
-		d.hear()
+		d.offer(d.op, &join.MetaReply{Halt: token.Seal().Sign(d.operator).Encode()})
+		d.propagate()
 		require.Equal(d.t, halted, d.robot.Cluster.View().Halted)
 	}
 }
 
-var _ consensus.Streams = (*councillor)(nil)
+var _ consensus.Streams = (*testVoter)(nil)

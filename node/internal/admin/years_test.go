@@ -24,36 +24,38 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// most is how many KiB there may be of each thing after ten years, or a hundred.
-var most = map[string]int64{
-	"memory": 64 << 10, // of a laptop, a robot and four voters
+// sizeLimits holds the maximum size, in KiB, of each kind of state. The limits do not depend on the
+// swarm's age.
+var sizeLimits = map[string]int64{
+	"memory": 64 << 10, // for a laptop, a robot and four voters
 	"state":  64,       // one rollout, sixteen operators' counters, twenty bad releases
 	"boots":  1, "key": 1, "key.copy": 1, "lock": 0, "membership": 2, "membership.copy": 2, "halt": 1, "genesis": 8, "genesis.copy": 8,
-	"peers":         256,      // an address for each place in the roster
-	"absences":      128,      // one for each place in the roster
+	"peers":         256,      // one address per roster slot
+	"absences":      128,      // one entry per roster slot
 	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
-	"roster":        128,      // 110 bytes for each member; from 960 on a person is asked for a new generation
-	"orders":        256,      // 1.1 KiB for each time that a seat changed hands, at most 128 times in a generation
-	"docs/manifest": 64 << 10, // 1,024, each a 1,600th of its image
-	"docs/release":  1 << 10,  // 1,024
-	"docs/plan":     64,       // 64
+	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members
+	"orders":        256,      // 1.1 KiB per change of voters, at most 128 per generation
+	"docs/manifest": 64 << 10, // 1,024 manifests, each 1/1,600 of its image
+	"docs/release":  1 << 10,  // 1,024 releases
+	"docs/plan":     64,       // 64 plans
 	"docs/roster":   8 * 128, "docs/trust": 8 * 64,
 	"history": 16 << 10, // two files
-	"metrics": 2 << 10,  // a fortnight of 64
-	"audit":   64 << 10, // audit.MaxBytes: the oldest segments go
-	"invites": 256,      // 256 of those that count no longer
+	"metrics": 2 << 10,  // two weeks of 64 metrics
+	"audit":   64 << 10, // audit.MaxBytes; the oldest segments are removed
+	"invites": 256,      // 256 invites that are no longer valid
 	"raft":    4 << 10,  // the logs and snapshots of two generations
-	"state/":  4,        // the record of an update, and the one before
+	"state/":  4,        // the current and the previous update record
 }
 
-// TestTenYears lives for a hundred days in a few seconds, and for ten years in minutes:
+// TestTenYears checks that a node's state stays bounded. It simulates a hundred days in a few
+// seconds by default, or ten years in minutes:
 //
 //	STARLING_YEARS=10 go test -v -run TestTenYears ./node/internal/admin
 //
-// An operator's laptop and a robot that votes have their own files and machines, and no
-// network. Each day somebody signs something; robots come and go, seats and people change,
-// releases go out and come back, and power is lost. It says how much there is of everything
-// after a month and at the end.
+// An operator's laptop and a voting robot have their own files and state machines, but no network.
+// A document is signed every day. Robots join and leave, voters and signers change, releases are
+// rolled out and rolled back, and power fails. The test logs all sizes after a month and at the
+// end.
 func TestTenYears(t *testing.T) {
 	days := 100
 	if text := os.Getenv("STARLING_YEARS"); text != "" {
@@ -62,8 +64,8 @@ func TestTenYears(t *testing.T) {
 		days = 365 * years
 	}
 	synctest.Test(t, func(t *testing.T) {
-		d := newDecades(t, 40)
-		defer d.council.end()
+		d := newLongRun(t, 40)
+		defer d.voters.end()
 		var month sizes
 		for day := 1; day <= days; day++ {
 			d.day(day)
@@ -74,22 +76,22 @@ func TestTenYears(t *testing.T) {
 		end := d.measure()
 		all := d.alive()
 		late := d.node(d.joined(all[len(all)-1].Index))
-		require.LessOrEqual(t, d.tell(late), 3, "who joins then asks a few times, and knows all")
+		require.LessOrEqual(t, d.pull(late), 3, "who joins then asks a few times, and knows all")
 		t.Logf("%d days: %+v", days, d.count)
-		for _, line := range end.beside(month) {
+		for _, line := range end.table(month) {
 			t.Log(line)
 		}
 		for what, bytes := range end {
 			_, kind, _ := strings.Cut(what, " ")
-			limit, known := most[kind]
+			limit, known := sizeLimits[kind]
 			require.True(t, known, "nobody has said what bounds %s", what)
 			require.LessOrEqual(t, bytes, limit<<10, what)
 		}
 	})
 }
 
-// day is what happens on one, and then the rest of it passes.
-func (d *decades) day(n int) {
+// day runs the events of day n and then sleeps for the rest of it.
+func (d *longRun) day(n int) {
 	began, ctx := time.Now(), d.t.Context()
 	every := func(days int) bool { return n%days == 0 }
 	all := d.alive()
@@ -99,27 +101,27 @@ func (d *decades) day(n int) {
 		d.retire()
 	}
 	if every(25) {
-		d.signs(trust.Renew(d.op.Cluster.View().Trust.Bundle(), d.signers(), time.Now()))
+		d.storeTrust(trust.Renew(d.op.Cluster.View().Trust.Bundle(), d.signers(), time.Now()))
 	}
 	if every(365) {
-		d.signs(trust.RotateRoot(d.op.Cluster.View().Trust.Bundle(), trust.RootChange{}, d.signers(), time.Now()))
+		d.storeTrust(trust.RotateRoot(d.op.Cluster.View().Trust.Bundle(), trust.RootChange{}, d.signers(), time.Now()))
 	}
 	if every(180) {
-		d.succeed()
+		d.rotatePlanSigner()
 	}
 	d.publish()
 	if every(30) {
 		d.boot()
-		d.reseat()
+		d.replaceVoter()
 		d.renew()
 	}
 	if every(36) {
 		d.ship(d.count.releases%7 == 5)
 	}
 	if every(90) {
-		d.stop()
+		d.freeze()
 	}
-	for _, n := range []*machine{d.op, d.robot} { // each hears one of them only
+	for _, n := range []*machine{d.op, d.robot} { // each sees only one robot online
 		i := all[0].Index
 		if i == n.Cluster.View().Self {
 			i = all[1].Index
@@ -127,18 +129,18 @@ func (d *decades) day(n int) {
 		n.Discovery.Absences.Observe(time.Now(), n.Cluster.Started, n.Cluster.View(), map[member.Index]gossip.Member{i: {State: gossip.Alive}})
 		require.NoError(d.t, n.Discovery.Absences.Save())
 	}
-	require.NoError(d.t, d.robot.series.Add(time.Now(), fmt.Sprintf("metric_%d", n/30), float64(n))) // names come and go
+	require.NoError(d.t, d.robot.series.Add(time.Now(), fmt.Sprintf("metric_%d", n/30), float64(n))) // metric names change over time
 	require.NoError(d.t, d.robot.series.Save(time.Now()))
 	if rest := 24*time.Hour - time.Since(began); rest > 0 {
 		time.Sleep(rest)
 	}
 }
 
-// sizes are bytes by what they are of.
+// sizes maps each kind of state to its size in bytes.
 type sizes map[string]int64
 
-// beside are the lines of a table.
-func (s sizes) beside(was sizes) []string {
+// table returns the lines of a table that compares s with the earlier sizes in was.
+func (s sizes) table(was sizes) []string {
 	out := []string{fmt.Sprintf("%-28s %10s %10s", "KiB", "a month", "the end")}
 	for _, what := range slices.Sorted(maps.Keys(s)) {
 		out = append(out, fmt.Sprintf("%-28s %10.1f %10.1f", what, float64(was[what])/1024, float64(s[what])/1024))
@@ -146,13 +148,13 @@ func (s sizes) beside(was sizes) []string {
 	return out
 }
 
-// measure looks at all that could grow.
-func (d *decades) measure() sizes {
-	d.hear()
+// measure returns the size of all state that could grow.
+func (d *longRun) measure() sizes {
+	d.propagate()
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	s := sizes{"all memory": int64(m.HeapAlloc), "voters' state": int64(len(d.council.leader().State().Encode()))}
+	s := sizes{"all memory": int64(m.HeapAlloc), "voters' state": int64(len(d.voters.leader().State().Encode()))}
 	for who, n := range map[string]*machine{"laptop": d.op, "robot": d.robot} {
 		require.NoError(d.t, filepath.WalkDir(string(n.Cluster.Dir), func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
@@ -177,7 +179,7 @@ func (d *decades) measure() sizes {
 	return s
 }
 
-// A person is asked in time.
+// RenewalReason warns before a generation's limits are reached.
 func TestRenewSoon(t *testing.T) {
 	v := &verified.View{Order: &order.Order{Generation: 3}, Roster: &member.Roster{Members: make([]member.Member, 20)}}
 	v.Chain = make([]order.Proven, manyChanges-1)
@@ -186,7 +188,7 @@ func TestRenewSoon(t *testing.T) {
 	require.Contains(t, RenewalReason(v), "96 times since the swarm's last start")
 	require.Greater(t, consensus.MaxChain, manyChanges)
 	v.Chain = nil
-	v.Roster.Members = make([]member.Member, member.MaxMembers-fewPlaces)
+	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
 	for i := range v.Roster.Members {
 		v.Roster.Members[i].JoinedAt = 1
 	}

@@ -23,25 +23,25 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// calm is the heartbeat of voters that live for years in virtual time: each beat costs real
-// time, and nothing that is written depends on it.
-const calm = 12 * time.Hour
+// slowHeartbeat is the Raft heartbeat for years of virtual time. Each heartbeat costs real time,
+// and the stored state does not depend on the interval.
+const slowHeartbeat = 12 * time.Hour
 
-// council is the voters of one generation after the other, connected by pipes.
-type council struct {
+// A voterGroup holds the voters of the current generation, connected by pipes.
+type voterGroup struct {
 	t   *testing.T
 	ctx context.Context
-	dir string // of voters that have none of their own
+	dir string // for voters without a state directory
 
 	mu    sync.Mutex // guards seats
-	seats map[envelope.Key]*councillor
+	seats map[envelope.Key]*testVoter
 }
 
-// councillor is one voter's replica, and its end of the pipes.
-type councillor struct {
+// A testVoter is one voter's replica and its end of the pipes.
+type testVoter struct {
 	*consensus.Replica
 	voter order.Voter
-	of    *council
+	group *voterGroup
 	in    chan pipe
 	shut  func()
 	done  chan struct{}
@@ -54,14 +54,14 @@ type pipe struct {
 	from envelope.Key
 }
 
-func (c *council) at(k envelope.Key) *councillor {
+func (c *voterGroup) at(k envelope.Key) *testVoter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seats[k]
 }
 
-func (s *councillor) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
-	other := s.of.at(to)
+func (s *testVoter) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
+	other := s.group.at(to)
 	if other == nil {
 		return nil, errors.New("no route")
 	}
@@ -76,7 +76,7 @@ func (s *councillor) Dial(ctx context.Context, to envelope.Key) (net.Conn, error
 	}
 }
 
-func (s *councillor) Accept() (net.Conn, envelope.Key, error) {
+func (s *testVoter) Accept() (net.Conn, envelope.Key, error) {
 	select {
 	case p := <-s.in:
 		return p.Conn, p.from, nil
@@ -85,21 +85,21 @@ func (s *councillor) Accept() (net.Conn, envelope.Key, error) {
 	}
 }
 
-func (s *councillor) Close() error {
+func (s *testVoter) Close() error {
 	s.shut()
 	return nil
 }
 
-// sit starts the replica of a voter by what its node knows.
-func (c *council) sit(v *verified.View, seat order.Voter, key ed25519.PrivateKey, dir string) {
+// startReplica starts a voter's replica from the view v.
+func (c *voterGroup) startReplica(v *verified.View, seat order.Voter, key ed25519.PrivateKey, dir string) {
 	if dir == "" {
 		dir = filepath.Join(c.dir, fmt.Sprintf("%s-g%d", seat.Server, v.Generation()))
 	}
-	s := &councillor{voter: seat, of: c, in: make(chan pipe), done: make(chan struct{}), ended: make(chan error, 1)}
+	s := &testVoter{voter: seat, group: c, in: make(chan pipe), done: make(chan struct{}), ended: make(chan error, 1)}
 	s.shut = sync.OnceFunc(func() { close(s.done) })
 	r, err := consensus.New(consensus.Config{
 		Dir: dir, Key: key, Self: seat.Member, Server: seat.Server, Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root,
-		Known: voter.KnownOrders(v), Streams: s, Heartbeat: calm,
+		Known: voter.KnownOrders(v), Streams: s, Heartbeat: slowHeartbeat,
 		Push: func(_ context.Context, to order.Voter, signed consensus.SignedStatement) error {
 			if other := c.at(to.Key); other != nil {
 				return other.AddSignature(seat.Key, signed)
@@ -117,8 +117,8 @@ func (c *council) sit(v *verified.View, seat order.Voter, key ed25519.PrivateKey
 	go func() { s.ended <- r.Run(ctx) }()
 }
 
-// rise ends the replica of a voter.
-func (c *council) rise(k envelope.Key) {
+// stopReplica stops a voter's replica.
+func (c *voterGroup) stopReplica(k envelope.Key) {
 	s := c.at(k)
 	c.mu.Lock()
 	delete(c.seats, k)
@@ -128,8 +128,8 @@ func (c *council) rise(k envelope.Key) {
 	require.NoError(c.t, s.Replica.Close())
 }
 
-// leader waits for one.
-func (c *council) leader() *councillor {
+// leader waits for a leader and returns it.
+func (c *voterGroup) leader() *testVoter {
 	for range 1000 {
 		c.mu.Lock()
 		for _, s := range c.seats {
@@ -139,14 +139,14 @@ func (c *council) leader() *councillor {
 			}
 		}
 		c.mu.Unlock()
-		time.Sleep(calm / 10)
+		time.Sleep(slowHeartbeat / 10)
 	}
 	require.Fail(c.t, "nobody leads")
 	return nil
 }
 
-// decide brings a decision through, and returns why it does not hold.
-func (c *council) decide(d *rollout.Decision) error {
+// decide proposes d until the result is final, and returns the refusal, if any.
+func (c *voterGroup) decide(d *rollout.Decision) error {
 	for {
 		d.Format, d.Time = rollout.DecisionFormat, time.Now().Unix()
 		err := c.leader().Propose(c.ctx, d)
@@ -154,26 +154,26 @@ func (c *council) decide(d *rollout.Decision) error {
 		if !errors.As(err, &elsewhere) && !errors.Is(err, consensus.ErrUnsure) {
 			return err
 		}
-		time.Sleep(calm / 10)
+		time.Sleep(slowHeartbeat / 10)
 	}
 }
 
-// certified waits until the newest order has its certificate.
-func (c *council) certified() *councillor {
+// certified waits until the newest order is certified, and returns the leader.
+func (c *voterGroup) certified() *testVoter {
 	for range 1000 {
 		if l := c.leader(); l.Certified().Order.Index == l.State().OrderIndex {
 			return l
 		}
-		time.Sleep(calm / 10)
+		time.Sleep(slowHeartbeat / 10)
 	}
 	require.Fail(c.t, "the newest order gets no certificate")
 	return nil
 }
 
-// swap gives the seat of one voter to another member, as leaders do.
-func (c *council) swap(v *verified.View, out envelope.Key, in order.Voter, keys map[member.Index]ed25519.PrivateKey) {
+// swap replaces a voter with another member, as the leader does.
+func (c *voterGroup) swap(v *verified.View, out envelope.Key, in order.Voter, keys map[member.Index]ed25519.PrivateKey) {
 	l := c.certified()
-	c.sit(v, in, keys[in.Member], "")
+	c.startReplica(v, in, keys[in.Member], "")
 	for {
 		err := l.PrepareVoter(c.ctx, in)
 		var elsewhere consensus.ErrNotLeader
@@ -191,11 +191,11 @@ func (c *council) swap(v *verified.View, out envelope.Key, in order.Voter, keys 
 	}
 	require.NoError(c.t, c.decide(&rollout.Decision{Kind: rollout.KindSetVoters, SetVoters: change}))
 	c.certified()
-	c.rise(out)
+	c.stopReplica(out)
 }
 
-// end ends all replicas.
-func (c *council) end() {
+// end stops all replicas.
+func (c *voterGroup) end() {
 	c.mu.Lock()
 	var all []envelope.Key
 	for k := range c.seats {
@@ -204,6 +204,6 @@ func (c *council) end() {
 	c.mu.Unlock()
 	slices.SortFunc(all, func(a, b envelope.Key) int { return slices.Compare(a[:], b[:]) })
 	for _, k := range all {
-		c.rise(k)
+		c.stopReplica(k)
 	}
 }

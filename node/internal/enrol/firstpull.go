@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// FirstPull waits until this node knows the roster it stands in and the gossip
-// key. A node that was in the swarm before knows both, unless its disk lost them.
+// FirstPull waits until this node has the trust metadata, the gossip key and a roster that contains
+// it. A node that joined earlier already has them, unless its disk lost them.
 func (jn *Joiner) FirstPull(ctx context.Context) error {
 	for {
 		v := jn.Cluster.View()
@@ -29,8 +29,8 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
 			return fmt.Errorf("%w: %s is no member of the swarm any more (revoked?); %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
 		}
-		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // from the start: an attempt that timed out has waited enough
-		err := jn.askAnybody(ctx)
+		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
+		err := jn.pullFromAnyMember(ctx)
 		if v = jn.Cluster.View(); v.Me() != nil && len(v.GossipKeys) > 0 {
 			continue
 		}
@@ -46,13 +46,13 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 	}
 }
 
-// setWaitReason says why this node does not take part yet.
+// setWaitReason records why this node is not ready yet.
 func (jn *Joiner) setWaitReason(why string) {
 	jn.waitReason.Store(&why)
 	jn.History.NotifyChange()
 }
 
-// WaitReason is what waitFor said last, or empty.
+// WaitReason returns the latest reason why this node is waiting to join or for metadata, or "".
 func (jn *Joiner) WaitReason() string {
 	if why := jn.waitReason.Load(); why != nil {
 		return *why
@@ -60,10 +60,10 @@ func (jn *Joiner) WaitReason() string {
 	return ""
 }
 
-// askAnybody pulls from the operator's node where it was, then from members where they
-// were, then from those near this machine, until this node can take part.
-func (jn *Joiner) askAnybody(ctx context.Context) error {
-	type place struct {
+// pullFromAnyMember pulls metadata until this node has enough to start. It tries the stored
+// addresses of the operator's node, then the address book, then members on the local network.
+func (jn *Joiner) pullFromAnyMember(ctx context.Context) error {
+	type peer struct {
 		key  envelope.Key
 		addr string
 	}
@@ -76,9 +76,9 @@ func (jn *Joiner) askAnybody(ctx context.Context) error {
 		errs = append(errs, jn.Syncer.Pull(ctx, jn.Cluster.Membership.Operator, addr))
 	}
 	keys := jn.unverifiedKeys()
-	var others []place
+	var others []peer
 	for _, a := range jn.Discovery.Book.All() {
-		others = append(others, place{keys[a.Member], net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk)))})
+		others = append(others, peer{keys[a.Member], net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk)))})
 	}
 	for i := 0; i < len(others) && !enough(); i++ {
 		if p := others[i]; !p.key.IsZero() {
@@ -91,7 +91,7 @@ func (jn *Joiner) askAnybody(ctx context.Context) error {
 	for _, near := range jn.Discovery.Neighbours(ctx, jn.Cluster.Membership.Swarm) {
 		key := keys[near.Member]
 		if key.IsZero() {
-			key = jn.Cluster.Membership.Operator // perhaps it is that one
+			key = jn.Cluster.Membership.Operator // the neighbour may be the operator's node
 		}
 		if errs = append(errs, jn.Syncer.Pull(ctx, key, network.BulkAddr(near))); enough() {
 			return nil
@@ -100,16 +100,16 @@ func (jn *Joiner) askAnybody(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// unverifiedKeys are those of members as far as any roster on the disk names them, also
-// one that cannot be verified for want of trust metadata: whom to ask is a hint, and what
-// they answer proves itself.
+// unverifiedKeys returns the members' keys from any roster on disk, even one that cannot be
+// verified without trust metadata. That is safe, because the keys only select the peers to pull
+// from, and the responses are verified.
 func (jn *Joiner) unverifiedKeys() map[member.Index]envelope.Key {
 	out := map[member.Index]envelope.Key{}
 	add := func(data []byte) {
 		e, err := envelope.Decode(data, envelope.Roster)
 		var r member.Roster
 		if err != nil || e.Open(member.RosterFormat, &r) != nil {
-			return // damaged: others may not be
+			return // damaged; another roster may be intact
 		}
 		for _, m := range r.Members {
 			if m.Index != jn.Cluster.Membership.Index && !m.Revoked {

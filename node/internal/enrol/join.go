@@ -1,5 +1,5 @@
-// Package enrol makes a machine a member of a swarm. It redeems an invite, pulls the first metadata,
-// and keeps the member's name in line with its configuration.
+// Package enrol makes a machine a member of a swarm. It redeems an invite, pulls the first
+// metadata, and keeps the member's name in sync with its configuration.
 package enrol
 
 import (
@@ -42,15 +42,18 @@ type Joiner struct {
 	Name, FormerName string
 	Named            bool
 
-	// Queued reports that the operator's node has admitted this node, and the voters have not yet.
+	// Queued is true while the operator's node has admitted this node, but the voters have not
+	// decided on it.
 	Queued     atomic.Bool
 	waitReason atomic.Pointer[string]
 }
 
-// errWait is the answer of an operator's node that the swarm does not hear: ask again.
+// errWait means that the operator's node has admitted this node, but the voters have not decided on
+// the roster yet. The request should be retried.
 var errWait = errors.New("node: let in, but not known to the swarm yet")
 
-// Join asks the operator's node to let this robot in, until it answers.
+// Join sends join requests to the operator's node until this robot is admitted or refused, or ctx
+// ends.
 func (jn *Joiner) Join(ctx context.Context) error {
 	i := jn.Invite
 	q, err := i.Request(jn.Cluster.Key(), jn.Name, model.Platform(), jn.Cluster.Level())
@@ -61,15 +64,15 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		jn.Log.Warn("the swarm's timers are others than this node's; set the profile", "profile", mine, "swarm", i.Profile)
 	}
 	for search := false; ; {
-		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // from the start: an attempt that timed out has waited enough
-		r, addr, err := jn.askToJoin(ctx, i, q, search)
+		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
+		r, addr, err := jn.requestJoin(ctx, i, q, search)
 		if err == nil {
-			return jn.joined(i, r, addr)
+			return jn.saveMembership(i, r, addr)
 		}
 		if errors.Is(err, model.ErrRefused) {
 			return err
 		}
-		if ctx.Err() != nil { // whoever stops a node that waits has done nothing wrong
+		if ctx.Err() != nil { // stopping a waiting node deserves no warning
 			return ctx.Err()
 		}
 		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
@@ -88,10 +91,10 @@ func (jn *Joiner) Join(ctx context.Context) error {
 	}
 }
 
-// askToJoin tries each address of the invite once. With search it looks for members near this
-// machine at the same time, and tries those if the invite's addresses do not respond: the operator's
-// node may have moved. A node that is busy letting others in has responded.
-func (jn *Joiner) askToJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
+// requestJoin tries each address of the invite once. If search is true, it also looks for members
+// on the local network, and tries those if no address of the invite responds. The operator's node
+// may have moved. A busy node counts as having responded.
+func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
 	var found []network.Neighbour
 	var searching sync.WaitGroup
 	defer searching.Wait()
@@ -100,7 +103,7 @@ func (jn *Joiner) askToJoin(ctx context.Context, i *join.Invite, q *join.Request
 	if search {
 		searching.Go(func() { found = jn.Discovery.Neighbours(ctx, i.Swarm) })
 	}
-	r, addr, err := jn.askAt(ctx, i.Addrs, i, q)
+	r, addr, err := jn.requestJoinAt(ctx, i.Addrs, i, q)
 	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || errors.Is(err, p2p.ErrBusy) || ctx.Err() != nil {
 		return r, addr, err
 	}
@@ -111,14 +114,14 @@ func (jn *Joiner) askToJoin(ctx context.Context, i *join.Invite, q *join.Request
 			near = append(near, a)
 		}
 	}
-	if r, addr, again := jn.askAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) {
+	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) {
 		return r, addr, again
 	}
 	return nil, "", err
 }
 
-// askAt asks at each of the addresses, until somebody answers.
-func (jn *Joiner) askAt(ctx context.Context, addrs []string, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
+// requestJoinAt sends the join request to each address in turn, until one responds.
+func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
 	var errs []error
 	for _, addr := range addrs {
 		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
@@ -143,12 +146,12 @@ func (jn *Joiner) askAt(ctx context.Context, addrs []string, i *join.Invite, q *
 	return nil, "", errors.Join(errs...)
 }
 
-// joined writes down that this directory belongs to a swarm now.
-func (jn *Joiner) joined(i *join.Invite, r *join.Reply, addr string) error {
+// saveMembership records in the state directory that this node has joined a swarm.
+func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) error {
 	if err := halt.Create(jn.Cluster.Dir.Path("halt"), i.Swarm); err != nil {
 		return err
 	}
-	if err := keepWish(jn.Cluster.Dir, jn.Name, r.ID); err != nil {
+	if err := saveRequestedName(jn.Cluster.Dir, jn.Name, r.ID); err != nil {
 		return err
 	}
 	jn.Cluster.SetMembership(statedir.Membership{
@@ -158,9 +161,9 @@ func (jn *Joiner) joined(i *join.Invite, r *join.Reply, addr string) error {
 	return jn.Cluster.Dir.SaveMembership(jn.Cluster.Membership)
 }
 
-// MeetFounder exchanges gossip state with the node that is to start the swarm, and retries for as
-// long as timing.up. A new robot may otherwise meet only robots whose roster does not name it yet.
-// They ignore it, and the founder would not learn of it until the next periodic exchange.
+// MeetFounder exchanges gossip state with the node that will bootstrap the swarm, and retries for
+// up to Timing.VoterUp. A new robot may otherwise contact only robots whose roster does not contain
+// it yet. They ignore it, and the founder would not learn of it until the next periodic exchange.
 func (jn *Joiner) MeetFounder(ctx context.Context) error {
 	for end := time.Now().Add(jn.Cluster.Timing.VoterUp); time.Now().Before(end); {
 		pause := time.After(jn.Cluster.Timing.Retry / rpc.RedialShare)

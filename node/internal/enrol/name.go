@@ -16,37 +16,38 @@ import (
 )
 
 const (
-	// overruledFile holds the name that this node wished for when it joined, if it got quite another.
+	// overruledFile holds the name that this node requested when it joined, if it was assigned an
+	// unrelated name.
 	overruledFile = "overruled"
 )
 
-// KeepName has the roster call this node by the name that its configuration gives, also
-// when that has changed since it joined. One that has replaced another keeps that one's name,
-// until its configuration gives another than it did then.
+// KeepName renames this node in the roster if its configured name has changed since it joined. A
+// node that has replaced another member keeps that member's name, until its configured name differs
+// from the one that it joined with.
 func (jn *Joiner) KeepName(ctx context.Context) error {
-	switch wish, ok, err := statedir.Load[string](jn.Cluster.Dir.Path(overruledFile)); {
+	switch requested, ok, err := statedir.Load[string](jn.Cluster.Dir.Path(overruledFile)); {
 	case err != nil:
 		jn.Log.Warn("keeps its name: which one it wished for when it joined is not known", "err", err)
 		return nil
-	case ok && (wish == jn.Name || wish == jn.FormerName):
+	case ok && (requested == jn.Name || requested == jn.FormerName):
 		return nil
 	}
-	told := false
+	warned := false
 	for jn.Named {
 		v := jn.Cluster.View()
 		if admin.HasName(v.ID, jn.Name) || jn.FormerName != "" && admin.HasName(v.ID, jn.FormerName) {
 			return nil
 		}
-		id, err := jn.askName(ctx, v)
+		id, err := jn.requestRename(ctx, v)
 		switch {
 		case err == nil:
 			jn.Log.Info("has another name now", "member", id, "before", v.ID)
 			return nil
 		case ctx.Err() != nil:
 			return nil
-		case !told:
+		case !warned:
 			jn.Log.Warn("is still called by its old name; an operator's node must be on to change that", "member", v.ID, "name", jn.Name, "err", err)
-			told = true
+			warned = true
 		}
 		select {
 		case <-ctx.Done():
@@ -57,16 +58,18 @@ func (jn *Joiner) KeepName(ctx context.Context) error {
 	return nil
 }
 
-// keepWish writes down for keepName that a node which wished for one name has got that of a member it replaces.
-func keepWish(d statedir.Dir, wish string, got member.ID) error {
-	if !manifest.ValidName(wish) || admin.HasName(got, wish) {
+// saveRequestedName records for KeepName that this node requested one name, but was assigned the
+// name of the member that it replaces. Otherwise it removes that record.
+func saveRequestedName(d statedir.Dir, requested string, got member.ID) error {
+	if !manifest.ValidName(requested) || admin.HasName(got, requested) {
 		return statedir.Remove(d.Path(overruledFile))
 	}
-	return statedir.Save(d.Path(overruledFile), wish)
+	return statedir.Save(d.Path(overruledFile), requested)
 }
 
-// askName asks the operators' nodes for the configured name, until one gives it.
-func (jn *Joiner) askName(ctx context.Context, v *verified.View) (member.ID, error) {
+// requestRename requests the configured name from each operator's node in turn, until one responds
+// with a name.
+func (jn *Joiner) requestRename(ctx context.Context, v *verified.View) (member.ID, error) {
 	if jn.Cluster.OperatorNode {
 		id, err := jn.RPC.Dispatch(ctx, jn.Cluster.Key(), admin.RenameProtocol, []byte(jn.Name))
 		return member.ID(id), err
@@ -76,9 +79,9 @@ func (jn *Joiner) askName(ctx context.Context, v *verified.View) (member.ID, err
 		if m.Role != member.Operator || m.Revoked {
 			continue
 		}
-		var answer []byte
-		if answer, err = jn.RPC.Call(ctx, m.Key, admin.RenameProtocol, []byte(jn.Name), admin.MaxNameBytes); err == nil {
-			return member.ID(answer), nil
+		var response []byte
+		if response, err = jn.RPC.Call(ctx, m.Key, admin.RenameProtocol, []byte(jn.Name), admin.MaxNameBytes); err == nil {
+			return member.ID(response), nil
 		}
 		if errors.Is(err, p2p.ErrRefused) {
 			err = fmt.Errorf("%s renames nobody: update starling there: %w", m.ID, err)

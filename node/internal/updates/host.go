@@ -28,13 +28,13 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Metrics receives the events of components that affect their metrics.
+// Metrics receives the component events that affect metrics.
 type Metrics interface {
 	Runs(component string, release manifest.Digest)
 	Exited(component string)
 }
 
-// A Host is the node as its components see it. It implements component.Node.
+// A Host is the interface from a robot's components to their node. It implements component.Node.
 type Host struct {
 	Cluster   *cluster.State
 	Documents *documents.Fetcher
@@ -73,7 +73,7 @@ func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty boo
 	if err == nil {
 		return nil
 	}
-	text := err.Error() // a report has little room
+	text := err.Error() // shortened below, because a health report has a size limit
 	if i := strings.LastIndex(text, voter.LockedBy); i >= 0 {
 		turn, _, _ := strings.Cut(text[i:], "\n")
 		return component.TurnError(turn)
@@ -150,8 +150,9 @@ func (ho *Host) FailPoint(step string) {
 	}
 }
 
-// Healthy has this robot report as soon as it has been healthy for as long as the open stage asks. The
-// stage would else wait for its next report: up to 7 s on a lan, a minute and a half on a narrow radio.
+// Healthy sends a report as soon as this robot has completed the soak time of the current stage.
+// The stage would otherwise wait for the next periodic report, which takes up to 7 s on a LAN and
+// 90 s on a low-bandwidth radio.
 func (ho *Host) Healthy(release manifest.Ref, from, to uint32) {
 	v := ho.Cluster.LoadedView()
 	if v == nil || v.Order == nil || v.Order.Rollout == nil {

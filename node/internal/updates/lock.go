@@ -12,18 +12,23 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
+// maxAckAge is how long an acknowledgement stays valid while the robot collects the others. A
+// request to an unreachable voter can take longer than that.
+const maxAckAge = 2 * time.Second
+
 // A lockAck is a voter's acknowledgement.
 type lockAck struct {
 	voter order.Voter
 	at    time.Time
 }
 
-// refreshAcks has voters say again what they said too long ago, and returns those that did. The error
-// is of one that did not: it may have parted from this robot meanwhile.
-func refreshAcks(acks []lockAck, ask func(order.Voter) error) (kept []lockAck, err error) {
+// refreshAcks requests each acknowledgement older than maxAckAge again, and returns those that are
+// now fresh. The error is from a voter that did not acknowledge again, for example because of a
+// partition.
+func refreshAcks(acks []lockAck, request func(order.Voter) error) (kept []lockAck, err error) {
 	for _, a := range acks {
-		if time.Since(a.at) > freshFor {
-			if e := ask(a.voter); e != nil {
+		if time.Since(a.at) > maxAckAge {
+			if e := request(a.voter); e != nil {
 				err = e
 				continue
 			}
@@ -34,26 +39,24 @@ func refreshAcks(acks []lockAck, ask func(order.Voter) error) (kept []lockAck, e
 	return kept, err
 }
 
-// freshFor is how long an acknowledgement counts while others are waited for: a voter out of reach
-// takes its time.
-const freshFor = 2 * time.Second
-
-// acquireLock asks the voters in the order of their seats, this one among them, until a
-// quorum has acknowledged just now. As all ask the same one first, it mostly decides who of
-// several is next. A refusal may be a lie, so the others are asked as long as they may
-// still be a quorum, but after a pause in which somebody who is ahead gets to its own.
-func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, ask func(order.Voter) error) error {
+// acquireLock requests the voter lock from each voter in electorate order, including this node,
+// until it has fresh acknowledgements from a quorum. All robots start with the same voter, so that
+// voter usually decides between competing robots.
+//
+// A refusal may be a lie, so acquireLock continues while a quorum is still possible. It first
+// pauses for a random time, which lets a competing robot complete its quorum.
+func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request func(order.Voter) error) error {
 	voters := v.Electorate.Voters
 	need := order.Quorum(len(voters))
 	var acks []lockAck
 	var errs []error
 	for i, to := range voters {
-		err := ask(to)
+		err := request(to)
 		if err == nil {
 			if acks = append(acks, lockAck{to, time.Now()}); len(acks) < need {
 				continue
 			}
-			if acks, err = refreshAcks(acks, ask); err == nil {
+			if acks, err = refreshAcks(acks, request); err == nil {
 				return nil
 			}
 		}
@@ -67,7 +70,7 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, ask func(o
 		if left := len(voters) - i - 1; len(acks)+left < need {
 			break
 		}
-		if errors.Is(err, errNotNow) {
+		if errors.Is(err, errSwitchRefused) {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()

@@ -25,6 +25,19 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
+// armRounds is the number of attempts before the robot defers the switch. A deferred robot is left
+// out of its batch.
+const armRounds = 4
+
+// errBehind means that the robot and a voter have different orders. The request should be retried.
+var errBehind = errors.New("behind the newest order")
+
+// errSwitchRefused is wrapped together with a voter's reason for refusing a switch.
+var errSwitchRefused = errors.New("not now")
+
+// errLeaving means that this robot is shutting down.
+var errLeaving = errors.New("the robot is being switched off; it updates when it is on again")
+
 // Permits requests the voters' permission for this robot to switch releases.
 type Permits struct {
 	Cluster  *cluster.State
@@ -37,37 +50,23 @@ type Permits struct {
 	Sequence func() uint64
 	Log      *slog.Logger
 
-	refusals atomic.Uint32 // how often a voter has refused a catch-up
+	refusals atomic.Uint32 // counts the refused catch-up requests
 }
 
-// errBehind says that a robot and a voter know different orders: ask again.
-var errBehind = errors.New("behind the newest order")
-
-// errNotNow says that a voter does not let this robot switch, and why.
-var errNotNow = errors.New("not now")
-
-// armRounds is how often the voters are asked before the robot defers the switch:
-// a deferred robot is left out of its batch.
-const armRounds = 4
-
-// errLeaving says that this robot is being switched off.
-var errLeaving = errors.New("the robot is being switched off; it updates when it is on again")
-
-// Request asks the voters whether this robot may switch now. One that has said goodbye may
-// not: nobody would hear how its trial went. An order reaches everybody
-// within a moment, but not all at once: while this node or a voter is behind, it asks
-// again.
+// Request requests the voters' permission for this robot to switch now. A robot that is shutting
+// down may not switch, because it could not report the result of its trial. Orders reach members at
+// slightly different times, so Request retries while this node or a voter is behind.
 func (pm *Permits) Request(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	for round := 1; ; round++ {
 		if pm.Cluster.Leaving.Load() {
 			return errLeaving
 		}
-		err := pm.askToArm(ctx, component, release, empty)
+		err := pm.requestOnce(ctx, component, release, empty)
 		if err == nil && pm.Cluster.Leaving.Load() {
 			return errLeaving
 		}
-		if err == nil { // this process may have stood still since it asked
-			return pm.halted(pm.Freezes.SyncWithService(ctx), component)
+		if err == nil { // check again, since the process may have been suspended after the request
+			return pm.checkFreeze(pm.Freezes.SyncWithService(ctx), component)
 		}
 		if !errors.Is(err, errBehind) || round == armRounds {
 			return err
@@ -80,19 +79,19 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 	}
 }
 
-// halted is an error if a halt keeps a component from switching.
-func (pm *Permits) halted(v *verified.View, component string) error {
+// checkFreeze returns an error if a freeze prevents the component from switching.
+func (pm *Permits) checkFreeze(v *verified.View, component string) error {
 	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MaySwitchWhileFrozen(v, component) {
 		return fmt.Errorf("halted: %s", v.HaltReason)
 	}
 	return nil
 }
 
-// askToArm asks each voter once until one acknowledges. A voter takes turns with the
-// others: see acquireLock.
-func (pm *Permits) askToArm(ctx context.Context, component string, release manifest.Ref, empty bool) error {
+// requestOnce sends the request to each voter until one acknowledges it. If this robot is a voter
+// itself, it needs a quorum; see acquireLock.
+func (pm *Permits) requestOnce(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	v := pm.Cluster.View()
-	switch err := pm.halted(v, component); {
+	switch err := pm.checkFreeze(v, component); {
 	case err != nil:
 		return err
 	case v.Alarm != "":
@@ -107,26 +106,26 @@ func (pm *Permits) askToArm(ctx context.Context, component string, release manif
 		return err
 	}
 	if voter.NeedsLock(v, v.Self, empty) {
-		return pm.acquireLock(ctx, v, func(to order.Voter) error { return pm.askVoter(ctx, v, to, sealed) })
+		return pm.acquireLock(ctx, v, func(to order.Voter) error { return pm.requestAck(ctx, v, to, sealed) })
 	}
 	voters := v.Electorate.Voters
-	inTurn := !empty && !plans.InOpenBatch(v, release)
+	catchUp := !empty && !plans.InOpenBatch(v, release)
 	var others []order.Voter
-	for _, i := range pm.voterOrder(len(voters), inTurn) {
+	for _, i := range pm.voterOrder(len(voters), catchUp) {
 		if voters[i].Member != v.Self || len(voters) == 1 {
 			others = append(others, voters[i])
 		}
 	}
-	if !inTurn && pm.Cluster.IsEager(v) {
-		return pm.askAnyVoter(ctx, v, others, sealed)
+	if !catchUp && pm.Cluster.IsEager(v) {
+		return pm.requestAnyAck(ctx, v, others, sealed)
 	}
 	var errs []error
 	for _, to := range others {
-		err := pm.askVoter(ctx, v, to, sealed)
+		err := pm.requestAck(ctx, v, to, sealed)
 		if err == nil {
 			return nil
 		}
-		if inTurn && errors.Is(err, errNotNow) {
+		if catchUp && errors.Is(err, errSwitchRefused) {
 			pm.refusals.Add(1)
 			return fmt.Errorf("%w: %s: %w", model.ErrNoAck, v.NameOf(to.Member), err)
 		}
@@ -138,11 +137,12 @@ func (pm *Permits) askToArm(ctx context.Context, component string, release manif
 	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))
 }
 
-// askAnyVoter returns nil as soon as one of the voters acknowledges. It does not wait for an
-// unreachable voter to time out, so it is only for requests of which voters keep no count.
-func (pm *Permits) askAnyVoter(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
+// requestAnyAck returns nil as soon as one of the voters acknowledges. It does not wait for an
+// unreachable voter to time out, so several voters may acknowledge. Use it only for requests that
+// voters do not count against a limit.
+func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
 	_, err := async.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
-		if err := pm.askVoter(ctx, v, to, sealed); err != nil {
+		if err := pm.requestAck(ctx, v, to, sealed); err != nil {
 			return nil, fmt.Errorf("%s: %w", v.NameOf(to.Member), err)
 		}
 		return nil, nil
@@ -153,7 +153,7 @@ func (pm *Permits) askAnyVoter(ctx context.Context, v *verified.View, voters []o
 	return fmt.Errorf("%w: %w", model.ErrNoAck, err)
 }
 
-// armRequest is what this robot asks the voters with.
+// armRequest builds and signs this robot's request to switch.
 func (pm *Permits) armRequest(v *verified.View, component string, release manifest.Ref, empty bool) (*envelope.Envelope, error) {
 	a := &order.Armed{
 		Format: order.ArmFormat, Robot: v.Self, Generation: v.Order.Generation, Index: v.Order.Index, Order: v.Order.Digest(),
@@ -165,12 +165,14 @@ func (pm *Permits) armRequest(v *verified.View, component string, release manife
 	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
 }
 
-// voterOrder is the order in which to ask n voters: at random, which spreads the work
-// of a batch. Outside of batches all robots ask the same voter first, and take its word,
-// so that the few that it lets go are the few of the whole swarm; after a refusal, which
-// may be a lie, the next one is asked first.
-func (pm *Permits) voterOrder(voters int, inTurn bool) []int {
-	if !inTurn {
+// voterOrder returns the order in which to contact the voters. For a batch the order is random,
+// which spreads the load.
+//
+// For a catch-up, all robots contact the same voter first and accept its decision, so that its
+// limit applies to the whole swarm. A refusal may be a lie, so the next attempt starts with the
+// next voter.
+func (pm *Permits) voterOrder(voters int, catchUp bool) []int {
+	if !catchUp {
 		return mrand.Perm(voters)
 	}
 	out := make([]int, voters)
@@ -180,12 +182,12 @@ func (pm *Permits) voterOrder(voters int, inTurn bool) []int {
 	return out
 }
 
-func (pm *Permits) askVoter(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
-	answer, err := pm.armCall(ctx, v, to, sealed.Encode())
+func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
+	response, err := pm.callArm(ctx, v, to, sealed.Encode())
 	if err != nil {
 		return err
 	}
-	ack, err := order.OpenAck(answer, v.Swarm, to, sealed.Digest())
+	ack, err := order.OpenAck(response, v.Swarm, to, sealed.Digest())
 	if err != nil {
 		return err
 	}
@@ -201,14 +203,14 @@ func (pm *Permits) askVoter(ctx context.Context, v *verified.View, to order.Vote
 	case at.Before(v.Pointer()):
 		return fmt.Errorf("the deciding robot is %w", errBehind)
 	}
-	return fmt.Errorf("%w: %s", errNotNow, ack.Reason)
+	return fmt.Errorf("%w: %s", errSwitchRefused, ack.Reason)
 }
 
-// armCall asks over the network, or this node itself if it is the only voter.
-func (pm *Permits) armCall(ctx context.Context, v *verified.View, to order.Voter, request []byte) ([]byte, error) {
+// callArm sends the request to a voter. A request to this node bypasses the network.
+func (pm *Permits) callArm(ctx context.Context, v *verified.View, to order.Voter, request []byte) ([]byte, error) {
 	if to.Member == v.Self {
 		select {
-		case <-pm.Cluster.Ready(): // components begin before this node decides anything
+		case <-pm.Cluster.Ready(): // components start before the voter is ready
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -33,9 +33,9 @@ func TestWhoIsAskedFirst(t *testing.T) {
 	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
 }
 
-// A voter needs a quorum, whoever of the voters lies or is away.
+// A voter needs a quorum of acknowledgements, whichever voters lie or are unreachable.
 func TestATurnNeedsAQuorum(t *testing.T) {
-	away, no := errors.New("out of reach"), fmt.Errorf("%w: another is first", errNotNow)
+	away, no := errors.New("out of reach"), fmt.Errorf("%w: another is first", errSwitchRefused)
 	for _, c := range []struct {
 		name    string
 		answers [4]error
@@ -70,7 +70,7 @@ func TestATurnNeedsAQuorum(t *testing.T) {
 	}
 }
 
-// A voter that is out of reach takes its time: what the others said before that they say again.
+// An unreachable voter causes a delay, so the earlier acknowledgements are requested again.
 func TestATurnNeedsFreshWords(t *testing.T) {
 	for _, parted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestATurnNeedsFreshWords(t *testing.T) {
 	}
 }
 
-// Who finds its order outdated on the way must ask for the newer one.
+// If a newer order arrives while the robot acquires the lock, it must retry with that order.
 func TestATurnIsForOneOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newPermits(t), clustertest.FourVoters(2)

@@ -17,22 +17,21 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Wanted is what the newest order wants of a component on this robot, as the
-// updater's event. It needs the release, and for a rollout the plan; it fetches
-// them if they are not here.
+// Wanted returns the updater event that describes a component's target under the newest order. It
+// fetches the release, and for a rollout the plan, if they are not stored locally.
 func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error) {
 	if v.Order == nil {
 		return nil, nil
 	}
 	behind := v.Order.Level > ho.Cluster.Level()
-	if behind && component != manifest.AgentComponent { // else it would be left behind for good
+	if behind && component != manifest.AgentComponent { // the agent must still update, or it would never catch up
 		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this build reads up to %d: update starling", v.Order.Level, ho.Cluster.Level())}, nil
 	}
 	t := rollout.TargetFor(v.Order, v.Self, component, running)
 	if t.Cause == rollout.Stay {
 		return update.Unwanted{Reason: t.Reason}, nil
 	}
-	if t.Cause == rollout.GoingBack && !v.Halted && ho.Programs.FailedWith(component, t.Release.Digest) { // only another release helps
+	if t.Cause == rollout.GoingBack && !v.Halted && ho.Programs.FailedWith(component, t.Release.Digest) { // the rollback target has failed here, so only another release can help
 		if turn, ok := rollout.Turn(v.Order, v.Self, component); ok {
 			t = turn
 		}
@@ -51,7 +50,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		return nil, err
 	}
 	if t.Cause == rollout.CatchingUp && !rel.MayReplace(running) {
-		if rel, err = ho.nextOnTheWay(ctx, v, rel, running, verified.MaxIntermediate); err != nil {
+		if rel, err = ho.nextIntermediate(ctx, v, rel, running, verified.MaxIntermediate); err != nil {
 			return nil, err
 		}
 		t.Release = rel.Ref()
@@ -60,7 +59,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	if me := v.Me(); me != nil {
 		w.Variant = rel.For(model.LabelsWithPlatform(me))
 	}
-	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // going back waits for nothing
+	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // a rollback does not wait for dependencies
 		never := false
 		if w.Waits, never = ho.Programs.UnmetNeed(v, rel); never {
 			w.Variant = nil
@@ -79,7 +78,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 			case err == nil:
 				w.MinHealthy = time.Duration(p.MinHealthySeconds) * time.Second
 				w.HealthyDeadline = time.Duration(p.HealthyDeadlineSeconds) * time.Second
-			case !behind: // else the plan may be of a format that this build cannot read: the usual bounds count
+			case !behind: // an outdated build may be unable to read the plan, and uses the defaults
 				return nil, err
 			}
 		}
@@ -87,9 +86,10 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	return w, nil
 }
 
-// nextOnTheWay is the release to take next on the way from running to rel, which cannot
-// replace it directly: the nearest of those that rel names in From, and so on.
-func (ho *Host) nextOnTheWay(ctx context.Context, v *verified.View, rel *manifest.Release, running manifest.Ref, steps int) (*manifest.Release, error) {
+// nextIntermediate returns the next release on the upgrade path from running to rel. It follows the
+// releases' From lists recursively, for at most steps levels, until it finds one that can replace
+// running directly.
+func (ho *Host) nextIntermediate(ctx context.Context, v *verified.View, rel *manifest.Release, running manifest.Ref, steps int) (*manifest.Release, error) {
 	if rel.MayReplace(running) {
 		return rel, nil
 	}
@@ -105,7 +105,7 @@ func (ho *Host) nextOnTheWay(ctx context.Context, v *verified.View, rel *manifes
 		if err != nil {
 			return nil, err
 		}
-		next, err := ho.nextOnTheWay(ctx, v, from, running, steps-1)
+		next, err := ho.nextIntermediate(ctx, v, from, running, steps-1)
 		if err == nil || !errors.Is(err, model.ErrNoWay) {
 			return next, err
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A machine that is too old for the swarm's feature level keeps what it runs, but is given a newer
-// Starling.
+// A machine whose build is too old for the swarm's feature level keeps its releases, but still
+// receives a newer agent.
 func TestAMachineLeftBehindIsGivenANewerStarling(t *testing.T) {
 	n := &Host{Cluster: &cluster.State{MaxLevel: 1}}
 	v := clustertest.View(3, func(o *order.Order) {

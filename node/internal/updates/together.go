@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// AwaitGroup returns when the swarm lets those robots go that switch together with this one, or when
-// there are none: then arm hears the same word again. Until then the robot is ready, as its report
-// says, and its program works on.
+// AwaitGroup blocks until a voter permits this robot's group to switch together. It returns at once
+// if the robot is in no such group. Request must still obtain the permission afterwards. While it
+// waits, the robot reports that it is ready, and its program keeps running.
 func (pm *Permits) AwaitGroup(ctx context.Context, component string, release manifest.Ref) error {
 	for {
 		v := pm.Cluster.View()
@@ -27,9 +27,9 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 		if err != nil {
 			return err
 		}
-		if err := pm.askVoter(ctx, v, to, sealed); err == nil {
+		if err := pm.requestAck(ctx, v, to, sealed); err == nil {
 			return nil
-		} else if !errors.Is(err, errNotNow) {
+		} else if !errors.Is(err, errSwitchRefused) {
 			pm.Log.Debug("asked whether all are ready to switch together", "voter", to.Member, "err", err)
 		}
 		select {
@@ -40,7 +40,8 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 	}
 }
 
-// switchesTogether reports whether the open batch has robots that switch together, this one among them.
+// switchesTogether reports whether this robot is in a group of the open batch that switches
+// together.
 func (pm *Permits) switchesTogether(v *verified.View, release manifest.Ref) bool {
 	if v.Order == nil || v.Halted || v.Alarm != "" || pm.Cluster.Leaving.Load() || planted.Is("out-of-step") || !plans.InOpenBatch(v, release) || v.Order.Rollout.Open.Count() < 2 {
 		return false

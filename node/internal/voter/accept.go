@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// handleProposal takes a decision of another member to the log, if this node leads.
-// Only decisions that carry their own proof are taken, and an operator's word for the next
-// feature level; what the leader's machine proposes by itself is not taken from others.
+// handleProposal appends another member's decision to the Raft log, if this node is the leader. It
+// accepts only decisions that carry their own signatures, and an operator's request for the next
+// feature level. It refuses decisions that only the leader's controller may propose.
 func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var p Proposal
 	if err := canonical.DecodeFormat(request, maxProposeBytes, "proposal", 1, &p); err != nil {
@@ -27,14 +27,14 @@ func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request 
 	if err != nil {
 		return nil, err
 	}
-	a := vt.proposeHere(ctx, peer, d)
+	a := vt.acceptProposal(ctx, peer, d)
 	vt.Log.Info("proposal", "kind", d.Kind, "peer", peer.Short(), "verdict", a.Code, "reason", a.Text)
 	return canonical.Encode(a), nil
 }
 
-func (vt *Voter) proposeHere(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
-	prove := proofOf(d.Kind)
-	if prove == nil && d.Kind != rollout.KindLevel {
+func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
+	verify := verifierFor(d.Kind)
+	if verify == nil && d.Kind != rollout.KindLevel {
 		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("a %s is not taken from others", d.Kind)}
 	}
 	a := Verdict{Format: 1, Code: NotLeader}
@@ -49,15 +49,15 @@ func (vt *Voter) proposeHere(ctx context.Context, peer envelope.Key, d *rollout.
 		return a
 	}
 	a.Leader, a.Known = vt.Cluster.View().Self, true
-	if lags(vt.Cluster.View(), r.State(), d.Kind) {
+	if lacksTrust(vt.Cluster.View(), r.State(), d.Kind) {
 		a.Text = "leads, but has not got the swarm's trust metadata yet"
 		return a
 	}
-	if d.Kind == rollout.KindLevel { // an operator's node asks, and the leader has what proves it
-		if d, a.Code, a.Text = vt.askedLevel(r.State(), peer, d.Level); d == nil {
+	if d.Kind == rollout.KindLevel { // the request has no proof; the leader adds the voters' reports
+		if d, a.Code, a.Text = vt.decideLevelRequest(r.State(), peer, d.Level); d == nil {
 			return a
 		}
-	} else if err := prove(vt.Cluster.View(), d); err != nil { // before anything of it is kept
+	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
 		a.Code, a.Text = Refused, text.Clip(err.Error(), 1<<10)
 		return a
 	}
@@ -67,7 +67,7 @@ func (vt *Voter) proposeHere(ctx context.Context, peer envelope.Key, d *rollout.
 			return a
 		}
 	}
-	if d.Start != nil { // so that this voter can check what it is to sign
+	if d.Start != nil { // store the documents that this voter needs to check the order
 		if _, err := vt.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err == nil {
 			_, err = vt.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan)
 			if err != nil {
@@ -93,10 +93,12 @@ func (vt *Voter) proposeHere(ctx context.Context, peer envelope.Key, d *rollout.
 	return a
 }
 
-// fetchPublished brings the documents that a publish names here, from the member that proposes it.
-// Were they with that one alone when the swarm has decided, and it went, nobody could sign the order,
-// and nothing could be decided after it. For what is made against an earlier state nobody is asked:
-// it is refused, however often a member says it again.
+// fetchPublished downloads the documents that a publish decision names from the proposer. If the
+// proposer held the only copy and went offline after the decision, no voter could sign the order,
+// and all later decisions would be blocked.
+//
+// It downloads nothing for a decision that is based on an earlier state. Apply refuses such a
+// decision, however often a member repeats it.
 func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from envelope.Key, sealed []byte) error {
 	e, err := envelope.Decode(sealed, envelope.Publish)
 	if err != nil {
@@ -124,22 +126,22 @@ func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from enve
 		if _, err := vt.Documents.Request(ctx, from, x.kind, x.digest, request); err == nil {
 			continue
 		}
-		if _, err := vt.Documents.Get(ctx, x.kind, x.digest); err != nil { // another one may have it
+		if _, err := vt.Documents.Get(ctx, x.kind, x.digest); err != nil { // another member may have it
 			return err
 		}
 	}
 	return nil
 }
 
-// lags reports whether this node cannot judge a start yet: the trust metadata that the
-// swarm goes by is on its way here. The proposer asks again.
-func lags(v *verified.View, s *rollout.State, k rollout.Kind) bool {
+// lacksTrust reports whether this node cannot verify a rollout start yet, because it has not
+// received the swarm's current trust metadata. The proposer then retries.
+func lacksTrust(v *verified.View, s *rollout.State, k rollout.Kind) bool {
 	return k == rollout.KindStart && (v.Trust == nil || v.Trust.Ref().Digest != s.Trust.Digest)
 }
 
-// proofOf checks the signatures that a decision of its kind must carry when it comes from
-// outside; Apply looks at them again. It is nil for what only the leader proposes.
-func proofOf(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
+// verifierFor returns the function that checks the signatures of a decision of kind k from another
+// member. Apply checks them again. It returns nil for kinds that only the leader proposes.
+func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
 	signed := func(v *verified.View, data []byte, as envelope.Kind) error {
 		e, err := envelope.Decode(data, as)
 		if err != nil {

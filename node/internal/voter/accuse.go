@@ -18,32 +18,32 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A voter that signs two orders for one index is in the wrong hands, or two machines
-// hold its key. One such voter can decide nothing, a second one could, so people must
-// learn of the first. Whoever sees both signatures notes it and hands them on, to other
-// voters and to operators: they prove themselves.
+// A voter that signs two different orders for one index (equivocation) is compromised, or two
+// machines hold its key. One such voter cannot decide anything, but two could, so operators must
+// learn of the first. A node that sees both signatures records them and forwards them to the other
+// voters and to operators. The two signatures are sufficient proof.
 
 const (
-	// maxAccused bounds the members whose proofs are kept; the first ones stay.
+	// maxAccused limits the number of members whose proofs are kept. Further proofs are dropped.
 	maxAccused   = 16
 	accuseFormat = 1
-	// maxAccuseBytes bounds an encoded accusation: two statements and their frame.
+	// maxAccuseBytes limits an encoded accusation: two statements and their framing.
 	maxAccuseBytes = 2*consensus.MaxSignedBytes + 16
 )
 
-// errNoProof is returned to whoever accuses a voter without proof.
+// errNoProof is returned for an accusation that does not prove equivocation.
 var errNoProof = errors.New("node: these signatures prove nothing")
 
-// accusation is a request of accuseProtocol.
+// An accusation is the request message of accuseProtocol.
 type accusation struct {
 	Format uint   `cbor:"0,keyasint"`
 	A      []byte `cbor:"1,keyasint"` // encoded signed statements
 	B      []byte `cbor:"2,keyasint"`
 }
 
-// proven is the key that signed both statements of an accusation, which are about one
-// index of swarm.
-func (a *accusation) proven(swarm string) (envelope.Key, *consensus.SignedStatement, error) {
+// verify checks that one key signed two different statements for the same index of swarm. It
+// returns that key and the first statement.
+func (a *accusation) verify(swarm string) (envelope.Key, *consensus.SignedStatement, error) {
 	first, err := consensus.DecodeSigned(a.A)
 	if err != nil {
 		return envelope.Key{}, nil, err
@@ -60,7 +60,7 @@ func (a *accusation) proven(swarm string) (envelope.Key, *consensus.SignedStatem
 	return first.Signature.Key, &first, nil
 }
 
-// accusations are the proofs that this node has, one for each member.
+// accusations holds this node's proofs of equivocation, at most one per member.
 type accusations struct {
 	Cluster *cluster.State
 	History *history.Log
@@ -70,7 +70,7 @@ type accusations struct {
 	proof map[envelope.Key][]byte
 }
 
-// add keeps a proof, and reports whether it is the first of its member.
+// add stores a proof against k. It returns false if k already has one, or the table is full.
 func (ac *accusations) add(k envelope.Key, proof []byte) bool {
 	ac.mu.Lock()
 	defer ac.mu.Unlock()
@@ -84,8 +84,8 @@ func (ac *accusations) add(k envelope.Key, proof []byte) bool {
 	return true
 }
 
-// of are the proofs against those that v still has in the roster.
-func (ac *accusations) of(v *verified.View) [][]byte {
+// proofs returns the proofs against members of v's roster that are not revoked.
+func (ac *accusations) proofs(v *verified.View) [][]byte {
 	ac.mu.Lock()
 	defer ac.mu.Unlock()
 	var out [][]byte
@@ -100,20 +100,21 @@ func (ac *accusations) of(v *verified.View) [][]byte {
 	return out
 }
 
-// collect notes what a replica has found.
+// collect records the equivocations that the replica has detected.
 func (ac *accusations) collect(r *consensus.Replica) {
 	for _, e := range r.Evidence() {
 		a := &accusation{Format: accuseFormat, A: e.A.Encode(), B: e.B.Encode()}
-		if err := ac.convict(a); err != nil { // it has left the roster meanwhile
+		if err := ac.record(a); err != nil { // the voter has since left the roster
 			ac.Log.Debug("a voter that signed twice is not accused", "member", e.Voter.Member, "err", err)
 		}
 	}
 }
 
-// convict notes an accusation, if it is a proof against a member and new.
-func (ac *accusations) convict(a *accusation) error {
+// record verifies an accusation against a member. If it is the first for that member, record stores
+// it and adds an event to the history.
+func (ac *accusations) record(a *accusation) error {
 	v := ac.Cluster.View()
-	key, s, err := a.proven(v.Swarm)
+	key, s, err := a.verify(v.Swarm)
 	if err != nil {
 		return err
 	}
@@ -130,19 +131,19 @@ func (ac *accusations) convict(a *accusation) error {
 	return nil
 }
 
-// handle takes an accusation from another member.
-func (ac *accusations) handle(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+// handleAccusation records an accusation that another member sent.
+func (ac *accusations) handleAccusation(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var a accusation
 	if err := canonical.DecodeFormat(request, maxAccuseBytes, "accusation", accuseFormat, &a); err != nil {
 		return nil, err
 	}
-	return nil, ac.convict(&a)
+	return nil, ac.record(&a)
 }
 
-// PushAccusations hands on what this node can prove. It does so again and again, since
-// an operator may come back later; those who know take no note of it.
+// PushAccusations forwards this node's proofs. It is called periodically, because an operator's
+// node may come online later. Receivers ignore proofs that they already have.
 func (vt *Voter) PushAccusations(ctx context.Context, g *errgroup.Group) {
-	for _, proof := range vt.accusations.of(vt.Cluster.View()) {
+	for _, proof := range vt.accusations.proofs(vt.Cluster.View()) {
 		vt.RPC.Push(ctx, g, accuseProtocol, proof)
 	}
 }

@@ -40,7 +40,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 	v := verified.View{Swarm: "orchard", Roster: &member.Roster{Members: []member.Member{{Index: 0, ID: "op"}, {Index: 1, ID: "r01", Key: envelope.KeyOf(liar)}}}}
 	n.Cluster.Keeper.SetView(v)
 	accuse := func(a, b []byte) error {
-		_, err := n.handle(context.Background(), envelope.Key{}, canonical.Encode(accusation{Format: accuseFormat, A: a, B: b}))
+		_, err := n.handleAccusation(context.Background(), envelope.Key{}, canonical.Encode(accusation{Format: accuseFormat, A: a, B: b}))
 		return err
 	}
 	for name, pair := range map[string][2][]byte{
@@ -55,15 +55,15 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 	}
 	require.ErrorIs(t, accuse(word(a, 2), word(b, 2)), model.ErrStranger)
 	require.Empty(t, n.History.All())
-	require.Empty(t, n.of(&v))
+	require.Empty(t, n.proofs(&v))
 
 	require.NoError(t, accuse(word(a, 1), word(b, 1)))
 	require.NoError(t, accuse(word(a, 1), word(say("orchard", 7, "third"), 1)), "known")
 	require.Len(t, n.History.Since(0), 1)
 	require.Equal(t, "r01 signed two different orders with the number 7: it is in the wrong hands, or its disk forgets, or two machines hold its key ("+v.Roster.ByID("r01").Key.Short()+")", n.History.All()[0].Text)
-	require.Len(t, n.of(&v), 1)
-	require.LessOrEqual(t, len(n.of(&v)[0]), maxAccuseBytes)
+	require.Len(t, n.proofs(&v), 1)
+	require.LessOrEqual(t, len(n.proofs(&v)[0]), maxAccuseBytes)
 
 	v.Roster.Members[1].Revoked = true
-	require.Empty(t, n.of(&v), "it is out, and there is nothing left to do")
+	require.Empty(t, n.proofs(&v), "it is out, and there is nothing left to do")
 }

@@ -15,7 +15,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// An arbiter decides on a voter whether a robot may switch releases now.
+// MaxArmBytes limits the size of a request or response of ArmProtocol.
+const MaxArmBytes = 640
+
+// An arbiter runs on a voter and decides whether a robot may switch releases now.
 type arbiter struct {
 	*Config
 	Voter     *Voter
@@ -30,31 +33,31 @@ func newArbiter(vt *Voter) *arbiter {
 	}
 }
 
-// handle is a voter's word on whether a robot may switch.
-func (ab *arbiter) handle(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleArm responds to a robot's request to switch releases with a signed acknowledgement.
+func (ab *arbiter) handleArm(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	a, e, err := order.OpenArmed(request, ab.Cluster.View().Swarm, peer)
 	if err != nil {
 		return nil, err
 	}
-	knows := a.Empty || ab.Voter.settle(ctx)
+	upToDate := a.Empty || ab.Voter.awaitUpToDate(ctx)
 	v := ab.Cluster.View()
 	m := v.Member(peer)
 	if m == nil || m.Index != a.Robot || !v.IsVoter() {
 		return nil, model.ErrStranger
 	}
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
-	if knows { // else the robot takes this one to be behind, and asks again
-		why := ab.mayArm(v, a)
+	if upToDate { // otherwise Index stays 0, so the robot treats this voter as behind and retries
+		why := ab.armRefusal(v, a)
 		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, text.Clip(why, member.MaxReason)
 	}
 	return ack.Seal(v.Swarm).Sign(ab.Cluster.PrivateKey).Encode(), nil
 }
 
-// mayArm is empty if the robot may switch, else why not.
-func (ab *arbiter) mayArm(v *verified.View, a *order.Armed) string {
+// armRefusal returns the reason why the robot may not switch, or "" if it may.
+func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
 	at := order.Pointer{Generation: a.Generation, Index: a.Index}
 	switch {
-	case v.Halted && !planted.Is("ignore-halt") && !ab.letsLeave(v, a.Robot, a.Component):
+	case v.Halted && !planted.Is("ignore-halt") && !ab.maySwitchWhileFrozen(v, a.Robot, a.Component):
 		return "halted: " + v.HaltReason
 	case v.Alarm != "":
 		return "updates are suspended: conflicting certified orders"
@@ -71,7 +74,7 @@ func (ab *arbiter) mayArm(v *verified.View, a *order.Armed) string {
 		if r.Status != order.Running || (!r.Open.Has(int(a.Robot)) && !planted.Is("any-batch")) {
 			return "the robot's batch is not open"
 		}
-		if why := ab.awaited(v, a.Robot); why != "" {
+		if why := ab.groupRefusal(v, a.Robot); why != "" {
 			return why
 		}
 		return ab.grantLock(v, a)
@@ -83,18 +86,19 @@ func (ab *arbiter) mayArm(v *verified.View, a *order.Armed) string {
 	if c.Active.Digest != a.Release && !ab.Cluster.Releases.Intermediate(v, c.Active, a.Release, ab.Documents.Want) {
 		return "the release is not what the swarm runs, nor a known step towards it"
 	}
-	if a.Empty { // nothing runs yet that could be interrupted
-		return ab.thrownOut(v, a)
+	if a.Empty { // nothing is running yet, so the switch interrupts nothing
+		return ab.majorityRollbackRefusal(v, a)
 	}
 	if NeedsLock(v, a.Robot, a.Empty) {
 		return ab.grantLock(v, a)
 	}
-	return ab.mayCatchUp(v, a)
+	return ab.grantCatchUp(v, a)
 }
 
-// thrownOut says that robots have left the active release by themselves, more than half of all, and
-// none runs it: it is not given to one that has nothing. A person must decide; status says so.
-func (ab *arbiter) thrownOut(v *verified.View, a *order.Armed) string {
+// majorityRollbackRefusal refuses the first installation of the active release if more than half of
+// all robots have rolled back from it and no robot runs it. An operator must then decide, and
+// status shows the reason. It returns "" otherwise.
+func (ab *arbiter) majorityRollbackRefusal(v *verified.View, a *order.Armed) string {
 	failed := 0
 	for _, r := range ab.Health.All() {
 		switch {
@@ -111,16 +115,16 @@ func (ab *arbiter) thrownOut(v *verified.View, a *order.Armed) string {
 	return fmt.Sprintf("%d robots went back from this release, and none runs it: take it back, or ship a better one", failed)
 }
 
-// letsLeave is mayLeave as a voter sees it, by what the robot last said that it runs.
-func (ab *arbiter) letsLeave(v *verified.View, robot member.Index, component string) bool {
+// maySwitchWhileFrozen reports whether the robot's last reported release was rolled back. The robot
+// may leave such a release even while updates are frozen.
+func (ab *arbiter) maySwitchWhileFrozen(v *verified.View, robot member.Index, component string) bool {
 	h, _, heard := ab.Health.Newest(robot, component)
 	return heard && v.RolledBack(robot, component, h.Running)
 }
 
-const MaxArmBytes = 640
-
-// awaited says whom a robot waits for that switches together with others.
-func (ab *arbiter) awaited(v *verified.View, robot member.Index) string {
+// groupRefusal returns the reason why a robot must wait for the robots that switch together with
+// it, or "" if it need not wait.
+func (ab *arbiter) groupRefusal(v *verified.View, robot member.Index) string {
 	r, replica := v.Order.Rollout, ab.Voter.Replica()
 	if p := ab.Plans.Plan(v, r); replica == nil || p != nil && !p.Choice.Together.Has(int(robot)) || planted.Is("out-of-step") {
 		return ""

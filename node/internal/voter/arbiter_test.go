@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 )
 
-// A new robot gets no release that the others have thrown out; one that some run, or that few have
-// tried, it gets.
+// A new robot does not get a release that most robots have rolled back from. It does get a release
+// that some robot runs, or that only a few have tried.
 func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
 	n, v, bad := newVoter(t).arbiter, clustertest.FourVoters(1), manifest.Sum([]byte("1.1")) // six robots
 	sequence := uint64(0)
@@ -24,7 +24,7 @@ func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
 		n.Health.Merge(&member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: "app", Release: bad, Running: runs, Result: result}, nil)
 	}
 	ask := func() string {
-		return n.thrownOut(v, &order.Armed{Robot: 5, Component: "app", Release: bad, Empty: true})
+		return n.majorityRollbackRefusal(v, &order.Armed{Robot: 5, Component: "app", Release: bad, Empty: true})
 	}
 	require.Empty(t, ask())
 	for i := range member.Index(3) {
@@ -41,27 +41,27 @@ func TestAFewCatchUpAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
 		n.catchups.at = map[member.Index]time.Time{}
-		ask := func(i member.Index) string { return n.mayCatchUp(v, &order.Armed{Robot: i, Component: "app"}) }
+		ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}) }
 		const wait = "2 robots are between two releases already; wait"
 		require.Empty(t, ask(0))
 		require.Empty(t, ask(0), "it asks again")
-		n.say(4, 1, "maps", member.Trial)
+		n.receiveReport(4, 1, "maps", member.Trial)
 		require.Equal(t, wait, ask(5), "another voter has let one go")
-		n.say(4, 2, "maps", member.Committed)
+		n.receiveReport(4, 2, "maps", member.Committed)
 		require.Empty(t, ask(5))
 		require.Equal(t, wait, ask(2))
 		n.catchups.leave(5)
 		require.Empty(t, ask(2))
-		time.Sleep(catchUpFor + time.Second)
+		time.Sleep(catchUpTimeout + time.Second)
 		require.Empty(t, ask(5), "nobody waits for ever")
 	})
 }
 
-// say lets a node hear a report.
-func (n *arbiter) say(robot member.Index, sequence uint64, component string, p member.Phase) {
+// receiveReport delivers a health report to the arbiter.
+func (n *arbiter) receiveReport(robot member.Index, sequence uint64, component string, p member.Phase) {
 	h := &member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: component, Phase: p}
 	n.Health.Merge(h, nil)
-	n.voterLock.heard(h)
+	n.voterLock.observe(h)
 }
 
 func TestVotersTakeTurns(t *testing.T) {
@@ -78,29 +78,29 @@ func TestVotersTakeTurns(t *testing.T) {
 		require.Empty(t, ask(5, "app", 50), "it does not vote")
 		require.Empty(t, n.grantLock(v, &order.Armed{Robot: 2, Component: "app", Empty: true}), "nothing of it would be missing")
 
-		n.say(1, 11, "app", member.Staged)
+		n.receiveReport(1, 11, "app", member.Staged)
 		require.Equal(t, wait, ask(2, "app", 20), "a report from before it asked says nothing")
-		n.say(1, 12, "app", member.Armed)
-		n.say(1, 13, "maps", member.Committed)
+		n.receiveReport(1, 12, "app", member.Armed)
+		n.receiveReport(1, 13, "maps", member.Committed)
 		require.Equal(t, wait, ask(2, "app", 20), "another component is at rest")
-		n.say(1, 14, "app", member.Trial)
+		n.receiveReport(1, 14, "app", member.Trial)
 		n.voterLock.granted = map[lockHolder]lockGrant{} // as after a restart
 		require.Equal(t, wait, ask(2, "app", 20), "its report says that it is on trial")
-		n.say(1, 15, "app", member.Reverting)
+		n.receiveReport(1, 15, "app", member.Reverting)
 		require.Equal(t, wait, ask(2, "app", 20))
-		n.say(1, 16, "app", member.Reverted)
+		n.receiveReport(1, 16, "app", member.Reverted)
 		require.Empty(t, ask(2, "app", 20))
 		require.Contains(t, ask(1, "app", 16), "deciding robot r2 is updating")
 
-		time.Sleep(lockedFor + time.Second)
+		time.Sleep(lockTimeout + time.Second)
 		require.Empty(t, ask(1, "app", 16), "nobody waits for ever")
-		n.voterLock.heard(&member.Health{Robot: 1, Component: "app", Phase: member.Trial, Sequence: 17, Leaving: true})
+		n.voterLock.observe(&member.Health{Robot: 1, Component: "app", Phase: member.Trial, Sequence: 17, Leaving: true})
 		require.Empty(t, ask(4, "app", 40), "one that is switched off is not waited for")
 	})
 }
 
-// A voter that was switched on a moment ago, and has heard no leader, lets no robot switch: its
-// log, or another's, may hold what changes the batch. It does not wait for a leader for ever.
+// A voter that has just started and has not seen a leader permits no switch, because its log or
+// another voter's may hold a change to the batch. The wait for a leader has a timeout.
 func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}
@@ -115,7 +115,7 @@ func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
 				Format: order.ArmFormat, Robot: 5, Index: 7, Order: v.Order.Digest(), Component: "app", Release: release.Digest, Empty: empty,
 			}
 			sealed := a.Seal("s").Sign(robot)
-			answer, err := n.handle(t.Context(), envelope.KeyOf(robot), sealed.Encode())
+			answer, err := n.handleArm(t.Context(), envelope.KeyOf(robot), sealed.Encode())
 			require.NoError(t, err)
 			ack, err := order.OpenAck(answer, "s", v.Electorate.Voters[0], sealed.Digest())
 			require.NoError(t, err)
@@ -126,10 +126,10 @@ func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
 		require.False(t, early.OK)
 		require.Zero(t, early.Index, "the robot takes it to be behind, and asks again")
 		require.Equal(t, n.Cluster.Timing.Call/2, time.Since(n.Cluster.Started))
-		for time.Since(n.Cluster.Started) < electionTime*n.Cluster.Timing.Heartbeat {
+		for time.Since(n.Cluster.Started) < electionHeartbeats*n.Cluster.Timing.Heartbeat {
 			early = ask(false)
 		}
 		require.True(t, early.OK, early.Reason)
-		require.LessOrEqual(t, time.Since(n.Cluster.Started), electionTime*n.Cluster.Timing.Heartbeat+time.Second)
+		require.LessOrEqual(t, time.Since(n.Cluster.Started), electionHeartbeats*n.Cluster.Timing.Heartbeat+time.Second)
 	})
 }

@@ -10,27 +10,27 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// catchUpMin is how many robots may catch up at once in swarms so small that a tenth
-// of them would be less.
-const catchUpMin = 2
+// minConcurrentCatchUps is the lower bound of the limit on concurrent catch-ups. In larger swarms
+// the limit is a tenth of the members.
+const minConcurrentCatchUps = 2
 
-// catchUpFor is how long a robot that catches up is counted.
-const catchUpFor = 2 * time.Minute
+// catchUpTimeout is how long a robot counts as catching up if it reports no result.
+const catchUpTimeout = 2 * time.Minute
 
-// catchups are the robots that this voter has let catch up lately. Voters take turns
-// instead: see voterLock.
+// catchups tracks the robots that this voter has recently permitted to catch up. Robots that are
+// voters use voterLock instead.
 type catchups struct {
 	mu sync.Mutex // guards at
 	at map[member.Index]time.Time
 }
 
-// enter lets a robot in if fewer than limit others are, those in others among them; it
-// returns why not.
+// enter registers robot i if fewer than limit other robots are catching up, including those in
+// others. It returns the reason for a refusal, or "".
 func (c *catchups) enter(i member.Index, others member.Set, limit int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for k, at := range c.at {
-		if time.Since(at) > catchUpFor {
+		if time.Since(at) > catchUpTimeout {
 			delete(c.at, k)
 		} else if k != i {
 			others = others.With(int(k))
@@ -43,21 +43,22 @@ func (c *catchups) enter(i member.Index, others member.Set, limit int) string {
 	return ""
 }
 
-// leave says that a robot has finished.
+// leave records that robot i has finished catching up.
 func (c *catchups) leave(i member.Index) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.at, i)
 }
 
-// mayCatchUp lets a robot switch outside of a batch, a few at a time: those that this
-// voter let go itself, and those that say that they are on trial. It returns why not.
-func (ab *arbiter) mayCatchUp(v *verified.View, a *order.Armed) string {
-	var flying member.Set
+// grantCatchUp permits a limited number of robots at a time to switch outside a batch. It counts
+// the robots that this voter has permitted and those that report a trial. It returns the reason for
+// a refusal, or "".
+func (ab *arbiter) grantCatchUp(v *verified.View, a *order.Armed) string {
+	var onTrial member.Set
 	for _, m := range v.Roster.Members {
-		if m.Index != a.Robot && ab.onTrial(v, m.Index, catchUpFor) {
-			flying = flying.With(int(m.Index))
+		if m.Index != a.Robot && ab.onTrial(v, m.Index, catchUpTimeout) {
+			onTrial = onTrial.With(int(m.Index))
 		}
 	}
-	return ab.catchups.enter(a.Robot, flying, max(catchUpMin, len(v.Roster.Members)/10))
+	return ab.catchups.enter(a.Robot, onTrial, max(minConcurrentCatchUps, len(v.Roster.Members)/10))
 }

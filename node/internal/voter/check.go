@@ -16,19 +16,20 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// maxAhead is how far an order's time may be ahead of a voter's own idea of it.
+// maxAhead is how far an order's time may be ahead of the voter's own time.
 const maxAhead = rollout.MaxAheadSeconds * time.Second
 
-// check decides whether this voter signs next: only what it could verify itself.
+// check returns nil if this voter may sign the order of next. A voter signs only orders that it has
+// verified itself.
 //
-// The state cannot go back, so whatever is refused here must be something that
-// honest members can mend: a time is stamped anew, a document comes, a report gets
-// observed. What no one could mend, Apply must refuse. Documents are therefore
-// those that next names, not those that this node holds newest by now.
+// The replicated state cannot be undone, so check may fail only for reasons that honest members can
+// fix: with a new timestamp, by delivering a document, or by observing a report. Apply must refuse
+// everything else. For the same reason, check uses the documents that next names and not this
+// node's newest ones.
 func (vt *Voter) check(prev, next *rollout.State) error {
 	v := vt.Cluster.View()
-	if vt.Renewal.pauses(next.Generation, renewPauses*vt.Cluster.Timing.Call) {
-		return errRenewed
+	if vt.Renewal.isPaused(next.Generation, renewPauseCalls*vt.Cluster.Timing.Call) {
+		return errRenewing
 	}
 	if err := checkTime(v, next); err != nil {
 		return err
@@ -44,7 +45,7 @@ func (vt *Voter) check(prev, next *rollout.State) error {
 		}
 	}
 	if prev.Roster != next.Roster || prev.Electorate.Version != next.Electorate.Version {
-		roster, err := vt.rosterOf(v, next.Roster, v.Trust, listed)
+		roster, err := vt.loadRoster(v, next.Roster, v.Trust, listed)
 		if err != nil {
 			return err
 		}
@@ -63,8 +64,8 @@ func (vt *Voter) check(prev, next *rollout.State) error {
 	return vt.checkWithheld(v, next)
 }
 
-// checkTime refuses a time that is ahead of this voter's, or below what a quorum
-// has certified: another decision, with a true stamp, mends both.
+// checkTime refuses a time that is ahead of this voter's time, or earlier than a time that a quorum
+// has certified. A later decision with a correct timestamp fixes both cases.
 func checkTime(v *verified.View, next *rollout.State) error {
 	at := time.Unix(next.OrderTime, 0)
 	if at.After(v.Now().Add(maxAhead)) {
@@ -76,10 +77,10 @@ func checkTime(v *verified.View, next *rollout.State) error {
 	return nil
 }
 
-// checkTrust verifies trust metadata that is to become the swarm's against what is,
-// and that the roles are those it delegates.
+// checkTrust verifies the trust metadata of next against the current trust metadata. It also checks
+// that the roles of next are the roles that the metadata delegates.
 func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, error) {
-	set, err := vt.trustOf(v, next.Trust.Digest, v.Trust.Bundle())
+	set, err := vt.loadTrust(v, next.Trust.Digest, v.Trust.Bundle())
 	if err != nil {
 		return nil, err
 	}
@@ -92,9 +93,9 @@ func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, 
 	return set, nil
 }
 
-// trustOf is the trust metadata with this digest, verified; not older than stored
-// unless that is nil.
-func (vt *Voter) trustOf(v *verified.View, d manifest.Digest, stored *trust.Bundle) (*trust.Set, error) {
+// loadTrust returns the verified trust metadata with digest d. Unless stored is nil, the metadata
+// must not be older than stored.
+func (vt *Voter) loadTrust(v *verified.View, d manifest.Digest, stored *trust.Bundle) (*trust.Set, error) {
 	if v.Trust.Ref().Digest == d {
 		return v.Trust, nil
 	}
@@ -110,9 +111,9 @@ func (vt *Voter) trustOf(v *verified.View, d manifest.Digest, stored *trust.Bund
 	return trust.Open(v.Root, b, stored, v.TimeFloor())
 }
 
-// rosterOf is the roster that ref names, signed by a key that one of the sets
-// delegates to.
-func (vt *Voter) rosterOf(v *verified.View, ref order.RosterRef, sets ...*trust.Set) (*member.Roster, error) {
+// loadRoster returns the roster that ref names. It must be signed by a roster key of one of the
+// sets.
+func (vt *Voter) loadRoster(v *verified.View, ref order.RosterRef, sets ...*trust.Set) (*member.Roster, error) {
 	if v.RosterRef == ref && v.Roster != nil {
 		return v.Roster, nil
 	}
@@ -136,8 +137,8 @@ func (vt *Voter) rosterOf(v *verified.View, ref order.RosterRef, sets ...*trust.
 	return nil, errors.Join(errs...)
 }
 
-// checkVoters lets only members of the roster who may vote into the electorate. A
-// quorum has endorsed the change under this very roster: see rollout.SetVoters.
+// checkVoters checks that each new voter is in the roster and is allowed to vote. A quorum has
+// endorsed the change under this same roster; see rollout.SetVoters.
 func checkVoters(roster *member.Roster, prev, next *rollout.State) error {
 	for _, s := range next.Electorate.Voters {
 		if prev.Electorate.Has(s.Member) && prev.Electorate.Seat(s.Key) >= 0 {
@@ -150,15 +151,15 @@ func checkVoters(roster *member.Roster, prev, next *rollout.State) error {
 	return nil
 }
 
-// checkStart repeats what the operator did: the release is listed by the owner, and
-// the extract is what the roster says.
+// checkStart repeats the operator's checks for a new rollout: the owner has signed the release, and
+// the extract matches the roster.
 func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	doc, err := vt.Cluster.Docs.Get(join.ReleaseDocument, r.Plan.Release.Digest)
 	if err != nil {
 		vt.Documents.Want(join.ReleaseDocument, r.Plan.Release.Digest)
 		return fmt.Errorf("the release is %w: %w", consensus.ErrNotHere, err)
 	}
-	listed, err := vt.trustOf(v, r.Extract.Trust, nil)
+	listed, err := vt.loadTrust(v, r.Extract.Trust, nil)
 	if err != nil {
 		return err
 	}
@@ -166,7 +167,7 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	if err != nil {
 		return err
 	}
-	roster, err := vt.rosterOf(v, r.Extract.Roster, listed, v.Trust)
+	roster, err := vt.loadRoster(v, r.Extract.Roster, listed, v.Trust)
 	if err != nil {
 		return err
 	}
@@ -180,9 +181,9 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	return nil
 }
 
-// checkWithheld refuses while this voter holds a signed failure that the state
-// lacks: a leader must not pass a gate by leaving reports out. What the state could
-// not observe, for the robot has another key there, does not count.
+// checkWithheld returns an error while this voter holds a signed failure report that the state
+// lacks. This keeps a leader from passing a gate by omitting reports. It ignores a report that the
+// state could not accept because the rollout's extract has another key for the robot.
 func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 	r := next.Rollout
 	for _, i := range r.Opened.All() {

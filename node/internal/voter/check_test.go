@@ -19,21 +19,21 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// bench is a voter without a network, and documents for it to judge by.
-type bench struct {
+// A fixture is a voter without a network, and the documents that it checks.
+type fixture struct {
 	*Voter
 	t    *testing.T
 	view *verified.View
 	rel  *manifest.Release
-	// first and second are trust metadata and rosters that follow each other. Only
-	// the first lists rel.
+	// first and second are consecutive versions of the trust metadata, and rosters are consecutive
+	// rosters. Only first lists rel.
 	first, second *trust.Set
 	rosters       [2][]byte
 	refs          [2]order.RosterRef
 }
 
-func newBench(t *testing.T) *bench {
-	b := &bench{t: t, Voter: newVoter(t)}
+func newFixture(t *testing.T) *fixture {
+	b := &fixture{t: t, Voter: newVoter(t)}
 	op := []ed25519.PrivateKey{clustertest.Key(1)}
 	signers := trust.Signers{Owner: op, Operator: op}
 	keys := []envelope.Key{envelope.KeyOf(op[0])}
@@ -68,19 +68,19 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) roster(i int) *member.Roster {
+func (b *fixture) roster(i int) *member.Roster {
 	r, _, err := member.OpenRoster(b.rosters[i], "field", b.first.Roles().Roster)
 	require.NoError(b.t, err)
 	return r
 }
 
-func (b *bench) keep(k join.DocumentKind, data []byte) {
+func (b *fixture) keep(k join.DocumentKind, data []byte) {
 	_, err := b.Cluster.Docs.Put(k, data)
 	require.NoError(b.t, err)
 }
 
-// rollout is one that was started under the first trust metadata and roster.
-func (b *bench) rollout() *rollout.Rollout {
+// rollout returns a rollout that was started under the first trust metadata and roster.
+func (b *fixture) rollout() *rollout.Rollout {
 	r := &rollout.Rollout{ID: 1, Plan: rollout.DefaultPlan()}
 	r.Plan.Swarm, r.Plan.Release = "field", b.rel.Ref()
 	x, err := rollout.NewExtract(&r.Plan, b.rel, b.roster(0), b.refs[0], b.first.Ref().Digest)
@@ -89,10 +89,10 @@ func (b *bench) rollout() *rollout.Rollout {
 	return r
 }
 
-// A start is judged by the documents that it names. A voter that has newer ones by
-// the time it is asked would otherwise refuse for ever, and with it all that follows.
+// A start is checked against the documents that it names. Otherwise a voter that already has newer
+// documents would refuse it for ever, which would block all later decisions.
 func TestStartIsJudgedByWhatItNames(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	r := b.rollout()
 	require.ErrorIs(t, b.checkStart(b.view, r), verified.ErrNoDocument)
 	require.Equal(t, []wanted{{join.ReleaseDocument, b.rel.Digest()}}, b.Documents.(*wantRecorder).take())
@@ -113,14 +113,14 @@ func TestStartIsJudgedByWhatItNames(t *testing.T) {
 }
 
 func TestVotersComeFromTheRoster(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	seat := func(i int, key byte) order.Voter {
 		return order.Voter{Member: member.Index(i), Key: envelope.KeyOf(clustertest.Key(key)), Server: "r" + strconv.Itoa(i)}
 	}
 	state := func(voters ...order.Voter) *rollout.State {
 		return &rollout.State{Electorate: order.Electorate{Voters: voters}}
 	}
-	was := state(seat(0, 10), seat(2, 12), seat(9, 99)) // one may vote no more, one has left the roster
+	was := state(seat(0, 10), seat(2, 12), seat(9, 99)) // member 2 may not vote; member 9 has left the roster
 	for _, c := range []struct {
 		name string
 		next *rollout.State
@@ -161,13 +161,13 @@ func TestTimeOfAnOrder(t *testing.T) {
 	}
 }
 
-// A leader that has not got the trust metadata yet by which a release is listed says
-// so, and does not refuse: the proposer would give up.
+// A leader that lacks the trust metadata for a release returns a retryable verdict. A refusal would
+// make the proposer give up.
 func TestALeaderThatLagsDoesNotRefuse(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	s := &rollout.State{Trust: b.second.Ref()}
-	require.False(t, lags(b.view, s, rollout.KindStart))
-	require.False(t, lags(&verified.View{Trust: b.first}, s, rollout.KindPublish), "that is how it gets it")
-	require.True(t, lags(&verified.View{Trust: b.first}, s, rollout.KindStart))
-	require.True(t, lags(&verified.View{}, s, rollout.KindStart))
+	require.False(t, lacksTrust(b.view, s, rollout.KindStart))
+	require.False(t, lacksTrust(&verified.View{Trust: b.first}, s, rollout.KindPublish), "that is how it gets it")
+	require.True(t, lacksTrust(&verified.View{Trust: b.first}, s, rollout.KindStart))
+	require.True(t, lacksTrust(&verified.View{}, s, rollout.KindStart))
 }

@@ -21,14 +21,15 @@ import (
 
 var errEndorsing = errors.New("looks at another change just now")
 
-// snapshot is what this voter knows now. trustGoodbyes lets gossip say who left: a
-// leader waits longer for them, which is nothing that others must agree with.
-func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, trustGoodbyes bool) (*electorate.Snapshot, error) {
+// snapshot returns this voter's current knowledge of the voters and candidates. With useLeft it
+// marks the members that gossip reports as having left. The leader waits longer before it replaces
+// them, and the other voters need not agree with that.
+func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) (*electorate.Snapshot, error) {
 	state := r.State()
 	if v.Trust == nil || v.Roster == nil || v.Generation() != state.Generation {
 		return nil, model.ErrStarting
 	}
-	roster, err := vt.rosterOf(v, state.Roster, v.Trust)
+	roster, err := vt.loadRoster(v, state.Roster, v.Trust)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +40,7 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, trustGoodbyes 
 	}
 	now := time.Now()
 	for _, g := range vt.Cluster.Gossip.Members() {
-		at := electorate.Status{Left: trustGoodbyes && g.State == gossip.Left}
+		at := electorate.Status{Left: useLeft && g.State == gossip.Left}
 		if g.State == gossip.Alive {
 			at.Uptime = max(now.Sub(g.Since), 1)
 		}
@@ -53,7 +54,8 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, trustGoodbyes 
 	return s, nil
 }
 
-// endorse gives this voter's word for a change that a leader wants, or says why not.
+// endorse signs a change of voters that the leader has requested, or returns the reason for
+// refusing it.
 func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.Request) (*envelope.Signature, error) {
 	r := vt.Replica()
 	if r == nil {
@@ -67,12 +69,12 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 		return nil, errors.New("only the leader may ask")
 	}
 	select {
-	case vt.endorsing <- struct{}{}: // one at a time: each asks around
+	case vt.endorsing <- struct{}{}: // one at a time, because each check probes several members
 		defer func() { <-vt.endorsing }()
 	default:
 		return nil, errEndorsing
 	}
-	if err := vt.consider(ctx, r, q.Change); err != nil {
+	if err := vt.checkVoterChange(ctx, r, q.Change); err != nil {
 		return nil, err
 	}
 	c := rollout.SetVoters{Remove: q.Change.Remove, Add: q.Change.Add}
@@ -81,10 +83,10 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 	return &c.Endorsed[0], nil
 }
 
-// consider asks the one that is to leave whether its seat is there after all, the
-// one that is to enter whether it is ready, and those who come first, and then
-// judges the change. What a leader says of them counts for nothing.
-func (vt *Voter) consider(ctx context.Context, r *consensus.Replica, c *rollout.SetVoters) error {
+// checkVoterChange decides whether a change of voters is justified. It does not rely on the
+// leader's claims. It probes the outgoing voter to see whether its replica still runs, and the
+// incoming member and all better candidates to see whether they are ready.
+func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *rollout.SetVoters) error {
 	v, state := vt.Cluster.View(), r.State()
 	if c.Add == nil {
 		return errors.New("nobody is to enter")
@@ -100,31 +102,30 @@ func (vt *Voter) consider(ctx context.Context, r *consensus.Replica, c *rollout.
 	if err != nil {
 		return err
 	}
-	whom := []envelope.Key{c.Add.Key}
+	keys := []envelope.Key{c.Add.Key}
 	if c.Remove != nil {
 		for _, seat := range state.Electorate.Voters {
 			if seat.Member == *c.Remove {
-				whom = append(whom, seat.Key)
+				keys = append(keys, seat.Key)
 			}
 		}
 	}
 	for _, m := range s.BetterCandidates(c) {
-		whom = append(whom, m.Key)
+		keys = append(keys, m.Key)
 	}
-	answers := vt.askAll(ctx, v, whom)
-	if s, err = vt.snapshot(r, v, false); err != nil { // with what was just heard
+	responses := vt.probeAll(ctx, v, keys)
+	if s, err = vt.snapshot(r, v, false); err != nil { // include the probe results
 		return err
 	}
-	return s.CheckChange(c, answers)
+	return s.CheckChange(c, responses)
 }
 
-// askAll asks members at once; those that do not answer are missing in what it
-// returns.
-func (vt *Voter) askAll(ctx context.Context, v *verified.View, whom []envelope.Key) map[member.Index]electorate.Response {
+// probeAll probes members concurrently. The result omits members that do not respond.
+func (vt *Voter) probeAll(ctx context.Context, v *verified.View, keys []envelope.Key) map[member.Index]electorate.Response {
 	var mu sync.Mutex // guards out
 	out := map[member.Index]electorate.Response{}
 	var g errgroup.Group
-	for _, k := range whom {
+	for _, k := range keys {
 		g.Go(func() error {
 			a, err := vt.probeVoter(ctx, k)
 			if m := v.Member(k); err == nil && m != nil {
@@ -135,6 +136,6 @@ func (vt *Voter) askAll(ctx context.Context, v *verified.View, whom []envelope.K
 			return nil
 		})
 	}
-	_ = g.Wait() // nil: silence is an answer too
+	_ = g.Wait() // always nil: a missing response is a valid result
 	return out
 }

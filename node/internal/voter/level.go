@@ -15,37 +15,39 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A swarm begins at the feature level that all who are on can read, and rises when its
-// machines have been updated: when every member has said that it reads the next one. One
-// that is silent or older keeps the level where it is, and status names it. That a member
-// lies delays the swarm or leaves that member behind, no more: gossip is good enough for
-// those who do not vote. Voters must be able to go on, so the decision carries their signed
-// reports.
+// A swarm starts at the highest feature level that all online members support. The level rises when
+// every member has announced support for the next one. A member that is offline or runs an older
+// build blocks the raise, and status names it.
 //
-// There is no way back to a Starling that does not read the level. So from level 3 on the
-// leader waits for the operator's word (level_raise.go), which leaves behind whoever was not
-// heard of for a month.
+// A false announcement can only delay the swarm or leave the lying member behind, so gossip is
+// sufficient for members that do not vote. Voters must be able to continue at the new level, so the
+// decision carries their signed reports.
+//
+// After a raise, Starling cannot be rolled back to a build that does not support the level. From
+// level 3 on, the leader therefore waits for an operator's request (see level_raise.go). Such a
+// raise leaves behind members that have been offline for a month.
 
 const (
-	// MaxAutoLevel is the newest level that a leader proposes by itself.
+	// MaxAutoLevel is the highest level that the leader proposes without an operator's request.
 	MaxAutoLevel = 2
-	// maxLevelNames bounds whom status names.
+	// maxLevelNames limits the number of members that status names.
 	maxLevelNames = 3
-	// offerAfter is how long after the rollout of an agent no level is offered: it would end the way back.
-	offerAfter = 7 * 24 * time.Hour
+	// levelOfferDelay is how long status suggests no new level after an agent rollout. A raise
+	// would prevent rolling back the agent.
+	levelOfferDelay = 7 * 24 * time.Hour
 )
 
-// levelBrings says what a level is for.
-var levelBrings = map[uint]string{
+// levelFeatures describes the features that each level enables.
+var levelFeatures = map[uint]string{
 	2: "plans that limit transfers",
 	3: "rollouts of several components beside each other, with --only, --replace, --together and skip",
 	4: "rollouts that compare metrics, with --watch METRIC",
 }
 
-// FirstLevel is the feature level at which a swarm begins: the newest that this build and
-// all members who are on can read.
-func FirstLevel(build uint, there map[member.Index]gossip.Member) uint {
-	for _, m := range there {
+// FirstLevel returns the feature level of a new swarm: the highest level that this build and all
+// online members support.
+func FirstLevel(build uint, members map[member.Index]gossip.Member) uint {
+	for _, m := range members {
 		if l := uint(m.Meta.Level); m.State == gossip.Alive && l > 0 {
 			build = min(build, l)
 		}
@@ -53,17 +55,17 @@ func FirstLevel(build uint, there map[member.Index]gossip.Member) uint {
 	return build
 }
 
-// announcedLevel is what a node has heard of the level that a member reads.
+// An announcedLevel holds a member's announcements of the highest level that it supports.
 type announcedLevel struct {
-	gossip uint           // by its gossip; 0 unless it is alive there
-	report *member.Report // its newest; nil is none
+	gossip uint           // from gossip; 0 unless the member is alive
+	report *member.Report // the member's newest report, or nil
 }
 
-// reads is the newest level that the member says it reads, 0 if it is not heard. Gossip
-// is newer than a report.
+// reads returns the highest level that the member supports, or 0 if that is unknown. It prefers
+// gossip, which is more recent than a report.
 func (a announcedLevel) reads() uint { return cmp.Or(a.gossip, a.signed()) }
 
-// signed is the same by its report alone.
+// signed returns the level in the member's signed report, or 0 without a report.
 func (a announcedLevel) signed() uint {
 	if a.report == nil {
 		return 0
@@ -71,34 +73,34 @@ func (a announcedLevel) signed() uint {
 	return a.report.Level
 }
 
-// levels is what a node judges the feature level by. Its methods are pure.
+// levels holds the inputs for deciding on the feature level. Its methods are pure.
 type levels struct {
-	swarm   uint   // the level now
-	build   uint   // the newest that this node reads
-	rollout uint64 // one that is under way; 0 is none
-	roster  *member.Roster
-	voters  *order.Electorate
-	said    map[member.Index]announcedLevel
-	signed  bool // this node hears the reports of all voters
-	// unasked is the newest level that comes without the operator's word, and silent are those
-	// who were not heard of for a month.
-	unasked uint
-	silent  member.Set
-	early   time.Time // until when the level is not offered; zero if it is
+	swarm     uint   // the swarm's current level
+	build     uint   // the highest level that this node supports
+	rollout   uint64 // the ID of the rollout in progress, or 0
+	roster    *member.Roster
+	voters    *order.Electorate
+	announced map[member.Index]announcedLevel
+	signed    bool // this node receives the reports of all voters
+	// maxAuto is the highest level that needs no operator's request. longOffline holds the members
+	// that have been offline for a month.
+	maxAuto     uint
+	longOffline member.Set
+	offerAt     time.Time // the level is not suggested before this time; zero means no delay
 }
 
-// asks reports whether the next level comes on the operator's word only.
-func (l *levels) asks() bool { return l.swarm >= l.unasked }
+// needsOperator reports whether the next level requires an operator's request.
+func (l *levels) needsOperator() bool { return l.swarm >= l.maxAuto }
 
-// waits are the members that keep the next level from coming, by index, and left those that
-// it comes without. A revoked one counts as long as it has a seat.
-func (l *levels) waits() (out []model.LevelWait, left []member.ID) {
+// blockers returns the members that block the next level, in index order, and the members that a
+// raise would leave behind. A revoked member counts for as long as it is a voter.
+func (l *levels) blockers() (out []model.LevelWait, left []member.ID) {
 	for i := range l.roster.Members {
 		m := &l.roster.Members[i]
-		votes, a := l.voters.Has(m.Index), l.said[m.Index]
+		votes, a := l.voters.Has(m.Index), l.announced[m.Index]
 		switch {
 		case !votes && (m.Revoked || m.Labels[cluster.SpareLabel] != "" && a.reads() == 0):
-		case !votes && l.asks() && a.gossip == 0 && a.reads() <= l.swarm && l.silent.Has(int(m.Index)):
+		case !votes && l.needsOperator() && a.gossip == 0 && a.reads() <= l.swarm && l.longOffline.Has(int(m.Index)):
 			left = append(left, m.ID)
 		case a.reads() <= l.swarm, votes && l.signed && a.signed() <= l.swarm:
 			out = append(out, model.LevelWait{ID: m.ID, Reads: a.reads()})
@@ -107,18 +109,18 @@ func (l *levels) waits() (out []model.LevelWait, left []member.ID) {
 	return out, left
 }
 
-// decide is the decision that raises the level, if that may be. asked is that the operator
-// has said so.
-func (l *levels) decide(asked bool) (*rollout.Decision, bool) {
-	if l.swarm >= l.build || l.rollout != 0 || l.asks() && !asked {
+// decide returns the decision that raises the level, if a raise is allowed. requested is true if an
+// operator has requested the raise.
+func (l *levels) decide(requested bool) (*rollout.Decision, bool) {
+	if l.swarm >= l.build || l.rollout != 0 || l.needsOperator() && !requested {
 		return nil, false
 	}
-	if waits, _ := l.waits(); len(waits) > 0 {
+	if waits, _ := l.blockers(); len(waits) > 0 {
 		return nil, false
 	}
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: l.swarm + 1}
 	for _, v := range l.voters.Voters {
-		r := l.said[v.Member].report
+		r := l.announced[v.Member].report
 		if r == nil {
 			return nil, false
 		}
@@ -127,15 +129,16 @@ func (l *levels) decide(asked bool) (*rollout.Decision, bool) {
 	return d, true
 }
 
-// view says in words how the level stands; nil if it is all that this build reads.
+// view describes the state of the feature level for status. It returns nil if this build supports
+// no higher level.
 func (l *levels) view() *model.LevelView {
 	if l.swarm >= l.build {
 		return nil
 	}
-	all, left := l.waits()
+	all, left := l.blockers()
 	out := &model.LevelView{
 		Next: l.swarm + 1, WaitsFor: append([]model.LevelWait{}, all[:min(len(all), maxLevelNames)]...),
-		Brings: levelBrings[l.swarm+1], Asks: l.asks(), LeftBehind: left,
+		Brings: levelFeatures[l.swarm+1], Asks: l.needsOperator(), LeftBehind: left,
 	}
 	out.More = len(all) - len(out.WaitsFor)
 	comes := "comes"
@@ -148,8 +151,8 @@ func (l *levels) view() *model.LevelView {
 		out.Text += "when all members read it, and waits for " + levelBlockers(out)
 	case l.rollout != 0:
 		out.Text += fmt.Sprintf("when rollout %d has ended", l.rollout)
-	case out.Asks && !l.early.IsZero():
-		out.Text += "on your word, and ends the way back to the starlingd before: let the new one prove itself until " + l.early.UTC().Format(time.DateOnly)
+	case out.Asks && !l.offerAt.IsZero():
+		out.Text += "on your word, and ends the way back to the starlingd before: let the new one prove itself until " + l.offerAt.UTC().Format(time.DateOnly)
 	case out.Asks:
 		out.Text = levelOffer(out)
 	default:
@@ -158,7 +161,7 @@ func (l *levels) view() *model.LevelView {
 	return out
 }
 
-// levelOffer says what the next level is for, and how to have it.
+// levelOffer describes the features of the next level and the command that enables it.
 func levelOffer(w *model.LevelView) string {
 	text := fmt.Sprintf("the swarm can go to feature level %d", w.Next)
 	if w.Brings != "" {
@@ -178,7 +181,8 @@ func levelOffer(w *model.LevelView) string {
 	return text + "; on the operator's laptop: starling swarm upgrade"
 }
 
-// levelBlockers are those that the level waits for: "r03 (reads 1), r04 (not heard) and 4 more".
+// levelBlockers formats the members that block the next level, for example "r03 (reads 1), r04 (not
+// heard) and 4 more".
 func levelBlockers(w *model.LevelView) string {
 	var names []string
 	for _, m := range w.WaitsFor {
@@ -198,19 +202,19 @@ func levelBlockers(w *model.LevelView) string {
 	return text
 }
 
-// ask is decide for the level that an operator asks for. Where only the voters' signed reports are
-// missing it does not refuse: they come by themselves, and the proposer asks again.
-func (l *levels) ask(level uint) (d *rollout.Decision, code VerdictCode, why string) {
-	if level <= l.swarm { // an earlier answer was lost
+// decideRequested is like decide, for a level that an operator has requested. If only the voters'
+// signed reports are missing, it returns a retryable verdict, because those reports will arrive.
+func (l *levels) decideRequested(level uint) (d *rollout.Decision, code VerdictCode, why string) {
+	if level <= l.swarm { // an earlier response was lost
 		return nil, Applied, ""
 	}
 	if level != l.swarm+1 || level > l.build {
 		return nil, Refused, fmt.Sprintf("feature level %d was asked for; the swarm is at %d, and the leader reads %d", level, l.swarm, l.build)
 	}
 	if d, ok := l.decide(true); ok {
-		return d, NotLeader, "" // until it is proposed
+		return d, NotLeader, "" // the caller replaces the code after proposing d
 	}
-	waits, _ := l.waits()
+	waits, _ := l.blockers()
 	if l.rollout == 0 && !slices.ContainsFunc(waits, func(m model.LevelWait) bool { return m.Reads < level }) {
 		return nil, NotLeader, "leads, but has not heard yet from all deciding robots which level they read"
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// leaderLevels is what the leader judges the level by; nil while it has not got the swarm's roster.
+// leaderLevels returns the leader's inputs for a level decision, or nil if this node does not have
+// the swarm's roster yet.
 func (vt *Voter) leaderLevels(s *rollout.State) *levels {
 	v := vt.Cluster.View()
 	if v.Roster == nil || v.RosterRef != s.Roster {
@@ -30,8 +31,8 @@ func (vt *Voter) leaderLevels(s *rollout.State) *levels {
 	return l
 }
 
-// raiseLevel proposes the next feature level if that may be without being asked, as the leader.
-// What Apply would refuse is not proposed.
+// raiseLevel runs on the leader and proposes the next feature level, if that level needs no
+// operator's request. It does not propose a decision that Apply would refuse.
 func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 	s := r.State()
 	if s.Level >= vt.Cluster.Level() {
@@ -48,7 +49,7 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 	d.Time = vt.Cluster.View().Now().Unix()
 	err := s.Clone().Apply(s.Index+1, d)
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, reseatFor*vt.Cluster.Timing.Heartbeat)
+		ctx, cancel := context.WithTimeout(ctx, voterChangeHeartbeats*vt.Cluster.Timing.Heartbeat)
 		defer cancel()
 		err = r.Propose(ctx, d)
 	}
@@ -59,10 +60,10 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 	vt.Log.Info("feature level raised", "level", d.Level)
 }
 
-// askedLevel is the decision for a level that peer asks for, or the answer if there is none. The
-// word counts as that of an operator's node: a captured one could do no worse than a captured
-// leader, which is delay.
-func (vt *Voter) askedLevel(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
+// decideLevelRequest returns the decision for the level that peer has requested, or else the
+// verdict to respond with. The request needs no signature, but must come from an operator's node. A
+// compromised operator's node can only cause a delay with it, as a compromised leader can.
+func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
 	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
 		return nil, Refused, "only an operator's node may ask for a feature level"
 	}
@@ -70,10 +71,10 @@ func (vt *Voter) askedLevel(s *rollout.State, peer envelope.Key, level uint) (d 
 	if l == nil {
 		return nil, NotLeader, "leads, but has not got the newest list of members yet"
 	}
-	return l.ask(level)
+	return l.decideRequested(level)
 }
 
-// announcedLevels is what this node has heard of all members' levels.
+// announcedLevels returns the levels that members have announced in reports and gossip.
 func (vt *Voter) announcedLevels(v *verified.View) map[member.Index]announcedLevel {
 	out := map[member.Index]announcedLevel{}
 	for _, r := range vt.Health.All() {
@@ -93,7 +94,8 @@ func (vt *Voter) announcedLevels(v *verified.View) map[member.Index]announcedLev
 	return out
 }
 
-// FeatureLevel is how the level of the newest order stands, seen from here.
+// FeatureLevel describes the feature level of the newest order, as seen by this node. It returns
+// nil if this build supports no higher level.
 func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
 	if v.Order == nil || v.Roster == nil || v.Order.Level >= vt.Cluster.Level() {
 		return nil
@@ -103,25 +105,26 @@ func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
 		l.rollout = r.ID
 	}
 	if v.Order.Component(manifest.AgentComponent) != nil {
-		l.early = agentProves(vt.History.Since(0), time.Now())
+		l.offerAt = agentSoakEnd(vt.History.Since(0), time.Now())
 	}
 	return l.view()
 }
 
-// agentProves is until when the last rollout of an agent counts as new; zero if none does.
-func agentProves(history []model.Event, now time.Time) time.Time {
+// agentSoakEnd returns the time at which levelOfferDelay ends for the latest agent rollout. It
+// returns the zero time if there is no such recent rollout.
+func agentSoakEnd(history []model.Event, now time.Time) time.Time {
 	for _, e := range slices.Backward(history) {
-		if until := e.Time.Add(offerAfter); e.Kind == model.OrderEvent && e.Component == manifest.AgentComponent && now.Before(until) {
+		if until := e.Time.Add(levelOfferDelay); e.Kind == model.OrderEvent && e.Component == manifest.AgentComponent && now.Before(until) {
 			return until
 		}
 	}
 	return time.Time{}
 }
 
-// levelState is what this node judges a swarm by that is at a level.
+// levelState collects this node's inputs for a level decision. swarm is the current level.
 func (vt *Voter) levelState(v *verified.View, swarm uint, voters *order.Electorate, signed bool) *levels {
 	return &levels{
-		swarm: swarm, build: vt.Cluster.Level(), roster: v.Roster, voters: voters, said: vt.announcedLevels(v), signed: signed,
-		unasked: cmp.Or(vt.Cluster.MaxAutoLevel, MaxAutoLevel), silent: vt.Absences.LongOffline(v.Now()),
+		swarm: swarm, build: vt.Cluster.Level(), roster: v.Roster, voters: voters, announced: vt.announcedLevels(v), signed: signed,
+		maxAuto: cmp.Or(vt.Cluster.MaxAutoLevel, MaxAutoLevel), longOffline: vt.Absences.LongOffline(v.Now()),
 	}
 }

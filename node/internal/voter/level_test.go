@@ -14,23 +14,23 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// reads is a member that is there, and has reported.
+// reads returns the announcements of an online member that has sent a report.
 func reads(level uint) announcedLevel {
 	return announcedLevel{gossip: level, report: &member.Report{Health: member.Health{Level: level}, Sealed: []byte(fmt.Sprint("level ", level))}}
 }
 
-// levelsOf is a swarm at level 1 of which all members read level 2, as a leader sees it:
-// r00 to r05 and an operator's node, r01 to r04 vote, the operator's never reports.
+// levelsOf returns the leader's view of a swarm at level 1 whose members all support level 2. The
+// members are r00 to r05 and an operator's node, which sends no reports. r01 to r04 are voters.
 func levelsOf() *levels {
-	l := &levels{swarm: 1, build: 2, roster: &member.Roster{}, voters: &order.Electorate{Version: 1}, said: map[member.Index]announcedLevel{}, signed: true, unasked: MaxAutoLevel}
+	l := &levels{swarm: 1, build: 2, roster: &member.Roster{}, voters: &order.Electorate{Version: 1}, announced: map[member.Index]announcedLevel{}, signed: true, maxAuto: MaxAutoLevel}
 	for i := range member.Index(6) {
 		l.roster.Members = append(l.roster.Members, member.Member{Index: i, ID: member.ID(fmt.Sprintf("r%02d", i))})
-		if l.said[i] = reads(2); i >= 1 && i <= 4 {
+		if l.announced[i] = reads(2); i >= 1 && i <= 4 {
 			l.voters.Voters = append(l.voters.Voters, order.Voter{Member: i})
 		}
 	}
 	l.roster.Members = append(l.roster.Members, member.Member{Index: 6, ID: "op", Role: member.Operator})
-	l.said[6] = announcedLevel{gossip: 2}
+	l.announced[6] = announcedLevel{gossip: 2}
 	return l
 }
 
@@ -42,45 +42,45 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*levels)
-		to     uint   // the level proposed, 0 is none
-		text   string // "" is nothing to say
+		to     uint   // the proposed level, or 0 for none
+		text   string // the status text, or "" for none
 	}{
 		{"all announce it", func(*levels) {}, 2, comes},
 		{"level already newest", func(l *levels) { l.swarm = 2 }, 0, ""},
 		{"level already newest here, and the others read more", func(l *levels) {
 			l.swarm = 2
-			for i := range l.said {
-				l.said[i] = reads(3)
+			for i := range l.announced {
+				l.announced[i] = reads(3)
 			}
 		}, 0, ""},
 		{"the swarm is ahead of this build", func(l *levels) { l.swarm = 3 }, 0, ""},
 		{"all are two levels ahead: one at a time", func(l *levels) {
 			l.build = 3
-			for i := range l.said {
-				l.said[i] = reads(3)
+			for i := range l.announced {
+				l.announced[i] = reads(3)
 			}
 		}, 2, "the swarm is at feature level 1, this build reads 3; level 2 comes as soon as the leader has heard that all members read it"},
-		{"one is silent", func(l *levels) { delete(l.said, 5) }, 0, waits + "r05 (not heard)"},
-		{"the operator's laptop is off", func(l *levels) { delete(l.said, 6) }, 0, waits + "op (not heard)"},
-		{"one is older", func(l *levels) { l.said[5] = reads(1) }, 0, waits + "r05 (reads 1)"},
-		{"a voter is older", func(l *levels) { l.said[2] = reads(1) }, 0, waits + "r02 (reads 1)"},
-		{"one is off that was updated before", func(l *levels) { l.said[5] = only(2) }, 2, comes},
-		{"one is off that was older", func(l *levels) { l.said[5] = only(1) }, 0, waits + "r05 (reads 1)"},
-		{"one is back that was older, and has not reported", func(l *levels) { l.said[5] = announcedLevel{gossip: 2, report: reads(1).report} }, 2, comes},
-		{"one went back to an older build", func(l *levels) { l.said[5] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r05 (reads 1)"},
-		{"a voter's report is not here", func(l *levels) { l.said[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (decides, and its report is to come)"},
-		{"a voter's report is of before its update", func(l *levels) { l.said[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (decides, and its report is to come)"},
-		{"a voter of an older build never reports", func(l *levels) { l.said[2] = announcedLevel{gossip: 1} }, 0, waits + "r02 (reads 1)"},
-		{"a voter that was updated is off", func(l *levels) { l.said[2] = only(2) }, 2, comes},
-		{"a voter went back to an older build", func(l *levels) { l.said[2] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r02 (reads 1)"},
-		{"a voter's report is not here, where none come", func(l *levels) { l.said[2], l.signed = announcedLevel{gossip: 2}, false }, 0, comes},
+		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 0, waits + "r05 (not heard)"},
+		{"the operator's laptop is off", func(l *levels) { delete(l.announced, 6) }, 0, waits + "op (not heard)"},
+		{"one is older", func(l *levels) { l.announced[5] = reads(1) }, 0, waits + "r05 (reads 1)"},
+		{"a voter is older", func(l *levels) { l.announced[2] = reads(1) }, 0, waits + "r02 (reads 1)"},
+		{"one is off that was updated before", func(l *levels) { l.announced[5] = only(2) }, 2, comes},
+		{"one is off that was older", func(l *levels) { l.announced[5] = only(1) }, 0, waits + "r05 (reads 1)"},
+		{"one is back that was older, and has not reported", func(l *levels) { l.announced[5] = announcedLevel{gossip: 2, report: reads(1).report} }, 2, comes},
+		{"one went back to an older build", func(l *levels) { l.announced[5] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r05 (reads 1)"},
+		{"a voter's report is not here", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (decides, and its report is to come)"},
+		{"a voter's report is of before its update", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (decides, and its report is to come)"},
+		{"a voter of an older build never reports", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1} }, 0, waits + "r02 (reads 1)"},
+		{"a voter that was updated is off", func(l *levels) { l.announced[2] = only(2) }, 2, comes},
+		{"a voter went back to an older build", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r02 (reads 1)"},
+		{"a voter's report is not here, where none come", func(l *levels) { l.announced[2], l.signed = announcedLevel{gossip: 2}, false }, 0, comes},
 		{"a voter that the roster does not have", func(l *levels) { l.voters.Voters[0].Member = 9 }, 0, comes},
-		{"one is revoked", func(l *levels) { l.roster.Members[5].Revoked = true; delete(l.said, 5) }, 2, comes},
-		{"a voter is revoked and has a seat", func(l *levels) { l.roster.Members[2].Revoked = true; delete(l.said, 2) }, 0, waits + "r02 (not heard)"},
+		{"one is revoked", func(l *levels) { l.roster.Members[5].Revoked = true; delete(l.announced, 5) }, 2, comes},
+		{"a voter is revoked and has a seat", func(l *levels) { l.roster.Members[2].Revoked = true; delete(l.announced, 2) }, 0, waits + "r02 (not heard)"},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 0, stands + "when rollout 4 has ended"},
-		{"a rollout is open and one is older", func(l *levels) { l.rollout, l.said[5] = 4, reads(1) }, 0, waits + "r05 (reads 1)"},
-		{"one was not heard of for a month", func(l *levels) { delete(l.said, 5); l.silent = l.silent.With(5) }, 0, waits + "r05 (not heard)"},
-		{"three are named", func(l *levels) { l.said = map[member.Index]announcedLevel{2: reads(1), 3: reads(2), 6: reads(2)} }, 0,
+		{"a rollout is open and one is older", func(l *levels) { l.rollout, l.announced[5] = 4, reads(1) }, 0, waits + "r05 (reads 1)"},
+		{"one was not heard of for a month", func(l *levels) { delete(l.announced, 5); l.longOffline = l.longOffline.With(5) }, 0, waits + "r05 (not heard)"},
+		{"three are named", func(l *levels) { l.announced = map[member.Index]announcedLevel{2: reads(1), 3: reads(2), 6: reads(2)} }, 0,
 			waits + "r00 (not heard), r01 (not heard), r02 (reads 1) and 2 more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 			if ok {
 				var sealed [][]byte
 				for _, v := range l.voters.Voters {
-					sealed = append(sealed, l.said[v.Member].report.Sealed)
+					sealed = append(sealed, l.announced[v.Member].report.Sealed)
 				}
 				require.Equal(t, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: tt.to, Observe: sealed}, d)
 			}
@@ -106,8 +106,8 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 	}
 }
 
-// From level 3 on the leader waits for the operator's word, and that for members who were heard of
-// lately.
+// From level 3 on, the leader waits for an operator's request. The request in turn waits for all
+// members that were online recently.
 func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 	const stands = "the swarm is at feature level 2, this build reads 3; level 3 can come "
 	const waits = stands + "when all members read it, and waits for "
@@ -118,42 +118,44 @@ func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 		change func(*levels)
 		asked  uint
 		code   VerdictCode
-		why    string // of the answer; empty is a decision, but for applied
-		text   string // of status
+		why    string // the verdict's reason; empty means a decision, unless code is Applied
+		text   string // the status text
 		left   []member.ID
 	}{
 		{"all read it", func(*levels) {}, 3, NotLeader, "", offer + command, nil},
 		{"its answer was lost", func(*levels) {}, 2, Applied, "", offer + command, nil},
 		{"two levels at once", func(*levels) {}, 4, Refused, "feature level 4 was asked for; the swarm is at 2, and the leader reads 3", offer + command, nil},
-		{"one is silent", func(l *levels) { delete(l.said, 5) }, 3, Refused, waits + "r05 (not heard)", waits + "r05 (not heard)", nil},
-		{"one was not heard of for a month", func(l *levels) { delete(l.said, 5); l.silent = l.silent.With(5) }, 3, NotLeader, "",
+		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 3, Refused, waits + "r05 (not heard)", waits + "r05 (not heard)", nil},
+		{"one was not heard of for a month", func(l *levels) { delete(l.announced, 5); l.longOffline = l.longOffline.With(5) }, 3, NotLeader, "",
 			offer + "; it leaves behind r05, not heard of for a month" + command, []member.ID{"r05"}},
-		{"one that was updated was not heard of for a month", func(l *levels) { l.said[5], l.silent = announcedLevel{report: reads(3).report}, l.silent.With(5) }, 3, NotLeader, "", offer + command, nil},
-		{"one is back after a month, and older", func(l *levels) { l.said[5], l.silent = reads(2), l.silent.With(5) }, 3, Refused, waits + "r05 (reads 2)", waits + "r05 (reads 2)", nil},
-		{"a voter was not heard of for a month", func(l *levels) { delete(l.said, 2); l.silent = l.silent.With(2) }, 3, Refused, waits + "r02 (not heard)", waits + "r02 (not heard)", nil},
+		{"one that was updated was not heard of for a month", func(l *levels) {
+			l.announced[5], l.longOffline = announcedLevel{report: reads(3).report}, l.longOffline.With(5)
+		}, 3, NotLeader, "", offer + command, nil},
+		{"one is back after a month, and older", func(l *levels) { l.announced[5], l.longOffline = reads(2), l.longOffline.With(5) }, 3, Refused, waits + "r05 (reads 2)", waits + "r05 (reads 2)", nil},
+		{"a voter was not heard of for a month", func(l *levels) { delete(l.announced, 2); l.longOffline = l.longOffline.With(2) }, 3, Refused, waits + "r02 (not heard)", waits + "r02 (not heard)", nil},
 		{"five were not heard of for a month", func(l *levels) {
 			l.voters.Voters = l.voters.Voters[:1]
 			for i := range 7 {
 				if i != 1 {
-					delete(l.said, member.Index(i))
-					l.silent = l.silent.With(i)
+					delete(l.announced, member.Index(i))
+					l.longOffline = l.longOffline.With(i)
 				}
 			}
 		}, 3, NotLeader, "", offer + "; it leaves behind r00, r02, r03 and 3 more, not heard of for a month" + command, []member.ID{"r00", "r02", "r03", "r04", "r05", "op"}},
-		{"a voter's report is to come", func(l *levels) { l.said[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "leads, but has not heard yet from all deciding robots which level they read",
+		{"a voter's report is to come", func(l *levels) { l.announced[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "leads, but has not heard yet from all deciding robots which level they read",
 			waits + "r02 (decides, and its report is to come)", nil},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 3, Refused, stands + "when rollout 4 has ended", stands + "when rollout 4 has ended", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := levelsOf()
 			l.swarm, l.build = 2, 3
-			for i := range l.said {
-				l.said[i] = reads(3)
+			for i := range l.announced {
+				l.announced[i] = reads(3)
 			}
 			tt.change(l)
 			_, ok := l.decide(false)
 			require.False(t, ok, "nobody has asked")
-			d, code, why := l.ask(tt.asked)
+			d, code, why := l.decideRequested(tt.asked)
 			require.Equal(t, tt.code, code)
 			require.Equal(t, tt.why, why)
 			require.Equal(t, tt.why == "" && code != Applied, d != nil)
@@ -169,7 +171,7 @@ func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 	}
 }
 
-// A swarm begins at the level that everybody who is on can read.
+// A swarm starts at the highest level that all online members support.
 func TestFirstLevel(t *testing.T) {
 	reads := func(level uint8, s gossip.State) gossip.Member {
 		return gossip.Member{State: s, Meta: gossip.Meta{Level: level}}
@@ -183,7 +185,7 @@ func TestALevelIsOfferedAWeekAfterAnAgent(t *testing.T) {
 	rolled := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 	history := []model.Event{{Time: rolled, Kind: model.OrderEvent, Component: "agent"}, {Time: rolled.AddDate(0, 0, 5), Kind: model.OrderEvent, Component: "app"}}
 	for days, want := range map[int]string{6: "prove itself until 2027-03-08", 7: "starling swarm upgrade"} {
-		l := levels{swarm: 2, build: 3, unasked: 2, roster: &member.Roster{}, early: agentProves(history, rolled.AddDate(0, 0, days))}
+		l := levels{swarm: 2, build: 3, maxAuto: 2, roster: &member.Roster{}, offerAt: agentSoakEnd(history, rolled.AddDate(0, 0, days))}
 		require.Contains(t, l.view().Text, want)
 	}
 }

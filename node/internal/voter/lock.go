@@ -11,57 +11,58 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Robots that vote switch one at a time, or the swarm would lose its quorum to an
-// update. A rollout opens no batch with two of them, but a batch is not the only way:
-// a voter that was off catches up, and all go back when the operator says so. So a
-// voter needs more than the one acknowledgement of other robots. It needs those of a
-// quorum, and a voter gives its own to one other at a time. Any two quorums have an
-// honest voter in common, so that no two voters have their turn at once, whoever leads,
-// and though some lie.
+// Voters switch releases one at a time, so that an update cannot cost the swarm its quorum. A
+// rollout never puts two voters in one batch, but voters also switch outside batches: after being
+// offline, and when an operator rolls back.
 //
-// Going back from a trial that failed asks nobody.
+// Other robots need one acknowledgement to switch. A voter needs acknowledgements from a quorum,
+// and each voter grants its lock to one voter at a time. Any two quorums share an honest voter. Two
+// voters therefore never hold the lock at once, regardless of the leader and even if some voters
+// lie.
+//
+// A rollback after a failed trial needs no lock.
 
-// lockedFor is for how long a voter's turn lasts if nothing is heard of its end: longer
-// than a trial and its way back. One that is gone for good loses its seat before that,
-// and its turn with it.
-const lockedFor = update.DefaultHealthyDeadline + 5*time.Minute
+// lockTimeout is how long a lock lasts if the holder reports no result. It is longer than a trial
+// and its rollback. A voter that has failed permanently is replaced sooner, which also ends its
+// lock.
+const lockTimeout = update.DefaultHealthyDeadline + 5*time.Minute
 
-// LockedBy begins the reason of a voter that another has its turn.
+// LockedBy is the prefix of the refusal that a voter receives while another voter holds the lock.
 const LockedBy = "waiting: deciding robot "
 
-// A turn is one component of a voter that this one has let switch.
+// A lockHolder identifies the voter and the component that were granted the lock.
 type lockHolder struct {
 	robot     member.Index
 	component string
 }
 
-// voterLock are those that this voter has given. They are not kept over a restart: then
-// the others of the quorum remember, and reports say who is on trial.
+// voterLock holds the locks that this voter has granted. They are not persisted. After a restart,
+// the rest of the quorum still has its grants, and health reports show which robots are on trial.
 type voterLock struct {
-	mu      sync.Mutex // guards given
+	mu      sync.Mutex // guards granted
 	granted map[lockHolder]lockGrant
 }
 
 type lockGrant struct {
 	at       time.Time
-	sequence uint64 // of the robot's last report before it asked
+	sequence uint64 // the sequence number of the robot's last report before its request
 }
 
-// grant notes that t has its turn now.
+// grant records that t holds the lock from now on.
 func (s *voterLock) grant(t lockHolder, sequence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.granted[t] = lockGrant{time.Now(), sequence}
 }
 
-// others are the robots but me whose turn is not over.
+// others returns the lock holders other than me, and removes expired grants.
 func (s *voterLock) others(me member.Index) map[member.Index]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := map[member.Index]bool{}
 	for t, g := range s.granted {
 		switch {
-		case time.Since(g.at) > lockedFor:
+		case time.Since(g.at) > lockTimeout:
 			delete(s.granted, t)
 		case t.robot != me:
 			out[t.robot] = true
@@ -70,9 +71,10 @@ func (s *voterLock) others(me member.Index) map[member.Index]bool {
 	return out
 }
 
-// heard ends a turn when its robot says that it is at rest, or that it is switched off.
-func (s *voterLock) heard(h *member.Health) {
-	if switches(h) && !h.Leaving {
+// observe releases a lock when its holder reports that it has finished switching or is shutting
+// down.
+func (s *voterLock) observe(h *member.Health) {
+	if isSwitching(h) && !h.Leaving {
 		return
 	}
 	s.mu.Lock()
@@ -83,29 +85,30 @@ func (s *voterLock) heard(h *member.Health) {
 	}
 }
 
-// switches reports whether a robot asks to switch, or is between two releases.
-func switches(h *member.Health) bool { return h.Phase == member.Armed || between(h) }
+// isSwitching reports whether a robot is requesting a switch or is between two releases.
+func isSwitching(h *member.Health) bool { return h.Phase == member.Armed || isBetweenReleases(h) }
 
-// between reports whether a robot is between two releases.
-func between(h *member.Health) bool {
+// isBetweenReleases reports whether a robot is on trial or is rolling back.
+func isBetweenReleases(h *member.Health) bool {
 	return h.Phase == member.Trial || h.Phase == member.Reverting
 }
 
-// NeedsLock reports whether the robot that asks is a voter among others, and has
-// something that would be interrupted.
+// NeedsLock reports whether a robot needs the voter lock to switch. That is the case if it is one
+// of several voters, unless empty says that the component runs no release yet.
 func NeedsLock(v *verified.View, robot member.Index, empty bool) bool {
 	return len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot) && !empty && !planted.Is("voters-together")
 }
 
-// grantLock gives a voter its turn if no other has it, by what this one has granted and
-// by what it has heard; else it says who has. A robot that does not vote needs none.
+// grantLock grants the lock to a voter unless another voter holds it, according to this voter's
+// grants and the health reports. It returns a refusal that names the holder, or "". A robot that is
+// not a voter needs no lock.
 func (ab *arbiter) grantLock(v *verified.View, a *order.Armed) string {
 	if !NeedsLock(v, a.Robot, a.Empty) {
 		return ""
 	}
 	given := ab.voterLock.others(a.Robot)
 	for _, seat := range v.Electorate.Voters {
-		if seat.Member != a.Robot && (given[seat.Member] || ab.onTrial(v, seat.Member, lockedFor)) {
+		if seat.Member != a.Robot && (given[seat.Member] || ab.onTrial(v, seat.Member, lockTimeout)) {
 			return LockedBy + v.NameOf(seat.Member) + " is updating"
 		}
 	}
@@ -113,12 +116,12 @@ func (ab *arbiter) grantLock(v *verified.View, a *order.Armed) string {
 	return ""
 }
 
-// onTrial reports whether a member's last word, of so lately, was that it is between two
-// releases.
-func (ab *arbiter) onTrial(v *verified.View, i member.Index, lately time.Duration) bool {
+// onTrial reports whether a member's newest report on any component shows it between two releases.
+// Reports older than maxAge are ignored.
+func (ab *arbiter) onTrial(v *verified.View, i member.Index, maxAge time.Duration) bool {
 	for _, c := range v.Order.Components {
 		h, at, ok := ab.Health.Newest(i, c.Name)
-		if ok && between(&h.Health) && !h.Leaving && time.Since(at) <= lately {
+		if ok && isBetweenReleases(&h.Health) && !h.Leaving && time.Since(at) <= maxAge {
 			return true
 		}
 	}

@@ -20,19 +20,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Proposer sends decisions to the leader. It works on every node.
-type Proposer struct {
-	Cluster *cluster.State
-	RPC     *rpc.Client
-	Voter   *Voter
-	// Unpublished reports whether a rollout depends on metadata that this node has yet to publish. The
-	// leader would refuse its start for good.
-	Unpublished func(*verified.View, *rollout.Extract) bool
-}
-
 const maxProposeBytes = rollout.MaxDecisionBytes + 64
 
-// ErrRepeated says that the swarm has applied this very intent before.
+// ErrRepeated means that the swarm has already applied the same intent.
 var ErrRepeated error = repeatedError{}
 
 type repeatedError struct{}
@@ -41,44 +31,55 @@ func (repeatedError) Error() string { return "said before" }
 
 func (repeatedError) Unwrap() error { return rollout.ErrSeen }
 
-// Proposal is a request of proposeProtocol.
+// A Proposal is the request message of ProposeProtocol.
 type Proposal struct {
 	Format   uint   `cbor:"0,keyasint"`
 	Decision []byte `cbor:"1,keyasint"`
 }
 
-// Verdict is its answer.
+// A Verdict is the response to a Proposal.
 type Verdict struct {
 	Format uint         `cbor:"0,keyasint"`
 	Code   VerdictCode  `cbor:"1,keyasint"`
 	Text   string       `cbor:"2,keyasint"`
-	Leader member.Index `cbor:"3,keyasint"` // with notLeader; of the asked voter's belief
-	Known  bool         `cbor:"4,keyasint"` // whether Leader means anything
+	Leader member.Index `cbor:"3,keyasint"` // with NotLeader: the leader according to the responding voter
+	Known  bool         `cbor:"4,keyasint"` // whether Leader is valid
 }
 
+// A VerdictCode is the outcome of a proposal. NotLeader covers every outcome that is worth a retry.
 type VerdictCode uint8
 
 const (
 	Applied   VerdictCode = 0
 	Refused   VerdictCode = 1
 	NotLeader VerdictCode = 2
-	Repeated  VerdictCode = 3 // this very intent was applied before
+	Repeated  VerdictCode = 3 // the same intent was already applied
 )
 
-// Submit brings a decision that proves itself (a start, an intent, a publish, a
-// report) to the leader, wherever that is. It returns nil once the decision is
-// applied; ErrProposal with the reason if it does not hold.
+// A Proposer sends decisions to the leader. It works on every node.
+type Proposer struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Voter   *Voter
+	// Unpublished reports whether a rollout depends on metadata that this node has not published
+	// yet. The leader would permanently refuse to start such a rollout.
+	Unpublished func(*verified.View, *rollout.Extract) bool
+}
+
+// Submit finds the leader and sends it a decision that carries its own signatures (a start, an
+// intent, a publish or a report). It returns nil once the decision is applied, or ErrProposal with
+// the reason if the decision is refused.
 func (pr *Proposer) Submit(ctx context.Context, d *rollout.Decision) error {
 	return pr.Retry(ctx, func(v *verified.View) error { return pr.ProposeOnce(ctx, v, d) })
 }
 
-// Retry asks once after once until the answer is final. An answer may be lost: of an
-// intent that was applied before, after such an ask, it is the first ask that counted.
+// Retry calls once repeatedly until the result is final or ctx ends. A response may be lost, so
+// ErrRepeated after a failed attempt means that the earlier attempt succeeded.
 func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) error {
 	last, tried := model.ErrNoVoters, false
 	for {
 		v := pr.Cluster.View()
-		pause := time.After(pr.Cluster.Timing.Retry) // from the start: an attempt that timed out has waited enough
+		pause := time.After(pr.Cluster.Timing.Retry) // start now, so that a timed-out attempt is retried at once
 		if v.Electorate != nil {
 			err := once(v)
 			if errors.Is(err, ErrRepeated) && tried {
@@ -87,7 +88,7 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 			if err == nil || errors.Is(err, model.ErrProposal) {
 				return err
 			}
-			if !tried || ctx.Err() == nil { // an ask that was cut short knows less than the one before
+			if !tried || ctx.Err() == nil { // a cancelled attempt has a less useful error than the previous one
 				last = err
 			}
 			tried = true
@@ -95,21 +96,22 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", model.ErrNoQuorum, last)
-		case <-v.Superseded: // what it waited for, or other voters
+		case <-v.Superseded: // the awaited change may have arrived, or the voters may have changed
 		case <-pause:
 		}
 	}
 }
 
-// ProposeOnce asks the voters until one leads: first the presumed leader, then along their hints.
-// An eager node asks the next voter without waiting for an unreachable one to time out. Only a
-// leader accepts a proposal, and the log refuses a second copy.
+// ProposeOnce sends d to each voter until it finds the leader. It starts with the presumed leader
+// and then follows the voters' hints. An eager node tries the next voter without waiting for an
+// unreachable one to time out. That is safe, because only the leader accepts a proposal and the log
+// refuses a duplicate.
 func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
 	if d.Start != nil && pr.Unpublished(v, &d.Start.Extract) {
 		return errors.New("the swarm has not yet decided what was signed here before")
 	}
 	request := canonical.Encode(Proposal{Format: 1, Decision: d.Encode()})
-	queue := slices.Clone(v.Electorate.Voters) // not asked yet
+	queue := slices.Clone(v.Electorate.Voters) // voters not tried yet
 	prefer := func(i member.Index) {
 		if at := slices.IndexFunc(queue, func(w order.Voter) bool { return w.Member == i }); at > 0 {
 			queue[0], queue[at] = queue[at], queue[0]
@@ -123,9 +125,9 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		from member.Index
 		err  error
 	}
-	responses := make(chan response, len(queue)) // never full
-	var asks sync.WaitGroup
-	defer asks.Wait()
+	responses := make(chan response, len(queue)) // sends never block
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var errs []error
@@ -134,8 +136,8 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		if len(queue) > 0 {
 			to := queue[0]
 			queue, open = queue[1:], open+1
-			asks.Go(func() {
-				a, err := pr.askToPropose(ctx, v, to, request)
+			requests.Go(func() {
+				a, err := pr.requestProposal(ctx, v, to, request)
 				responses <- response{a, to.Member, err}
 			})
 			if pr.Cluster.IsEager(v) {
@@ -152,13 +154,13 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		switch {
 		case a.err != nil:
 			errs, lost = append(errs, fmt.Errorf("%s: %w", v.NameOf(a.from), a.err)), lost || !errors.Is(a.err, p2p.ErrUnreachable)
-		case a.Code == Applied, a.Code == Repeated && (lost || open > 0): // the former leader had accepted it
+		case a.Code == Applied, a.Code == Repeated && (lost || open > 0): // the previous leader had accepted it
 			return nil
 		case a.Code == Repeated:
 			return fmt.Errorf("%w: %w: %s", model.ErrProposal, ErrRepeated, a.Text)
 		case a.Code == Refused:
 			return fmt.Errorf("%w: %s", model.ErrProposal, a.Text)
-		case a.Known && a.Leader == a.from: // leads, and cannot judge it yet
+		case a.Known && a.Leader == a.from: // the leader cannot verify the decision yet
 			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(a.from), a.Text))
 		case a.Known:
 			prefer(a.Leader)
@@ -167,7 +169,7 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 	return errors.Join(append(errs, errors.New("nobody leads"))...)
 }
 
-func (pr *Proposer) askToPropose(ctx context.Context, v *verified.View, to order.Voter, request []byte) (Verdict, error) {
+func (pr *Proposer) requestProposal(ctx context.Context, v *verified.View, to order.Voter, request []byte) (Verdict, error) {
 	var data []byte
 	var err error
 	if to.Member == v.Self {
@@ -182,9 +184,10 @@ func (pr *Proposer) askToPropose(ctx context.Context, v *verified.View, to order
 	return a, err
 }
 
-// RaiseLevel asks the swarm for its next feature level, as an operator's node, and returns once
-// that is decided. It returns ErrProposal with whom the level waits for, and ErrNoQuorum if ctx
-// ends before a leader has judged: then it may still be decided.
+// RaiseLevel requests the next feature level and returns once the swarm has decided it. It works
+// only on an operator's node. It returns ErrProposal with the members that block the level. It
+// returns ErrNoQuorum if ctx ends before a leader has responded; the level may then still be
+// raised.
 func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 	if !pr.Cluster.OperatorNode {
 		return model.ErrNotOperator
@@ -195,19 +198,21 @@ func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 	return pr.Submit(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: level})
 }
 
-// Propose brings a decision that proves itself (a start, an intent, a publish, a
-// report) to the swarm, and returns once it is applied. It returns ErrProposal with
-// the voters' reason if it does not hold, ErrNoQuorum if ctx ends before a leader
-// was found: then it may still be applied, and proposing the same start or intent again
-// tells: the refusal of what the key has said last also wraps rollout.ErrSeen.
+// Propose submits a decision that carries its own signatures (a start, an intent, a publish or a
+// report), and returns once it is applied. It returns ErrProposal with the voters' reason if the
+// decision is refused.
+//
+// It returns ErrNoQuorum if ctx ends before a leader is found. The decision may then still be
+// applied. To find out, propose the same start or intent again: if it was the last one applied for
+// its key, the refusal also wraps rollout.ErrSeen.
 func (pr *Proposer) Propose(ctx context.Context, d *rollout.Decision) error {
 	if !pr.Cluster.IsReady() {
 		return model.ErrNotReady
 	}
-	if proofOf(d.Kind) == nil {
+	if verifierFor(d.Kind) == nil {
 		return fmt.Errorf("%w: a %s is the leader's to propose", model.ErrRequest, d.Kind)
 	}
-	if d.Start != nil { // so that others find them here
+	if d.Start != nil { // store the documents so that other members can fetch them
 		if _, err := pr.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err != nil {
 			return fmt.Errorf("%w: the release of the start: %w", model.ErrRequest, err)
 		}

@@ -19,47 +19,92 @@ import (
 )
 
 const (
-	// renewProtocol asks a voter whether the asker knows all that it has decided, and to
-	// decide nothing for a moment: a new generation is to begin just there.
-	renewProtocol = "/starling/renew/1"
-	renewFormat   = 1
-	maxRenewBytes = 512
-	renewPauses   = 3                // for how many calls' time a voter decides nothing then
-	renewOnce     = 10 * time.Minute // for how long it says yes to no other operator
+	// renewProtocol prepares a new generation. A voter confirms that the requester knows its newest
+	// order, and briefly stops signing so that the generation can start from that order.
+	renewProtocol    = "/starling/renew/1"
+	renewFormat      = 1
+	maxRenewBytes    = 512
+	renewPauseCalls  = 3                // length of the signing pause, in multiples of Timing.Call
+	renewPromiseTime = 10 * time.Minute // how long the voter refuses other operators' nodes
 
 )
+
+// errRenewing is returned by check during the signing pause.
+var errRenewing = errors.New("an operator starts the swarm anew just now")
+
+// errCannotConfirm means that the voter's build does not support renewProtocol.
+var errCannotConfirm = errors.New("cannot say it: update starling there")
 
 type renewRequest struct {
 	Format     uint   `cbor:"0,keyasint"`
 	Generation uint32 `cbor:"1,keyasint"`
-	Index      uint64 `cbor:"2,keyasint"` // of the newest order that the asker knows
+	Index      uint64 `cbor:"2,keyasint"` // index of the newest order that the requester knows
 }
 
-type renewAnswer struct {
+type renewResponse struct {
 	Format  uint   `cbor:"0,keyasint"`
-	Newer   bool   `cbor:"1,keyasint"` // the voter has decided more: ask it for that first
-	Refusal string `cbor:"2,keyasint"` // for people; empty is yes
+	Newer   bool   `cbor:"1,keyasint"` // the voter has a newer order, which the requester must pull first
+	Refusal string `cbor:"2,keyasint"` // human-readable reason; empty means confirmed
 }
 
-// Renewal is whom a voter has told that a new generation may begin.
+// A Renewal records which operator's node this voter has allowed to start a new generation.
 type Renewal struct {
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	generation uint32
 	by         envelope.Key
 	at         time.Time
-	paused     time.Time // since when it decides nothing; zero if nobody was told yes
+	paused     time.Time // start of the signing pause; zero if there is none
 }
 
-// errRenewed is why a voter signs nothing for a moment.
-var errRenewed = errors.New("an operator starts the swarm anew just now")
+// Promise allows one operator's node to start a new generation. It returns false if another node
+// received that promise within renewPromiseTime.
+func (w *Renewal) Promise(generation uint32, to envelope.Key, now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.generation == generation && w.by != to && now.Sub(w.at) < renewPromiseTime {
+		return false
+	}
+	if w.generation != generation { // the previous pause belongs to another generation
+		w.paused = time.Time{}
+	}
+	w.generation, w.by, w.at = generation, to, now
+	return true
+}
 
-// errCannotConfirm is a voter of a build without renewProtocol.
-var errCannotConfirm = errors.New("cannot say it: update starling there")
+// pause starts a signing pause unless one is in progress. After a pause, it returns false for the
+// same duration, so that a compromised laptop cannot block the swarm with repeated requests.
+func (w *Renewal) pause(now time.Time, pause time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch since := now.Sub(w.paused); {
+	case since < pause:
+	case since < 2*pause:
+		return false
+	default:
+		w.paused = now
+	}
+	return true
+}
 
-// ConfirmNewest asks the voters, until a quorum has said that nothing is newer than the view
-// it returns. For a succession it is enough that a build which cannot say so has told what it knows.
+// resume ends a pause.
+func (w *Renewal) resume() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paused = time.Time{}
+}
+
+// isPaused reports whether signing is paused for the generation.
+func (w *Renewal) isPaused(generation uint32, pause time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.generation == generation && time.Since(w.paused) < pause
+}
+
+// ConfirmNewest queries the voters until a quorum confirms that no order is newer than the returned
+// view. If succession is true (a key rotation), a successful pull counts as the confirmation of a
+// voter that does not support renewProtocol.
 func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession bool) (*verified.View, error) {
-	const rounds = 5 // something may be decided meanwhile
+	const rounds = 5 // the voters may decide more orders in the meantime
 	var why []string
 	for range rounds {
 		yes, newer := 0, false
@@ -100,7 +145,7 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); %s", model.ErrRequest, text.Clip(strings.Join(why, "; "), 300), next)
 }
 
-func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewAnswer, err error) {
+func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewResponse, err error) {
 	data, err := vt.RPC.CallAny(ctx, to, renewProtocol, canonical.Encode(q), maxRenewBytes)
 	if errors.Is(err, p2p.ErrRefused) {
 		return a, errCannotConfirm
@@ -111,13 +156,13 @@ func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewReq
 	return a, err
 }
 
-// handleRenewal answers an operator.
+// handleRenewal serves renewProtocol to an operator's node.
 func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var q renewRequest
 	if err := canonical.DecodeFormat(request, maxRenewBytes, "renewal", renewFormat, &q); err != nil {
 		return nil, err
 	}
-	a := renewAnswer{Format: renewFormat}
+	a := renewResponse{Format: renewFormat}
 	v, r := vt.Cluster.View(), vt.Replica()
 	m := v.Member(peer)
 	switch {
@@ -127,54 +172,11 @@ func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, request []b
 		a.Refusal = "does not decide for the swarm that was named"
 	case !vt.Renewal.Promise(q.Generation, peer, time.Now()):
 		a.Refusal = "another operator's node starts the swarm anew; wait ten minutes"
-	case !vt.Renewal.pause(time.Now(), renewPauses*vt.Cluster.Timing.Call):
+	case !vt.Renewal.pause(time.Now(), renewPauseCalls*vt.Cluster.Timing.Call):
 		a.Refusal = "has decided nothing for a while for this; do it again in a minute"
-	case r.State().OrderIndex > q.Index: // looked at after the pause began: nothing new is signed since
-		vt.Renewal.resume() // or that order never gets its certificate
+	case r.State().OrderIndex > q.Index: // checked after the pause began, so nothing newer can be signed
+		vt.Renewal.resume() // otherwise that order would never be certified
 		a.Newer, a.Refusal = true, "has decided more meanwhile; do it again in a minute"
 	}
 	return canonical.Encode(a), nil
-}
-
-// Promise tells one operator that it may begin a generation, and no other for a while.
-func (w *Renewal) Promise(generation uint32, to envelope.Key, now time.Time) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.generation == generation && w.by != to && now.Sub(w.at) < renewOnce {
-		return false
-	}
-	if w.generation != generation { // the last pause has served its end
-		w.paused = time.Time{}
-	}
-	w.generation, w.by, w.at = generation, to, now
-	return true
-}
-
-// pause has the voter decide nothing for a while. After that it decides for as long at least:
-// a captured laptop that asks again and again must not hold up the swarm.
-func (w *Renewal) pause(now time.Time, pause time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch since := now.Sub(w.paused); {
-	case since < pause:
-	case since < 2*pause:
-		return false
-	default:
-		w.paused = now
-	}
-	return true
-}
-
-// resume ends a pause.
-func (w *Renewal) resume() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.paused = time.Time{}
-}
-
-// pauses reports whether a voter is to sign nothing just now.
-func (w *Renewal) pauses(generation uint32, pause time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.generation == generation && time.Since(w.paused) < pause
 }

@@ -17,11 +17,13 @@ import (
 )
 
 const (
-	// SampleProtocol brings a voter's rollout.Question to a robot, and its signed rollout.Sample back.
+	// SampleProtocol sends a voter's rollout.Question to a robot, which responds with a signed
+	// rollout.Sample.
 	SampleProtocol   = "/starling/sample/1"
 	MaxQuestionBytes = 128
-	// pollWidth is how many robots are asked at a time: each may cost a handshake, on a shared radio.
-	pollWidth = 8
+	// maxConcurrentPolls limits the concurrent sample requests. Each may need a handshake on a
+	// shared radio.
+	maxConcurrentPolls = 8
 )
 
 type SampleRequest struct {
@@ -29,7 +31,8 @@ type SampleRequest struct {
 	Question rollout.Question `cbor:"1,keyasint"`
 }
 
-// poll brings the samples that comparisons wait for into the log, while this voter leads.
+// poll runs on the leader. It collects the samples that metric comparisons need, and appends them
+// to the log.
 func (vt *Voter) poll(ctx context.Context, r *consensus.Replica, due <-chan struct{}) {
 	var again <-chan time.Time
 	for {
@@ -37,7 +40,7 @@ func (vt *Voter) poll(ctx context.Context, r *consensus.Replica, due <-chan stru
 		case <-ctx.Done():
 			return
 		case <-due:
-			if again != nil { // who has just not answered is not asked at each decision
+			if again != nil { // do not retry unresponsive robots on every decision
 				continue
 			}
 		case <-again:
@@ -52,23 +55,23 @@ func (vt *Voter) poll(ctx context.Context, r *consensus.Replica, due <-chan stru
 	}
 }
 
-// pollOnce asks each robot of a poll, and proposes the answers that hold.
+// pollOnce requests a sample from each robot of p, and proposes the valid samples.
 func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.Poll) {
 	robots := p.Robots.All()
-	answers := make([][]byte, len(robots))
+	samples := make([][]byte, len(robots))
 	var g errgroup.Group
-	g.SetLimit(pollWidth)
+	g.SetLimit(maxConcurrentPolls)
 	for i, robot := range robots {
 		g.Go(func() (err error) {
-			if answers[i], err = vt.askSample(ctx, member.Index(robot), p.Question); err != nil {
+			if samples[i], err = vt.requestSample(ctx, member.Index(robot), p.Question); err != nil {
 				vt.Log.Debug("metrics not sent", "member", robot, "err", err)
 			}
 			return nil
 		})
 	}
-	_ = g.Wait() // its functions return nil
+	_ = g.Wait() // always nil
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindSample, Time: vt.Cluster.View().Now().Unix()}
-	for i, sealed := range answers {
+	for i, sealed := range samples {
 		if sealed == nil {
 			continue
 		}
@@ -86,8 +89,9 @@ func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.P
 	}
 }
 
-// askSample does not ask whom gossip holds gone: each would keep the others waiting.
-func (vt *Voter) askSample(ctx context.Context, robot member.Index, q rollout.Question) ([]byte, error) {
+// requestSample requests a robot's sample. It fails at once if gossip reports the robot as offline,
+// because waiting for the timeout would delay the other requests.
+func (vt *Voter) requestSample(ctx context.Context, robot member.Index, q rollout.Question) ([]byte, error) {
 	v, request := vt.Cluster.View(), canonical.Encode(SampleRequest{rollout.SampleFormat, q})
 	if robot == v.Self {
 		return vt.RPC.Dispatch(ctx, vt.Cluster.Key(), SampleProtocol, request)

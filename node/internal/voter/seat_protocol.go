@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// seatProtocol is about who sits among the voters: one request, one answer.
+	// seatProtocol carries probes, invitations and endorsement requests. Each request has one
+	// response.
 	seatProtocol = "/starling/seat/1"
-	// maxSeatBytes bounds a request and an answer: a change and a signature are the
-	// most that they hold.
+	// maxSeatBytes limits a request or response, which holds at most a change and a signature.
 	maxSeatBytes = 2 << 10
 )
 
-// RequestSeat asks a member. A node asks itself without a network.
+// RequestSeat sends a seatProtocol request to a member. A request to this node bypasses the
+// network.
 func (vt *Voter) RequestSeat(ctx context.Context, to envelope.Key, q electorate.Request) (electorate.Response, error) {
 	q.Format = electorate.Format
 	request := canonical.Encode(q)
@@ -39,7 +40,7 @@ func (vt *Voter) Probe(ctx context.Context, to envelope.Key) (electorate.Respons
 	return vt.RequestSeat(ctx, to, electorate.Request{Kind: electorate.Inquire, Generation: vt.Cluster.View().Generation()})
 }
 
-// handleSeat answers a member of the roster.
+// handleSeat serves seatProtocol to a member of the roster.
 func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var q electorate.Request
 	if err := canonical.DecodeFormat(request, maxSeatBytes, "seat request", electorate.Format, &q); err != nil {
@@ -49,13 +50,13 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 	var sig *envelope.Signature
 	switch {
 	case q.Kind == electorate.Invite:
-		err = vt.takeInvitation(ctx, peer, &q)
+		err = vt.acceptInvitation(ctx, peer, &q)
 	case q.Kind == electorate.Endorse && q.Change != nil:
 		sig, err = vt.endorse(ctx, peer, &q)
 	case q.Kind != electorate.Inquire:
 		err = errors.New("not understood")
 	}
-	a := vt.presence(vt.Cluster.View(), q.Generation)
+	a := vt.seatStatus(vt.Cluster.View(), q.Generation)
 	a.Endorsement = sig
 	if err != nil {
 		a.Refusal = text.Clip(err.Error(), 1<<10)
@@ -64,7 +65,7 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 	return canonical.Encode(a), nil
 }
 
-// probeVoters asks every seat once, and waits for the answers.
+// probeVoters probes every voter once and waits for the responses.
 func (vt *Voter) probeVoters(ctx context.Context, e *order.Electorate) {
 	vt.Liveness.Watch(e, time.Now())
 	var g errgroup.Group
@@ -76,11 +77,11 @@ func (vt *Voter) probeVoters(ctx context.Context, e *order.Electorate) {
 			return nil
 		})
 	}
-	_ = g.Wait() // nil: whoever does not answer is not heard, and that is all
+	_ = g.Wait() // always nil: Liveness records the failures
 }
 
-// probeVoter asks a member how it stands, and notes the answer. It takes half of the
-// usual time, for others wait for this voter meanwhile.
+// probeVoter requests a member's status and records the result in Liveness. It uses half the usual
+// timeout, because the leader may be waiting for this voter's response.
 func (vt *Voter) probeVoter(ctx context.Context, k envelope.Key) (electorate.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2)
 	defer cancel()

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Which seat a node runs a replica for: its own, or the one it was invited to.
+// A node runs a replica under its server ID in the electorate, or under the ID of its invitation.
 func TestPlace(t *testing.T) {
 	me := order.Voter{Member: 3, Key: envelope.KeyOf(clustertest.Key(3)), Server: "me"}
 	other := order.Voter{Member: 1, Key: envelope.KeyOf(clustertest.Key(1)), Server: "other"}
@@ -52,8 +52,8 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// below lists what is in a folder, with the folders in it.
-func below(t *testing.T, dir string) (out []string) {
+// listTree lists the contents of dir recursively.
+func listTree(t *testing.T, dir string) (out []string) {
 	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		if rel, _ := filepath.Rel(dir, path); rel != "." {
 			out = append(out, rel)
@@ -63,7 +63,7 @@ func below(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// A voter keeps its log of this generation and of the one before.
+// A voter keeps the logs of the current and the previous generation.
 func TestSeatsOfPastGenerationsAreRemoved(t *testing.T) {
 	w := newVoter(t)
 	in := func(g uint32) *verified.View {
@@ -73,50 +73,50 @@ func TestSeatsOfPastGenerationsAreRemoved(t *testing.T) {
 	w.RemoveOldLogs(in(1))
 	for g := uint32(1); g <= 12; g++ {
 		require.NoError(t, os.MkdirAll(filepath.Join(w.LogDir(in(g)), "snapshots"), 0o700))
-		require.NoError(t, os.Mkdir(w.LogDir(in(g))+damagedSeat, 0o700))
+		require.NoError(t, os.Mkdir(w.LogDir(in(g))+damagedSuffix, 0o700))
 	}
 	require.NoError(t, os.Mkdir(w.Cluster.Dir.Path("raft", "gone"), 0o700))
 	w.RemoveOldLogs(in(11))
-	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "g11", "g11/snapshots", "g11.damaged", "g12", "g12/snapshots", "g12.damaged", "gone"}, below(t, w.Cluster.Dir.Path("raft")))
+	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "g11", "g11/snapshots", "g11.damaged", "g12", "g12/snapshots", "g12.damaged", "gone"}, listTree(t, w.Cluster.Dir.Path("raft")))
 
-	back := in(11) // of another key than the one before
+	back := in(11) // the same generation number, signed by another key
 	back.GenesisRef[0] = 1
 	w.RemoveOldLogs(back)
-	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "gone"}, below(t, w.Cluster.Dir.Path("raft")))
+	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "gone"}, listTree(t, w.Cluster.Dir.Path("raft")))
 }
 
-// A directory that cannot be read, again and again, is set aside: then the seat counts
-// as lost. One failure, or an end for another reason, is none.
+// A directory that is repeatedly unreadable is renamed, and the log then counts as lost. A single
+// failure, or a failure for another reason, does not have that effect.
 func TestADamagedSeatIsGivenUpSlowly(t *testing.T) {
 	w := newVoter(t)
 	v := &verified.View{Genesis: &order.Genesis{Order: order.Order{Generation: 1}}, Proven: order.Proven{Certificate: &order.Certificate{}}}
 	require.NoError(t, os.MkdirAll(w.LogDir(v), 0o700))
 	there := func() bool { _, err := os.Stat(w.LogDir(v)); return err == nil }
 	for range maxDamaged - 1 {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
+		require.False(t, w.recordReplicaFailure(v, "me", consensus.ErrDamaged, 0))
 	}
-	require.False(t, w.failed(v, "me", errors.New("something else"), 0))
+	require.False(t, w.recordReplicaFailure(v, "me", errors.New("something else"), 0))
 	for range maxDamaged - 1 {
-		require.False(t, w.failed(v, "me", consensus.ErrDiverged, 0))
+		require.False(t, w.recordReplicaFailure(v, "me", consensus.ErrDiverged, 0))
 	}
-	require.False(t, w.failed(v, "me", consensus.ErrDamaged, time.Hour), "it ran for long")
+	require.False(t, w.recordReplicaFailure(v, "me", consensus.ErrDamaged, time.Hour), "it ran for long")
 	require.True(t, there())
 	v.Proven.Certificate = nil
 	for range maxDamaged {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
+		require.False(t, w.recordReplicaFailure(v, "me", consensus.ErrDamaged, 0))
 	}
 	require.True(t, there(), "nothing would tell it from a first start")
 	v.Proven.Certificate = &order.Certificate{}
 	for range maxDamaged {
-		require.False(t, w.failed(v, "me", consensus.ErrDamaged, 0))
+		require.False(t, w.recordReplicaFailure(v, "me", consensus.ErrDamaged, 0))
 	}
 	require.False(t, there())
 	require.DirExists(t, w.LogDir(v)+".damaged")
-	require.True(t, w.failed(v, "me", consensus.ErrLost, 0))
+	require.True(t, w.recordReplicaFailure(v, "me", consensus.ErrLost, 0))
 	require.Equal(t, "me", w.seating.lost.server)
 }
 
-// Whoever asks again and again holds up a voter for half of the time at most.
+// Repeated renewal requests pause a voter for at most half of the time.
 func TestARenewalPausesForAWhile(t *testing.T) {
 	w, now, paused := &Renewal{}, time.Now(), 0
 	for range 1000 {

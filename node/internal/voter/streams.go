@@ -9,10 +9,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 )
 
-// raftStreams connects a Replica with other voters over the control host.
+// raftStreams connects a Replica to the other voters over the control host.
 type raftStreams struct {
 	control  *p2p.Host
-	accepted chan *p2p.Stream // from acceptRaft to Accept; unbuffered: a stream that nobody takes is reset
+	accepted chan *p2p.Stream // from handleRaftStream to Accept; a stream that is not accepted in time is reset
 	done     chan struct{}    // closed by Close
 	once     chan struct{}    // holds one token, taken by the first Close
 }
@@ -38,7 +38,7 @@ func (s *raftStreams) Accept() (net.Conn, envelope.Key, error) {
 	}
 }
 
-// Close ends Accept.
+// Close unblocks Accept.
 func (s *raftStreams) Close() error {
 	select {
 	case <-s.once:
@@ -48,8 +48,9 @@ func (s *raftStreams) Close() error {
 	return nil
 }
 
-// acceptRaft hands a voter's stream to the replica that runs now, if one does.
-func (vt *Voter) acceptRaft(ctx context.Context, c *p2p.Stream) {
+// handleRaftStream passes a voter's stream to the running replica. It resets the stream if there is
+// none.
+func (vt *Voter) handleRaftStream(ctx context.Context, c *p2p.Stream) {
 	s := vt.streams.Load()
 	if s == nil {
 		vt.RPC.Reset(c)

@@ -1,15 +1,15 @@
-// Package voter runs a node's Raft replica and everything that only a voter does. It checks and signs
-// orders, accepts proposals, replaces dead voters, raises the feature level, and permits robots to
-// switch releases. Proposer is the client side of proposals, and works on every node.
+// Package voter runs a node's Raft replica and everything that only a voter does. It checks and
+// signs orders, accepts proposals, replaces dead voters, raises the feature level, and permits
+// robots to switch releases. Proposer is the client side of proposals, and works on every node.
+//
+// A seat is a voter's entry in the electorate: its member index, key and Raft server ID.
 package voter
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
@@ -47,6 +46,13 @@ const (
 	ProposeProtocol = "/starling/propose/1"
 )
 
+// maxSignedBatch limits the size of a signProtocol request.
+const maxSignedBatch = consensus.MaxSignedBytes
+
+// appliedDepth bounds the log entries that wait for keepAppliedStarts. Further ones are dropped,
+// and the voter then requests their documents from other members.
+const appliedDepth = 16
+
 // Documents fetches the documents that a voter needs to check a decision. documents.Fetcher
 // implements it.
 type Documents interface {
@@ -69,8 +75,8 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// A Voter is a node's voter role. Every node has one. It runs a replica only while the node has a seat
-// or is invited to one.
+// A Voter is a node's voter role. Every node has one. It runs a replica only while the node is in
+// the electorate or is invited to join it.
 type Voter struct {
 	Config
 	Audit    *recorder.Recorder     // set before the node is ready
@@ -83,14 +89,14 @@ type Voter struct {
 	replica     atomic.Pointer[consensus.Replica]
 	streams     atomic.Pointer[raftStreams]
 	reports     chan rollout.Reported // for the leader's controller; robots resend dropped reports
-	news        *async.Broadcast      // Serving or seating has changed
-	settled     atomic.Bool           // the voter knows which order is the newest
+	seatChanged *async.Broadcast      // Serving or seating has changed
+	wasUpToDate atomic.Bool           // the voter knows which order is the newest
 	seating     seating
 	endorsing   chan struct{} // full while the voter considers a change of voters
 
-	// Used by Run only.
-	swept    uint64          // logs of generations before this one are removed
-	sweptFor manifest.Digest // the genesis of swept
+	// The fields below are used only by Run.
+	swept    uint64          // the generation that RemoveOldLogs last processed
+	sweptFor manifest.Digest // the genesis digest of that generation
 	damaged  int             // consecutive failures of the replica on its directory
 }
 
@@ -99,7 +105,7 @@ func New(cfg Config) *Voter {
 	vt := &Voter{
 		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.ProbesPerTimeout),
 		accusations: &accusations{Cluster: cfg.Cluster, History: cfg.History, Log: cfg.Log},
-		reports:     make(chan rollout.Reported, 256), news: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
+		reports:     make(chan rollout.Reported, 256), seatChanged: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
 	}
 	vt.arbiter = newArbiter(vt)
 	return vt
@@ -108,11 +114,11 @@ func New(cfg Config) *Voter {
 // Protocols lists the protocols that the Voter serves.
 func (vt *Voter) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: raftProtocol, VotersOnly: true, Stream: vt.acceptRaft},
+		{Name: raftProtocol, VotersOnly: true, Stream: vt.handleRaftStream},
 		{Name: signProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxSignedBatch, Handler: vt.handleSignature},
 		{Name: seatProtocol, MaxRequest: maxSeatBytes, Handler: vt.handleSeat},
-		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handle},
-		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handle},
+		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handleAccusation},
+		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleArm},
 		// Not idempotent: the second copy of a proposal would be refused as a repetition.
 		{Name: ProposeProtocol, MaxRequest: maxProposeBytes, Handler: vt.handleProposal},
 		{Name: renewProtocol, MaxRequest: maxRenewBytes, Handler: vt.handleRenewal},
@@ -137,7 +143,7 @@ func (vt *Voter) Recheck() {
 
 // Observe passes a new health report to the arbiter and to the leader's controller.
 func (vt *Voter) Observe(h *member.Health, sealed []byte) {
-	vt.arbiter.voterLock.heard(h)
+	vt.arbiter.voterLock.observe(h)
 	if h.Phase == member.Committed || h.Phase == member.Reverted {
 		vt.arbiter.catchups.leave(h.Robot)
 	}
@@ -151,11 +157,8 @@ func (vt *Voter) Observe(h *member.Health, sealed []byte) {
 	}
 }
 
-// maxSignedBatch bounds one push of signatures.
-const maxSignedBatch = consensus.MaxSignedBytes
-
-// HasSeat reports whether a member may speak the voters' protocols: it has a seat
-// in the newest certified electorate, or in the state that this voter has applied.
+// HasSeat reports whether m may use the voters' protocols. That requires m to be a voter in the
+// newest certified electorate, or in the state that this replica has applied.
 func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
 	if v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0 {
 		return true
@@ -164,10 +167,10 @@ func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
 	return r != nil && r.State().Electorate.Seat(m.Key) >= 0
 }
 
-// Run runs a replica whenever this node has a seat, or is to get one.
+// Run runs a replica whenever this node is a voter or is invited to become one.
 func (vt *Voter) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		next, v := vt.news.Next(), vt.Cluster.View()
+		next, v := vt.seatChanged.Next(), vt.Cluster.View()
 		vt.RemoveOldLogs(v)
 		server, _ := vt.serverID(v)
 		if server == "" {
@@ -180,7 +183,7 @@ func (vt *Voter) Run(ctx context.Context) error {
 		}
 		began := time.Now()
 		err := vt.runReplica(ctx, v, server)
-		if err == nil || ctx.Err() != nil || vt.failed(v, server, err, time.Since(began)) {
+		if err == nil || ctx.Err() != nil || vt.recordReplicaFailure(v, server, err, time.Since(began)) {
 			continue
 		}
 		select {
@@ -191,8 +194,8 @@ func (vt *Voter) Run(ctx context.Context) error {
 	return nil
 }
 
-// runReplica runs a replica under server until the seat, the invitation to it or the
-// generation ends.
+// runReplica runs a replica under the ID server. It returns when the node stops being a voter, its
+// invitation expires, or the generation ends.
 func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string) error {
 	dir := vt.LogDir(v)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -218,7 +221,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	vt.replica.Store(r)
 	vt.Liveness.Reset()
 	vt.Serving.Store(&server)
-	vt.news.Wake()
+	vt.seatChanged.Wake()
 	vt.Log.Info("runs a voter's replica", "generation", v.Generation(), "server", server, "votes", v.IsVoter())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -227,7 +230,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	g.Go(func() error { return vt.exchangeOrders(ctx, r) })
 	g.Go(func() error { return vt.keepAppliedStarts(ctx, r, applied) })
 	g.Go(func() error { return vt.lead(ctx, r) })
-	g.Go(func() error { return vt.tend(ctx, r) })
+	g.Go(func() error { return vt.maintainVoters(ctx, r) })
 	g.Go(func() error {
 		defer cancel()
 		return vt.watchSeat(ctx, v, server)
@@ -239,6 +242,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	return errors.Join(err, r.Close())
 }
 
+// KnownOrders returns the certified changes of voters in v, followed by the newest certified order.
 func KnownOrders(v *verified.View) []order.Proven {
 	out := append([]order.Proven(nil), v.Chain...)
 	if v.Proven.Certificate != nil {
@@ -247,8 +251,8 @@ func KnownOrders(v *verified.View) []order.Proven {
 	return out
 }
 
-// exchangeOrders takes certified orders to the keeper, and what the keeper learnt from
-// others to the replica.
+// exchangeOrders passes the replica's certified orders to the keeper. It also passes the orders
+// that the keeper has received from other members to the replica.
 func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error {
 	for {
 		if p := r.Certified(); p.Certificate != nil && vt.Cluster.View().Pointer().Before(p.Order.Pointer()) {
@@ -259,7 +263,7 @@ func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error
 		}
 		v := vt.Cluster.View()
 		if v.Proven.Certificate != nil && r.Certified().Order.Pointer().Before(v.Pointer()) {
-			for _, p := range KnownOrders(v) { // changes of voters first: the newest may be of voters unknown there
+			for _, p := range KnownOrders(v) { // voter changes first: the replica may not know the newest order's signers
 				if err := r.AddCertified(p); err != nil {
 					vt.Log.Debug("certified order not taken", "err", err)
 				}
@@ -275,13 +279,13 @@ func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error
 	}
 }
 
-// pushSignature hands one of our signatures to another voter.
+// pushSignature sends a signature of this voter to another voter.
 func (vt *Voter) pushSignature(ctx context.Context, to order.Voter, s consensus.SignedStatement) error {
 	_, err := vt.RPC.Call(ctx, to.Key, signProtocol, s.Encode(), 16)
 	return err
 }
 
-// handleSignature takes another voter's signature.
+// handleSignature passes another voter's signature to the replica.
 func (vt *Voter) handleSignature(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	s, err := consensus.DecodeSigned(request)
 	if err != nil {
@@ -296,118 +300,13 @@ func (vt *Voter) handleSignature(_ context.Context, peer envelope.Key, request [
 	return nil, err
 }
 
-// lead proposes while this node leads.
-func (vt *Voter) lead(ctx context.Context, r *consensus.Replica) error {
-	for {
-		if r.IsLeader() {
-			vt.Log.Info("leads", "term", r.Term())
-			vt.History.Record(model.Event{Kind: "leader", Member: string(vt.Cluster.ID()), Text: fmt.Sprintf("leads since term %d", r.Term())})
-			vt.History.NotifyChange()
-			if err := vt.runController(ctx, r); err != nil {
-				return err
-			}
-			vt.History.NotifyChange()
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.Changed():
-		}
-	}
-}
-
-// runController runs a Controller until leadership is lost.
-func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error {
-	var polling sync.WaitGroup
-	defer polling.Wait()
-	pollCtx, stop := context.WithCancel(ctx)
-	defer stop()
-	polls := make(chan struct{}, 1) // merged: a comparison waits for samples
-	polling.Go(func() { vt.poll(pollCtx, r, polls) })
-	c := rollout.NewController()
-	var seen *rollout.State
-	results := make(chan error, 8) // of proposals under way; as many at most
-	flying := 0
-	do := func(e rollout.Event) {
-		for _, d := range c.Step(vt.Cluster.View().Now(), e) {
-			if flying == cap(results) {
-				return // the controller asks again
-			}
-			flying++
-			go func() { results <- r.Propose(ctx, &d) }()
-		}
-	}
-	do(rollout.StateChanged{State: r.State()})
-	for _, rep := range vt.Health.All() {
-		do(rollout.Reported{Health: &rep.Health, Sealed: rep.Sealed})
-	}
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for r.IsLeader() {
-		if s := r.State(); s != seen {
-			seen = s
-			do(rollout.StateChanged{State: s})
-			if len(s.Polls()) > 0 {
-				async.Signal(polls)
-			}
-		}
-		if at := c.Deadline(); !at.IsZero() {
-			timer.Reset(max(time.Until(at), time.Millisecond))
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.Changed():
-		case rep := <-vt.reports:
-			do(rep)
-		case err := <-results:
-			flying--
-			if err != nil && ctx.Err() == nil {
-				vt.Log.Debug("proposal came to nothing", "err", err)
-			}
-		case <-timer.C:
-			do(rollout.Tick{})
-		}
-	}
-	return nil
-}
-
-// Leader is who leads: by raft if this node votes, else by what members say of
-// themselves.
-func (vt *Voter) Leader(v *verified.View, there map[member.Index]gossip.Member) (member.Index, bool) {
-	if r := vt.Replica(); r != nil {
-		l, ok := r.Leader()
-		return l.Member, ok
-	}
-	for _, seat := range v.Electorate.Voters {
-		if g, ok := there[seat.Member]; ok && g.State == gossip.Alive && g.Meta.Flags&gossip.FlagLeader != 0 {
-			return seat.Member, true
-		}
-	}
-	return 0, false
-}
-
-// Leads reports whether this node's replica leads, and in which raft term. It is
-// the replica's own word, not what gossip says.
-func (vt *Voter) Leads() (term uint64, leads bool) {
-	r := vt.Replica()
-	if r == nil {
-		return 0, false
-	}
-	term = r.Term()
-	return term, r.IsLeader() && r.Term() == term // it may have stepped down in between
-}
-
+// Ping checks that the replica responds. It returns nil if no replica is running.
 func (vt *Voter) Ping(ctx context.Context) error {
 	if r := vt.Replica(); r != nil {
 		return r.Ping(ctx)
 	}
 	return nil
 }
-
-// appliedDepth bounds the log entries that wait for keepAppliedStarts. Further ones are dropped,
-// and the voter then requests their documents from other members.
-const appliedDepth = 16
 
 // keepAppliedStarts stores the release and the plan that a start carries in the Raft log. A follower
 // needs the release to sign the order, and would otherwise request it from another member.

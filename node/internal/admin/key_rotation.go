@@ -25,37 +25,42 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Succession starts a swarm anew in one step with all that an operator signs: trust metadata, roster,
-// genesis and halt. It takes no quorum and no operator's node, and is how an operator's key is taken out: what that key
-// has signed counts no more, so all of it is signed anew. A rollout that was under way is over.
+// A Succession is a key rotation. It re-bootstraps a swarm in one step with all documents that an
+// operator signs: trust metadata, roster, genesis and freeze token. It needs no quorum and no
+// operator's node.
+//
+// Removing an operator's key invalidates its signatures, so all these documents are signed again. A
+// rollout in progress ends.
 type Succession struct {
 	Format    uint   `cbor:"0,keyasint"`
 	Documents []byte `cbor:"1,keyasint"` // an encoded join.MetaReply
-	// Confirm has an operator's node ask the voters first, as Renew does, so that nothing they have
-	// decided is lost.
+	// Confirm makes an operator's node get the voters' confirmation first, as Renew does, so that
+	// none of their decisions is lost.
 	Confirm bool `cbor:"2,keyasint"`
 }
 
-// Successors say who goes on.
+// Successors describes the keys, members and voters after a key rotation.
 type Successors struct {
-	Trust *trust.Set // that of the Handover, or one that goes on from it
-	// Members changes a copy of the roster's members: it revokes and labels. Nil changes nothing.
+	Trust *trust.Set // the Handover's trust metadata, or a newer version
+	// Members revokes and labels members in a copy of the roster. It may be nil.
 	Members func([]member.Member)
-	// Voters take the seats; none is those who have them. Who is revoked gets none.
+	// Voters are the new voters. If it is empty, the current voters stay. Revoked members are
+	// dropped.
 	Voters []order.Voter
 	Reason string
-	// Keys all sign. One must count in Trust; with one that has counted so far, builds that know
-	// no succession follow as well.
+	// Keys are the keys that sign each document. One must be valid in Trust. If one was also valid
+	// before, builds without support for key rotation accept the documents too.
 	Keys []ed25519.PrivateKey
-	// Stolen says that a key which is taken out was in wrong hands: what it may have put in the swarm's way is not
-	// handed on, and if it has left no robot a seat, the first that may vote get them.
+	// Stolen means that a removed key was compromised. Values that an attacker may have signed to
+	// block the swarm are then reset. If no voter would remain, the first eligible robots become
+	// voters.
 	Stolen bool
 }
 
-// NewSuccession signs a succession to what a member of a swarm has handed over, which it verifies
+// NewSuccession signs a key rotation that is based on a member's Handover. It verifies the Handover
 // against the root of next.Trust.
 func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
-	v, err := handedOver(swarm, next.Trust.Root(), h)
+	v, err := verifyHandover(swarm, next.Trust.Root(), h)
 	if err != nil {
 		return nil, err
 	}
@@ -71,24 +76,24 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
 	was := v.Trust.Roles()
 	v.Trust = next.Trust
-	roster, err := succeedingRoster(v, next.Members, docs)
+	roster, err := rotatedRoster(v, next.Members, docs)
 	if err != nil {
 		return nil, err
 	}
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(swarm), roster)
 	docs.Roster = sign(e)
 	v.RosterRef = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
-	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // else there is none
+	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // an error means that there is no token
 		if _, err := halt.Open(v.SealedHalt, swarm, v.Roles()); err != nil {
-			t.Counter = followingHalt(v, t.Counter, next.Stolen)
-			if sealed := sign(t.Seal()); opensHalt(sealed, v) { // an end that several must sign is not said again
+			t.Counter = nextHaltCounter(v, t.Counter, next.Stolen)
+			if sealed := sign(t.Seal()); isValidHalt(sealed, v) { // skip an unfreeze token that needs more signatures
 				docs.Halt = sealed
 			}
 		}
 		v.HaltCounter = t.Counter
 	}
 	if v.Order != nil {
-		g, err := succeedingGenesis(v, roster, next)
+		g, err := rotatedGenesis(v, roster, next)
 		if err != nil {
 			return nil, err
 		}
@@ -97,13 +102,13 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 	return &Succession{Format: 1, Documents: canonical.Encode(docs)}, nil
 }
 
-func opensHalt(sealed []byte, v *verified.View) bool {
+func isValidHalt(sealed []byte, v *verified.View) bool {
 	_, err := halt.Open(sealed, v.Swarm, v.Roles())
 	return err == nil
 }
 
-// handedOver verifies what a member has handed over, as a node would that knows nothing else.
-func handedOver(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
+// verifyHandover verifies a Handover against root alone, as a node without any state would.
+func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
 	docs, err := join.DecodeMetaReply(h.Documents)
 	if err != nil {
 		return nil, err
@@ -111,11 +116,12 @@ func handedOver(swarm string, root manifest.Digest, h *Handover) (*verified.View
 	return verified.Read(swarm, root, docs)
 }
 
-// succeedingRoster is the roster after that of v. If anybody is revoked in it, docs get a new gossip key.
-func succeedingRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
+// rotatedRoster returns the successor of the roster in v. It adds a new gossip key to docs if a
+// member is newly revoked or the key numbers restart.
+func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
 	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)
-	epoch, err := following(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
+	epoch, err := nextCounter(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +130,7 @@ func succeedingRoster(v *verified.View, change func([]member.Member), docs *join
 		change(next.Members)
 	}
 	last := uint64(max(v.GossipKey, v.Roster.GossipKey))
-	number, err := following(last, math.MaxUint32, true, v.Trust.Ref().Root) // a key that counts hands it on unseen
+	number, err := nextCounter(last, math.MaxUint32, true, v.Trust.Ref().Root) // always void: a valid key may have carried over an attacker's number
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +145,7 @@ func succeedingRoster(v *verified.View, change func([]member.Member), docs *join
 	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
 }
 
-func succeedingGenesis(v *verified.View, roster *member.Roster, next Successors) (*order.Genesis, error) {
+func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*order.Genesis, error) {
 	voters := next.Voters
 	if len(voters) == 0 {
 		voters = v.Electorate.Voters
@@ -157,22 +163,22 @@ func succeedingGenesis(v *verified.View, roster *member.Roster, next Successors)
 	}
 	g := v.NextGenesis(voters, next.Reason)
 	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)
-	generation, err := following(uint64(v.Order.Generation), math.MaxUint32, void != nil, v.Trust.Ref().Root)
+	generation, err := nextCounter(uint64(v.Order.Generation), math.MaxUint32, void != nil, v.Trust.Ref().Root)
 	if err != nil {
 		return nil, err
 	}
 	g.Order.Generation = uint32(generation)
-	if g.Order.Rollouts, err = following(v.Order.Rollouts, math.MaxUint64, true, v.Trust.Ref().Root); err != nil {
+	if g.Order.Rollouts, err = nextCounter(v.Order.Rollouts, math.MaxUint64, true, v.Trust.Ref().Root); err != nil {
 		return nil, err
 	}
 	if next.Stolen {
-		disarm(&g.Order, v)
+		resetHostileValues(&g.Order, v)
 	}
 	return g, errors.Join(g.Order.Check(), g.Roles.Check())
 }
 
-// Succeed takes an encoded Succession, which members then hear of from this one. The error wraps
-// ErrOvertaken if the swarm has decided something since it was signed.
+// Succeed applies an encoded Succession. Other members then pull it from this node. The error wraps
+// ErrOvertaken if the swarm has made further decisions since the Succession was signed.
 func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 	var s Succession
 	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", 1, &s); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// In a crowd a roster that only lets robots in waits for more of them. One that takes
-// somebody out waits for nobody, nor do those who join after it.
+// In a large swarm, a roster that only adds robots waits for more joins. A roster with a revocation
+// does not wait, and neither do the rosters that follow it.
 func TestARosterOfJoinsWaitsInACrowd(t *testing.T) {
 	o := &publisher{Cluster: &cluster.State{LargeFrom: cluster.LargeSwarm}}
 	ref := func(epoch uint64) order.RosterRef {
@@ -24,7 +24,7 @@ func TestARosterOfJoinsWaitsInACrowd(t *testing.T) {
 	at := func(epoch uint64) *verified.View {
 		return &verified.View{RosterRef: ref(epoch), Order: &order.Order{Roster: ref(5)}}
 	}
-	letIn := func(epoch uint64) { // as operator.letIn
+	letIn := func(epoch uint64) { // as in Service.admit
 		waits, next := o.mayWait(at(epoch-1)), ref(epoch).Digest
 		if waits {
 			o.joinsOnly.Store(&next)
@@ -45,22 +45,22 @@ func TestARosterOfJoinsWaitsInACrowd(t *testing.T) {
 	require.Equal(t, 6*time.Second, o.joinPause(of(300)))
 }
 
-// A refused publish waits longer each time; other content does not wait.
+// The backoff grows with each refusal. Different content is not delayed.
 func TestARefusedPublishIsNotProposedAtOnce(t *testing.T) {
 	at, tm := time.Unix(1_800_000_000, 0), cluster.Profiles["lan"]
 	p := &rollout.Publish{Roster: order.RosterRef{Epoch: 7}}
-	var r refusal
-	require.False(t, r.waits(p, at))
+	var r publishBackoff
+	require.False(t, r.blocks(p, at))
 	for _, want := range []time.Duration{tm.Retry, 2 * tm.Retry, 4 * tm.Retry} {
-		r.note(p, at, tm)
-		require.True(t, r.waits(p, at.Add(want-1)), want)
+		r.record(p, at, tm)
+		require.True(t, r.blocks(p, at.Add(want-1)), want)
 		at = at.Add(want)
-		require.False(t, r.waits(p, at), want)
+		require.False(t, r.blocks(p, at), want)
 	}
 	for range 20 {
-		r.note(p, at, tm)
+		r.record(p, at, tm)
 	}
-	require.True(t, r.waits(p, at.Add(refusedMost*tm.Call-1)))
-	require.False(t, r.waits(p, at.Add(refusedMost*tm.Call)))
-	require.False(t, r.waits(&rollout.Publish{Roster: p.Roster, ExpectRoster: manifest.Sum(nil)}, at))
+	require.True(t, r.blocks(p, at.Add(maxBackoffCalls*tm.Call-1)))
+	require.False(t, r.blocks(p, at.Add(maxBackoffCalls*tm.Call)))
+	require.False(t, r.blocks(&rollout.Publish{Roster: p.Roster, ExpectRoster: manifest.Sum(nil)}, at))
 }

@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// A renewal is due after manyChanges changes of voters, or when at most fewSlots roster slots are
+// free.
+const (
+	manyChanges = consensus.MaxChain * 3 / 4
+	fewSlots    = member.MaxMembers / 16
+)
+
+// RenewalReason returns the reason why a new generation should start soon, or "" if there is none.
+func RenewalReason(v *verified.View) string {
+	switch changes := len(v.Chain); {
+	case v.Order == nil || v.Roster == nil:
+	case changes >= manyChanges:
+		return fmt.Sprintf("other robots have become deciding robots %d times since the swarm's last start: after %d times none can take the place of one that is gone", changes, consensus.MaxChain)
+	case slotsLeft(v.Roster) <= fewSlots:
+		return fmt.Sprintf("there are places for %d more machines: those that were revoked keep theirs until the swarm is started anew", slotsLeft(v.Roster))
+	}
+	return ""
+}
+
+// Renew starts the next generation with the current voters. That is needed because one generation
+// allows only consensus.MaxChain changes of voters. Renew also frees the roster slots of revoked
+// members.
+//
+// A quorum of voters must confirm that this node knows all their decisions. They confirm that to
+// one operator at a time, because two different starts of one generation would suspend updates on
+// every robot.
+func (ad *Service) Renew(ctx context.Context) error {
+	if err := ad.requireDecidedRoster(ctx); err != nil {
+		return err
+	}
+	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		switch {
+		case v.Order == nil:
+			return fmt.Errorf("%w: the swarm has not started yet: starling begin", model.ErrRequest)
+		case v.Order.Rollout != nil && v.Order.Rollout.Status < order.Finished:
+			return fmt.Errorf("%w: rollout %d is under way; when it is over, or taken back with starling rollback, do it again", model.ErrRequest, v.Order.Rollout.ID)
+		}
+		v, err := ad.Voter.ConfirmNewest(ctx, v, false)
+		if err != nil {
+			return err
+		}
+		g := v.NextGenesis(v.Electorate.Voters, "renewed by the operator")
+		if r := ad.Voter.Replica(); r != nil {
+			g.Counters = r.State().Counters
+		}
+		if err := ad.writeGenesis(ctx, g); err != nil {
+			return err
+		}
+		return ad.freeSlots(ctx, ad.Cluster.View())
+	})
+}
+
+// requireDecidedRoster waits until the voters have decided on the local roster, and fails on a
+// timeout. This keeps a member that was just revoked from holding voters in the old generation.
+func (ad *Service) requireDecidedRoster(ctx context.Context) error {
+	const timeoutCalls = 6 // multiples of Timing.Call: one minute with profile lan
+	timeout := time.NewTimer(timeoutCalls * ad.Cluster.Timing.Call)
+	defer timeout.Stop()
+	for ad.Cluster.IsReady() {
+		v := ad.Cluster.View()
+		if v.Order == nil || v.Order.Roster == v.RosterRef {
+			return nil
+		}
+		select {
+		case <-v.Superseded:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timeout.C:
+			return fmt.Errorf("%w: the swarm does not know the newest list of members yet; when starling status has no warning, do it again", model.ErrRequest)
+		}
+	}
+	return model.ErrNotReady
+}

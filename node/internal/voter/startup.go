@@ -1,0 +1,42 @@
+package voter
+
+import (
+	"context"
+	"time"
+)
+
+// electionHeartbeats is how many heartbeats a voter waits for a leader after it starts.
+const electionHeartbeats = 10
+
+// awaitUpToDate waits until this voter knows the newest order, and reports whether it does.
+//
+// If all voters shut down together, some logs may hold uncertified decisions, which take effect
+// under the first new leader. A robot that was permitted to switch just before that could exceed
+// the limit on robots out of service. After electionHeartbeats without a leader, the voter uses the
+// order that it has, so that robots do not wait for offline voters.
+func (vt *Voter) awaitUpToDate(ctx context.Context) bool {
+	if vt.wasUpToDate.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2)
+	defer cancel()
+	tick := time.NewTicker(vt.Cluster.Timing.Heartbeat / 4)
+	defer tick.Stop()
+	for !vt.upToDate() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return vt.upToDate()
+		}
+	}
+	vt.wasUpToDate.Store(true)
+	return true
+}
+
+func (vt *Voter) upToDate() bool {
+	if time.Since(vt.Cluster.Started) >= electionHeartbeats*vt.Cluster.Timing.Heartbeat {
+		return true
+	}
+	r, v := vt.Replica(), vt.Cluster.View()
+	return r != nil && r.Current() && v.Order != nil && r.State().OrderIndex <= v.Order.Index
+}
