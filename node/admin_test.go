@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// What a person at one robot, or at the laptop, sees and can do once a release has
-// arrived.
+// Checks the status and the actions that are available on a robot and on the operator's node after
+// the first release is installed.
 func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 	s := newSwarm(t, 1, "1.0.0")
 	s.wait("the robot takes part", func() bool { return s.robots[0].cluster.IsReady() })
@@ -61,7 +61,7 @@ func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 	cancel()
 	require.Error(t, r.Ping(ended))
 
-	// Whatever holds the images' lock keeps the watchdog from hearing that all is well.
+	// The watchdog check fails while the image store's lock is held.
 	held, done := make(chan struct{}), make(chan struct{})
 	go r.images.Cache.Refs.RemoveIfUnused(manifest.Digest{}, func() error { //nolint:errcheck // it returns none
 		close(held)

@@ -10,12 +10,12 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// While too few voters are there, a robot that joins waits in line and says so; when
-// they are back it is in, once.
+// Without a quorum, a joining robot is queued and reports that. When the quorum returns, it is
+// admitted exactly once.
 func TestARobotWaitsInLineForAQuorum(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0)
-	enter := func(name string) *member0 {
+	enter := func(name string) *testNode {
 		i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base"})
 		require.NoError(t, err)
 		cfg := loopback(filepath.Join(s.dir, name))
@@ -45,8 +45,8 @@ func TestARobotWaitsInLineForAQuorum(t *testing.T) {
 	require.Equal(t, member.ID("b02"), late.cluster.ReadyView().ID)
 }
 
-// Who stands at the robot is told why it is not let in, or has another name than it asked for;
-// who sits at the laptop reads it in its status.
+// A robot reports why it was rejected or got a different name, and the operator's status shows the
+// same.
 func TestTheOperatorSeesWhoWasTurnedAwayOrRenamed(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0)

@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// What voters say to each other nobody else may say, though it belongs to the swarm; a
-// stranger may ask an operator's node to join, and nothing else.
+// Only voters may use the consensus protocols. A non-member may only send a join request, and only
+// to an operator's node.
 func TestWhoMaySpeakWhat(t *testing.T) {
 	voting, plain, gone, stranger := envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t)), envelope.KeyOf(NewKey(t))
 	n := assemble(Config{Dir: t.TempDir()}, cluster.Timing{})

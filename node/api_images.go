@@ -6,69 +6,73 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Collect removes all images beside the slots that nobody needs: not those of what the
-// swarm runs, goes to or may go back to, nor what is newer, nor intermediate releases.
-// With dryRun it only says which.
+// Collect removes unused images from the image store, which holds the images outside the slots. It
+// keeps the images of the active release, of a rollout's target, of rollback targets, of newer
+// releases and of intermediate releases. With dryRun it only lists the images that it would remove.
 func (n *Node) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return n.images.Collect(ctx, dryRun)
 }
 
-// RemoveRelease removes the images of a release from beside the slots. It stays signed,
-// and can be imported again. ErrNeeded is returned for one that the swarm runs, goes to
-// or may go back to.
+// RemoveRelease removes the images of a release from the image store. The release stays signed and
+// can be imported again. RemoveRelease returns ErrNeeded if the release is active, is rolling out,
+// or is a rollback target.
 func (n *Node) RemoveRelease(ctx context.Context, component, version string) (*Collected, error) {
 	return n.images.RemoveRelease(ctx, component, version)
 }
 
-// Export makes a bundle of a release from the images that are here, in slots or beside
-// them, with the trust metadata of this node: whoever has the file needs nothing else.
-// With packs, those that lead to the release and are here go along; a Starling from
-// before that refuses a file with any.
-// The builder's word for the release is asked of other members if it is not here.
-// Errors are ErrNoRelease, ErrNoImage if a variant's image is not here (a robot has
-// its own only), ErrNoDocument, or those of trust metadata that does not list it.
+// Export prepares a self-contained bundle of a release. The bundle holds the images, taken from the
+// slots or the image store, and this node's trust metadata. If the builder's provenance for the
+// release is not stored locally, Export requests it from other members.
+//
+// If packs is true, the bundle also holds the stored delta packs that lead to the release. Starling
+// versions that predate packs reject such a bundle.
+//
+// Errors are ErrNoRelease, ErrNoDocument, ErrNoImage if the image of a variant is missing (a robot
+// stores only its own variant), or an error of package trust if the trust metadata does not list
+// the release.
 func (n *Node) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
 	return n.images.Export(ctx, component, version, packs)
 }
 
-// Pack makes, signs and serves the packs that take robots from one release to another.
-// Both must be served here. It takes a second or two for each 20 MB that have changed,
-// half of the processors, and some 300 MiB of memory while it runs. Packs that are here
-// already are not made again. Errors are ErrNotOperator, ErrRequest for a release that is
-// not here, ErrNoImage, or those of the disk.
+// Pack builds, signs and serves the delta packs that update robots from one release to another.
+// This node must serve both releases. Existing packs are not rebuilt.
+//
+// Building takes one to two seconds per 20 MB of changed data, and uses half of the CPUs and about
+// 300 MiB of memory. Errors are ErrNotOperator, ErrRequest for a release that is not stored here,
+// ErrNoImage, or file system errors.
 func (n *Node) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
 	return n.packer.Pack(ctx, from, to)
 }
 
-// PackBeside is Pack, but returns after a second at the latest. If the packs are still being
-// made then, it says so: the node goes on with them, and robots that still fetch when they are
-// ready take them.
+// PackBeside is like Pack, but returns within one second and continues in the background. The
+// result shows whether the packs are still being built. Robots that are still downloading when the
+// packs are ready use them.
 func (n *Node) PackBeside(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
 	return n.packer.PackBeside(ctx, from, to)
 }
 
-// Import takes the images of a .star file and serves them to other members. If the
-// file carries trust metadata that is newer than what this node knows, it takes
-// that too. What it holds already is not read again. It works on every node: robots
-// near one that was given a file take the release from it.
+// Import stores the images of a .star file and serves them to other members. It also applies the
+// file's trust metadata if that is newer than the node's. Images that are already stored are not
+// read again. Import works on every node, and nearby robots then download the release from that
+// node.
 //
-// Packs in the file are taken before the images, so that robots find them as soon as
-// they can fetch, unless an image might want for their room: then after them. Those that
-// nobody has signed whom this node knows get another chance once the file's metadata is in
-// force.
+// Delta packs in the file are imported before the images, so that they are available as soon as
+// robots can download. If the packs could leave too little disk space for an image, they are
+// imported last. Packs signed by an unknown key are retried after the file's metadata has been
+// applied.
 func (n *Node) Import(ctx context.Context, path string) (*Import, error) {
 	return n.images.Import(ctx, path)
 }
 
-// VerifyStore reads every byte of every image here, in the slots and beside them. What
-// is damaged is not served any more, and an import of its .star file mends it; in a
-// slot, the next release does.
+// VerifyStore reads and verifies every local image, in the slots and in the image store. The node
+// stops serving damaged images. Importing the .star file again repairs an image in the store; a
+// damaged slot is repaired by the next release.
 func (n *Node) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return n.images.VerifyStore(ctx)
 }
 
-// Stored lists the images beside the slots.
+// Stored lists the images in the image store, which holds the images outside the slots.
 func (n *Node) Stored() (*StoreView, error) { return n.images.Stored() }
 
-// Works is what this node does for those who wait for it, the oldest first.
+// Works lists the long-running operations that are in progress on this node, oldest first.
 func (n *Node) Works() *Works { return n.images.Works() }

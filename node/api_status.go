@@ -15,12 +15,12 @@ func (n *Node) Status() *Status {
 	return s
 }
 
-// Changed is closed when something in Status has changed since it was called.
+// Changed returns a channel that is closed at the next change of Status.
 func (n *Node) Changed() <-chan struct{} { return n.history.Changed() }
 
-// Explain says why the last rollout stands as it does, or why one node does or does
-// not move. It returns ErrNoMember for an unknown name, and errNotReady before the
-// node has joined.
+// Explain explains why the named node is or is not updating. If node is empty, it explains the
+// state of the last rollout. It returns ErrNoMember for an unknown name. Before this node has
+// joined, the explanation has the code "not_joined".
 func (n *Node) Explain(node string) (*Explanation, error) {
 	if !n.cluster.IsReady() {
 		s := n.Status()
@@ -29,24 +29,25 @@ func (n *Node) Explain(node string) (*Explanation, error) {
 	return n.rolloutSnapshot().Explain(node)
 }
 
-// Nodes is every member of the roster as seen from here; empty before joining.
+// Nodes lists all members of the roster as this node sees them. The list is empty until the node
+// has joined.
 func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 
-// NodeByID is one member of Nodes, or ErrNoMember.
+// NodeByID returns the entry of Nodes for one member, or ErrNoMember.
 func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().NodeByID(id) }
 
-// Releases lists the releases that the trust metadata names.
+// Releases lists the releases in the trust metadata.
 func (n *Node) Releases() *Releases { return n.snapshot().Releases() }
 
-// Rollouts lists the rollout of the order and those that the history of this node
-// has: the older ones as they were last seen from here.
+// Rollouts lists the current rollouts and the past rollouts in this node's history. A past rollout
+// has the last state that this node observed.
 func (n *Node) Rollouts() *Rollouts { return n.rolloutSnapshot().Rollouts() }
 
-// Rollout is one of Rollouts with its history, or ErrNoRollout.
+// Rollout returns one entry of Rollouts together with its events, or ErrNoRollout.
 func (n *Node) Rollout(id uint64) (*RolloutDetail, error) { return n.rolloutSnapshot().Rollout(id) }
 
-// Longest are the lengths of the longest health report and of the longest gossip
-// metadata that this node has heard of anybody, in bytes.
+// Longest returns the sizes, in bytes, of the largest health report and the largest gossip metadata
+// that this node holds for any member.
 func (n *Node) Longest() (report, meta int) {
 	for _, r := range n.reports.Health.All() {
 		report = max(report, len(r.Sealed))
@@ -57,7 +58,7 @@ func (n *Node) Longest() (report, meta int) {
 	return report, meta
 }
 
-// MemberCounts are those of Status, for who asks often and needs no more.
+// MemberCounts returns Status.Members. It is cheaper than Status, for callers that poll.
 func (n *Node) MemberCounts() MemberCounts {
 	if v := n.cluster.ReadyView(); v != nil {
 		return status.CountMembers(v, n.cluster.Members())
@@ -65,7 +66,8 @@ func (n *Node) MemberCounts() MemberCounts {
 	return MemberCounts{}
 }
 
-// Seeds are those of Status, for who asks often and needs no more.
+// Seeds returns Status.Seeds, the images that this node serves. It is cheaper than Status, for
+// callers that poll.
 func (n *Node) Seeds() []Seed {
 	if v := n.cluster.ReadyView(); v != nil {
 		return n.snapshot().Seeds(v)
@@ -73,6 +75,6 @@ func (n *Node) Seeds() []Seed {
 	return []Seed{}
 }
 
-// Events returns what happened here after the event with that number; 0 is as far
-// back as memory goes.
+// Events returns this node's events with a number greater than since, oldest first. If since is 0,
+// it returns all events that are still in memory.
 func (n *Node) Events(since uint64) []Event { return n.history.Since(since) }

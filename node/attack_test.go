@@ -23,11 +23,11 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// everybody waits until something holds of each node that runs.
-func (s *swarm) everybody(what string, cond func(*member0) bool) {
+// everybody waits until cond holds for every running node.
+func (s *swarm) everybody(what string, cond func(*testNode) bool) {
 	s.t.Helper()
 	s.wait(what, func() bool {
-		return !slices.ContainsFunc(append([]*member0{s.op}, s.robots...), func(m *member0) bool { return !m.cluster.IsReady() || !cond(m) })
+		return !slices.ContainsFunc(append([]*testNode{s.op}, s.robots...), func(m *testNode) bool { return !m.cluster.IsReady() || !cond(m) })
 	})
 }
 
@@ -37,7 +37,7 @@ func (s *swarm) freeze(counter uint64, halted bool) error {
 	return err
 }
 
-// rotateStolen does what starling key rotate operator --stolen does.
+// rotateStolen does the same as "starling key rotate operator --stolen".
 func (s *swarm) rotateStolen() {
 	s.operator = NewKey(s.t)
 	v := s.op.cluster.View()
@@ -53,8 +53,9 @@ func (s *swarm) rotateStolen() {
 	require.NoError(s.t, s.op.SetOperatorKey(s.operator))
 }
 
-// The thief signs the highest number into everything that an operator signs, and gives the seats to nobody. No node
-// is started again, and a release goes out afterwards.
+// An attacker with the operator's key signs the maximum value of every counter, and installs voters
+// that do not exist. A key rotation recovers the swarm without restarting any node, and a rollout
+// works afterwards.
 func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
@@ -73,7 +74,7 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	require.NoError(t, s.robots[0].cluster.Keeper.Offer(s.ctx, &join.MetaReply{
 		Genesis: g.Seal().Sign(s.operator).Encode(), Roster: e.Encode(), GossipKeys: [][]byte{key}, GossipKey: roster.GossipKey,
 	}))
-	s.everybody("all go by the thief", func(m *member0) bool {
+	s.everybody("all go by the thief", func(m *testNode) bool {
 		v := m.cluster.View()
 		return v.Halted && v.Generation() == math.MaxUint32 && v.GossipKey == math.MaxUint32
 	})
@@ -84,7 +85,7 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	s.rotateStolen()
 	now := s.op.cluster.View()
 	require.EqualValues(t, 2_000_000, now.Generation(), "numbers restart at a million times the root's version")
-	s.everybody("all follow, still frozen", func(m *member0) bool {
+	s.everybody("all follow, still frozen", func(m *testNode) bool {
 		v := m.cluster.View()
 		return v.GenesisRef == now.GenesisRef && v.RosterRef == now.RosterRef && v.GossipKey == now.Roster.GossipKey && v.HaltCounter == now.HaltCounter && v.Halted
 	})
@@ -94,14 +95,14 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("the canary runs it", func() bool {
-		return slices.ContainsFunc(s.robots, func(m *member0) bool { return m.Node.programs.Components[0].Status().Running.Version == "1.1.0" })
+		return slices.ContainsFunc(s.robots, func(m *testNode) bool { return m.Node.programs.Components[0].Status().Running.Version == "1.1.0" })
 	})
 	for _, m := range s.robots {
 		require.Empty(t, m.cluster.ReadyView().Alarm)
 	}
 }
 
-// The thief's robot is all that another one reaches, and shows it the swarm as it was.
+// A robot can reach only the attacker's robot, which serves an outdated state of the swarm.
 func TestAttackAsAFrozenMirror(t *testing.T) {
 	if os.Getenv("STARLING_LONG") == "" {
 		t.Skip("waits for robots that are away: set STARLING_LONG=1")
@@ -110,15 +111,15 @@ func TestAttackAsAFrozenMirror(t *testing.T) {
 	s := newSwarm(t, 6, "1.0.0")
 	s.noCanary = true
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	var pair []*member0
+	var pair []*testNode
 	for range 2 {
-		pair = append(pair, s.spare())
+		pair = append(pair, s.nonVoter())
 		s.kill(pair[len(pair)-1])
 	}
 	s.ship("1.1.0")
-	s.op.stop() // the invite has its address
+	s.op.stop() // the invite contains its address
 	<-s.op.gone
-	for i, m := range pair { // they wake up elsewhere, and know nobody's address
+	for i, m := range pair { // restart them without any known addresses
 		for _, name := range []string{"peers", "ports"} {
 			require.NoError(t, os.RemoveAll(m.cluster.Dir.Path(name)))
 		}
@@ -126,7 +127,7 @@ func TestAttackAsAFrozenMirror(t *testing.T) {
 		s.wait("it runs", pair[i].cluster.IsReady)
 	}
 	robot, mirror := pair[0], pair[1]
-	reach := func(m *member0) {
+	reach := func(m *testNode) {
 		_, err := robot.Reach(s.ctx, m.discovery.Ports.Packets.LocalAddr().String())
 		require.NoError(t, err)
 	}
@@ -142,7 +143,7 @@ func TestAttackAsAFrozenMirror(t *testing.T) {
 	s.wait("it has the new one", runs("1.1.0"))
 }
 
-// The roster forgets a revoked robot when its place is given away, and its invite still has it as a guest.
+// The roster forgets a revoked robot when its index is reused, but its invite still lists its key.
 func TestAttackWithTheInviteOfARevokedRobot(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, "1.0.0")

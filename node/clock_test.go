@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// An operator's node whose clock is more than a year past all that was signed writes no invite and
-// starts no generation, until a person has said that the clock is right.
+// If the clock of an operator's node is more than a year past the newest signature, the node
+// creates no invite and does not bootstrap the swarm until a person confirms the date.
 func TestAWrongClockSignsNothing(t *testing.T) {
 	key := NewKey(t)
 	keys := []envelope.Key{envelope.KeyOf(key)}

@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 )
 
-// A robot that must charge to fetch waits, and says so to all who ask; charging, it
-// installs.
+// A robot that may download only while charging waits and reports the reason. It installs the
+// release once it is charging.
 func TestARobotWaitsUntilItCharges(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.noCanary = true
 	s.wait("1.0.0", s.all("1.0.0"))
-	m := s.again(3, func(c *Config) { c.OnlyWhen = []Condition{Charging} })
+	m := s.reconfigure(3, func(c *Config) { c.OnlyWhen = []Condition{Charging} })
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
@@ -46,14 +46,14 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 	require.Equal(t, member.Good.String(), m.Status().Here[0].Result)
 }
 
-// A robot that may not fetch takes what it is given on a stick, though it waits already;
-// a whole image needs no condition.
+// A robot that is waiting for a download condition installs a release imported from a USB stick,
+// because conditions apply only to downloads.
 func TestAStickNeedsNoCondition(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.noCanary = true
 	s.wait("1.0.0", s.all("1.0.0"))
-	m := s.again(3, func(c *Config) { c.OnlyWhen, c.Interfaces = []Condition{Charging}, []string{"wlan77"} })
+	m := s.reconfigure(3, func(c *Config) { c.OnlyWhen, c.Interfaces = []Condition{Charging}, []string{"wlan77"} })
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
@@ -66,8 +66,8 @@ func TestAStickNeedsNoCondition(t *testing.T) {
 	require.NotEmpty(t, m.Status().Transfer.Waits)
 }
 
-// again starts robot i anew with another configuration, and waits until it takes part.
-func (s *swarm) again(i int, change func(*Config)) *member0 {
+// reconfigure restarts robot i with a changed configuration, and waits until it is ready.
+func (s *swarm) reconfigure(i int, change func(*Config)) *testNode {
 	m := s.robots[i]
 	m.stop()
 	<-m.gone

@@ -10,106 +10,112 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Config is what a Node is made of.
+// Config configures a Node.
 type Config struct {
-	// Dir holds all state; DESIGN.md lists its files. One node at a time runs in it.
+	// Dir is the state directory; DESIGN.md lists its files. Only one node can use it at a time.
 	Dir string
-	// Name is what the robot wishes to be called when it joins; empty is "robot". Named
-	// says that somebody chose it: then it counts afterwards, too, and if the roster calls
-	// the robot otherwise an operator's node is asked to change that.
+	// Name is the name that the robot requests when it joins. The default is "robot". Set Named if
+	// a person chose the name. The name then also applies after joining: if the roster has a
+	// different name, the node asks an operator's node to rename it.
 	Name  string
 	Named bool
-	// FormerName is another reading of Name, or empty. A member with that name is not renamed.
+	// FormerName is an optional alternative spelling of Name. A member with that name is not
+	// renamed.
 	FormerName string
-	// Invite lets the node join if Dir belongs to no swarm yet.
+	// Invite is used to join a swarm if Dir does not belong to one yet.
 	Invite *join.Invite
-	// Network is the way to other machines; nil is the operating system's.
+	// Network connects the node to other machines. The default is OSNetwork.
 	Network Network
-	// Gossip, Bulk and Control are the addresses to listen at, "host:port". Port 0
-	// picks a free one at the first start and keeps it.
+	// Gossip, Bulk and Control are the listen addresses, as "host:port". The default ports are
+	// 7946, 7947 and 7948. Port 0 selects a free port at the first start and reuses it afterwards.
 	Gossip, Bulk, Control string
-	// AnyPort has the node listen at another port where one of these is taken, until its
-	// next start, and Status say so: a robot's program must run, whoever has its port.
+	// AnyPort lets the node use another port until its next start if a configured port is in use.
+	// Status then shows a warning. This way a port conflict cannot keep the robot's program from
+	// running.
 	AnyPort bool
-	// Advertise is the IP address that others reach this machine at; empty is found out,
-	// and found out anew whenever the machine's addresses change.
+	// Advertise is the IP address at which other members reach this machine. If it is empty, the
+	// node detects the address, and detects it again whenever the machine's addresses change.
 	Advertise string
-	// Warnings come first in Status: what a person should know of how this Config was made.
+	// Warnings are warnings about the configuration. Status lists them first.
 	Warnings []Warning
-	// Amend adds to each Status what runs beside the node; it must not block. Nil adds nothing.
+	// Amend, if not nil, is called with each Status, so that the embedding program can add its own
+	// information. It must not block.
 	Amend func(*Status)
-	// Profile is "lan" (the default), "mesh", "narrow" or "local"; the same in a whole swarm.
+	// Profile is the network profile: "lan" (the default), "mesh", "narrow" or "local". All members
+	// of a swarm must use the same profile.
 	Profile string
-	// Components are the parts of the robot's software; none for a machine that
-	// runs no payload.
+	// Components are the parts of the robot's software. The list is empty on a machine that runs no
+	// managed program.
 	Components []Component
-	// UploadBytesPerSec and DownloadBytesPerSec limit bulk transfers; 0 is no limit.
-	// PeerBytesPerSec limits what is sent to any one member.
+	// UploadBytesPerSec and DownloadBytesPerSec limit bulk transfers. PeerBytesPerSec limits the
+	// upload to any one member. Zero means no limit.
 	UploadBytesPerSec, DownloadBytesPerSec, PeerBytesPerSec int64
-	// ControlBytesPerSec limits what is sent beside images and documents: reports,
-	// certificates and whatever else members ask of each other wait for their turn. Gossip,
-	// Raft, answers and the stop are counted and never wait. Zero is no limit.
+	// ControlBytesPerSec limits outgoing traffic other than images and documents. Reports,
+	// certificates and other requests are delayed to meet the limit. Gossip, Raft, responses and
+	// freeze tokens count towards it, but are never delayed. Zero means no limit.
 	ControlBytesPerSec int64
-	// Interfaces are the network interfaces by which image bytes may leave and enter;
-	// none is all. What else the node says uses any.
+	// Interfaces restricts image transfers to the named network interfaces. An empty list allows
+	// all interfaces. Other traffic is not restricted.
 	Interfaces []string
 	// CongestionControl selects the TCP congestion control for connections to other members.
 	// Empty or "auto" is BBR, "system" is the host's default, and any other value is the name of a
 	// Linux algorithm, such as "cubic". If the kernel refuses the algorithm, connections use the
 	// host's default, and Status reports the reason.
 	CongestionControl string
-	// OnlyWhen must all hold for images to be fetched. While one does not, the robot
-	// still serves others, at a tenth of its upload rate.
+	// OnlyWhen lists the conditions that must all hold for the node to download images. While one
+	// of them does not hold, the node still serves other members, at a tenth of its upload rate.
 	OnlyWhen []Condition
-	// ReserveBytes of disk space are never used for images.
+	// ReserveBytes is the amount of free disk space that is never used for images.
 	ReserveBytes int64
-	// StoreHigh and StoreLow are the watermarks of images beside the slots: above the
-	// one, those that nobody needs are removed, the oldest first, until below the other.
-	// A zero StoreHigh never removes any.
+	// StoreHigh and StoreLow are the watermarks of the image store, which holds the images outside
+	// the slots. When usage exceeds StoreHigh, unused images are removed, oldest first, until it is
+	// below StoreLow. A zero StoreHigh disables automatic removal.
 	StoreHigh, StoreLow Watermark
-	// Measure says what the machine measures of itself, and its sources and thresholds.
+	// Measure configures the machine's built-in metrics, metric sources and thresholds.
 	Measure Measure
-	// NoReserve does without the file of 1 MiB in Dir that holds space for what must be
-	// written on a full disk.
+	// NoReserve disables the 1 MiB file in Dir that reserves space for essential writes on a full
+	// disk.
 	NoReserve bool
-	// AtOnce has New start what the components have committed, and only then open anything
-	// else: a robot's program waits for nothing, and runs whatever comes of the rest. Else Run
-	// starts it. New then starts goroutines, which Close ends.
+	// AtOnce makes New start the committed release of each component before it opens anything else.
+	// The robot's programs then start without delay, even if the rest of New fails. With AtOnce,
+	// New starts goroutines, which Close stops. Without it, Run starts the programs.
 	AtOnce bool
-	// OperatorKey, on an operator's node, signs rosters, genesis and publishing.
+	// OperatorKey makes this node an operator's node. The key signs rosters, the genesis and
+	// publications.
 	OperatorKey ed25519.PrivateKey
-	// FailPoint is called at named steps of an update, so that a test can end the
-	// process there; nil is never. A step is a phase ("app/armed"), when the record
-	// of it is on disk and nothing else has begun, or "app/activated", when a slot
-	// runs and the record does not know yet.
+	// FailPoint, if not nil, is called at named steps of an update, so that a test can kill the
+	// process there. Most steps are named after a phase, such as "app/armed": the phase is recorded
+	// on disk, and no later work has begun. At "app/activated" the new slot is running, but that is
+	// not recorded yet.
 	FailPoint func(step string)
-	// Log takes what happens; nil discards.
+	// Log receives the node's log records. If it is nil, they are discarded.
 	Log *slog.Logger
 }
 
-// Installer writes nothing itself: it switches the slots of one component and
-// supervises what runs from them. Package install has several.
+// An Installer switches between the slots of one component and supervises the program that runs
+// from them. It does not write images; the node does. Package install has several implementations.
 type Installer = install.Driver
 
-// Prober says whether the payload is well: nil if it is.
+// A Prober checks the health of a program. A nil error means healthy.
 type Prober = install.Prober
 
-// A Component is one part of the robot's software, and how it is installed and
-// watched here.
+// A Component describes how one part of the robot's software is installed and monitored on this
+// machine.
 type Component struct {
-	// Name is what releases call it; empty is manifest.DefaultComponent.
+	// Name is the component's name in releases. The default is manifest.DefaultComponent.
 	Name string
-	// Installer switches slots and supervises the payload.
+	// Installer switches slots and supervises the program.
 	Installer Installer
-	// Watches are the probes; without any the payload is well as long as it runs.
+	// Watches are the health probes. Without probes, the program is healthy as long as it runs.
 	Watches []install.Watch
-	// Gate is the interlock with the application; nil is always open.
+	// Gate is the update lock, with which the application delays a switch. A nil Gate is always
+	// open.
 	Gate *install.Gate
-	// Hooks are scripts that are asked or told around a switch.
+	// Hooks are scripts that run before and after a switch.
 	Hooks install.Hooks
-	// MinHealthy and HealthyDeadline bound a trial that no plan rules: the first
-	// install, and catching up. Zero means those of package update.
+	// MinHealthy and HealthyDeadline apply to a trial without a rollout plan, that is, to the first
+	// install and to catching up. Zero selects the defaults of package update.
 	MinHealthy, HealthyDeadline time.Duration
-	// Update tunes the machine; its zero value is good.
+	// Update tunes the update state machine. The zero value selects the defaults.
 	Update update.Config
 }

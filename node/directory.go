@@ -16,28 +16,28 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Leave has a state directory belong to no swarm any more, so that the machine can join as
-// a new member: a cloned card, or one that was revoked. It goes on running what it runs.
-// What made it a member moves into the folder that is returned.
+// Leave removes a state directory from its swarm, so that the machine can join as a new member. Use
+// it on a cloned SD card or a revoked machine. The installed programs are not affected. The
+// membership files are moved to a backup directory, whose path is returned.
 func Leave(path string) (kept string, err error) { return statedir.Leave(path) }
 
-// Found makes a directory the first node of a new swarm: the operator's. The
-// trust bundle is that of trust.Init, signed already.
+// Found initialises a state directory as the first node of a new swarm, the operator's node. b is
+// the signed trust bundle from trust.Init.
 func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	return verified.InitSwarm(path, swarm, name, b, operatorKey)
 }
 
-// MaxIdleTime is how long a swarm may have rested when it wakes up: what a clock says beyond that
-// needs a person's word.
+// LongestRest is the longest time for which a swarm is assumed to have been idle. A clock that is
+// further ahead must be confirmed by a person.
 const LongestRest = verified.MaxIdleTime
 
-// BookOf is the book of invites in an operator's state directory, whose node may be on or off.
+// BookOf opens the invite book in an operator's state directory. The node may be running.
 func BookOf(path string) (*join.Book, error) {
 	return admin.OpenBook(statedir.Dir(path))
 }
 
-// RosterOf is the roster that the node of a state directory has verified last. It is not verified
-// again: it is for showing names.
+// RosterOf returns the last roster that the node in a state directory has verified. RosterOf does
+// not verify it again, so use the result only for display.
 func RosterOf(path string) (*member.Roster, error) {
 	data, err := os.ReadFile(statedir.Dir(path).Path("roster"))
 	if err != nil {
@@ -54,28 +54,28 @@ func RosterOf(path string) (*member.Roster, error) {
 	return &r, nil
 }
 
-// SwarmOf is the swarm that a state directory belongs to, or ErrNotJoined.
+// SwarmOf returns the name of the swarm that a state directory belongs to, or ErrNotJoined.
 func SwarmOf(path string) (string, error) {
 	m, err := statedir.Dir(path).Membership()
 	return m.Swarm, err
 }
 
-// MemberKey is the key of the member that a state directory is, made if there is none yet.
+// MemberKey returns the member key in a state directory. It creates the key if there is none.
 func MemberKey(path string) (key ed25519.PrivateKey, err error) { return admin.MemberKey(path) }
 
-// Restore makes a directory that belongs to no swarm yet the heir's. It verifies the
-// documents as if a member had sent them.
+// Restore initialises a state directory, which must not belong to a swarm yet, as the restored
+// operator's node that h describes. It verifies the documents as if another member had sent them.
 func Restore(path string, h *Heir) (id member.ID, err error) { return admin.Restore(path, h) }
 
-// WithOperator is the roster after r, whose envelope has the digest previous, with one more
-// operator's node, called operator-2 after operator. A spare one is not switched on until
-// another is lost.
+// WithOperator returns the roster that follows r and has one more operator's node. previous is the
+// digest of r's envelope. The new member's name is numbered: "operator-2" follows "operator". A
+// spare node stays switched off until another operator's node is lost.
 func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, spare bool) (*member.Roster, error) {
 	return admin.WithOperator(r, previous, key, spare)
 }
 
-// NewSuccession signs a succession to what a member of a swarm has handed over, which it verifies
-// against the root of next.Trust.
+// NewSuccession signs a key rotation based on the documents that Node.Handover returned. It
+// verifies those documents against the root of next.Trust.
 func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
 	return admin.NewSuccession(swarm, h, next)
 }

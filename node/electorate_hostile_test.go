@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/electorate"
 )
 
-// spare is a running robot without a seat.
-func (s *swarm) spare() *member0 {
+// nonVoter returns a running robot that is not a voter.
+func (s *swarm) nonVoter() *testNode {
 	for _, m := range s.robots {
 		if !m.cluster.ReadyView().IsVoter() {
 			return m
@@ -30,15 +30,15 @@ func (s *swarm) spare() *member0 {
 	return nil
 }
 
-// seatOf is the seat that a member would have in the next electorate.
-func seatOf(m *member0, state *rollout.State) order.Voter {
+// voterEntry returns the entry that a member would have in the next electorate.
+func voterEntry(m *testNode, state *rollout.State) order.Voter {
 	v := m.cluster.ReadyView()
 	return order.Voter{Member: v.Self, Key: m.cluster.Key(), Server: string(v.ID) + "-v" + strconv.Itoa(int(state.Electorate.Version)+1)}
 }
 
-// whileItLeads calls f with the leader until it succeeds. An error counts unless the lead
-// was lost on the way, or somebody had no time to answer.
-func (s *swarm) whileItLeads(f func(leader *member0) error) {
+// withLeader calls f with the leader until f succeeds. An error fails the test, unless the
+// leadership changed during the call or a request timed out.
+func (s *swarm) withLeader(f func(leader *testNode) error) {
 	s.t.Helper()
 	for {
 		leader := s.voter(true)
@@ -49,7 +49,7 @@ func (s *swarm) whileItLeads(f func(leader *member0) error) {
 			return
 		}
 		require.NoError(s.t, s.ctx.Err(), err)
-		moved := !r.IsLeader() || slices.ContainsFunc(s.robots, func(m *member0) bool {
+		moved := !r.IsLeader() || slices.ContainsFunc(s.robots, func(m *testNode) bool {
 			other := m.Node.voter.Replica()
 			return other != nil && other.Term() != term
 		})
@@ -59,8 +59,8 @@ func (s *swarm) whileItLeads(f func(leader *member0) error) {
 	}
 }
 
-// prepare makes a member ready for a seat, as a leader may at any time.
-func (s *swarm) prepare(leader *member0, in order.Voter) error {
+// prepare prepares a member to become a voter, which a leader may do at any time.
+func (s *swarm) prepare(leader *testNode, in order.Voter) error {
 	r := leader.Node.voter.Replica()
 	state := r.State()
 	a, err := leader.voter.RequestSeat(s.ctx, in.Key, electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: in.Server})
@@ -73,9 +73,9 @@ func (s *swarm) prepare(leader *member0, in order.Voter) error {
 	return r.PrepareVoter(s.ctx, in)
 }
 
-// refuses asks a voter for its word for a change, and is an error unless it refuses
-// because of this.
-func (s *swarm) refuses(from, to *member0, c *rollout.SetVoters, because string) error {
+// expectRefusal requests a voter's endorsement of a change. It returns an error unless the voter
+// expectRefusal for the given reason.
+func (s *swarm) expectRefusal(from, to *testNode, c *rollout.SetVoters, because string) error {
 	state := from.Node.voter.Replica().State()
 	a, err := from.voter.RequestSeat(s.ctx, to.cluster.Key(), electorate.Request{Kind: electorate.Endorse, Generation: state.Generation, Version: state.Electorate.Version, Change: c})
 	if err == nil && (a.Endorsement != nil || !strings.Contains(a.Refusal, because)) {
@@ -84,9 +84,9 @@ func (s *swarm) refuses(from, to *member0, c *rollout.SetVoters, because string)
 	return err
 }
 
-// deafen makes a voter believe that it has not heard another one for an hour: a captured
-// leader may have seen to that by jamming it.
-func (m *member0) deafen(to *member0) {
+// markUnreachable makes voter m treat another voter as unreachable for the past hour. A compromised
+// leader could cause that by jamming.
+func (m *testNode) markUnreachable(to *testNode) {
 	r := m.Node.voter.Liveness
 	r.Reset()
 	r.Watch(&m.Node.voter.Replica().State().Electorate, time.Now().Add(-time.Hour))
@@ -95,18 +95,17 @@ func (m *member0) deafen(to *member0) {
 	}
 }
 
-// A captured leader wants a friend in the place of an honest voter that is there. It
-// may invite and prepare whom it likes; nobody gives it a word for the rest, and
-// without the words nothing comes of it.
+// A compromised leader tries to replace an honest, reachable voter with an accomplice. It can
+// invite and prepare any member, but no other voter endorses the change, so the change is rejected.
 func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 	t.Parallel()
 	s := newSteadySwarm(t, 5, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	friend := s.spare()
-	s.whileItLeads(func(leader *member0) error {
+	friend := s.nonVoter()
+	s.withLeader(func(leader *testNode) error {
 		honest, r := s.voter(false), leader.Node.voter.Replica()
 		state := r.State()
-		in, out := seatOf(friend, state), honest.cluster.ReadyView().Self
+		in, out := voterEntry(friend, state), honest.cluster.ReadyView().Self
 		if err := s.prepare(leader, in); err != nil {
 			return err
 		}
@@ -116,19 +115,19 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 				continue
 			}
 			s.wait("it knows that the friend is prepared", func() bool { return m.Node.voter.Replica().Prepared(in) })
-			m.deafen(honest)
+			m.markUnreachable(honest)
 			for _, ask := range []struct {
 				c       *rollout.SetVoters
 				because string
 			}{
 				{c, "answered"}, {&rollout.SetVoters{Remove: &out}, "nobody is to enter"}, {&rollout.SetVoters{Add: &in}, "4 voters are enough"},
 			} {
-				if err := s.refuses(leader, m, ask.c, ask.because); err != nil {
+				if err := s.expectRefusal(leader, m, ask.c, ask.because); err != nil {
 					return err
 				}
 			}
 		}
-		if err := s.refuses(honest, leader, c, "only the leader may ask"); err != nil {
+		if err := s.expectRefusal(honest, leader, c, "only the leader may ask"); err != nil {
 			return err
 		}
 		c.Endorse(state, leader.cluster.PrivateKey)
@@ -139,7 +138,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 		}
 		require.EqualValues(t, 1, r.State().Electorate.Version)
 
-		// One that does not vote invites nobody.
+		// A non-voter cannot invite a voter.
 		b, err := friend.voter.RequestSeat(s.ctx, honest.cluster.Key(), electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: "x-v2"})
 		if err == nil {
 			require.Contains(t, b.Refusal, "does not vote")
@@ -149,8 +148,8 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 	s.ship("1.1.0")
 }
 
-// A leader dies between preparing the new voter and everything else. The next one
-// comes to the same decision and brings it to its end.
+// The leader crashes right after preparing a new voter. The next leader makes the same decision and
+// completes the change.
 func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits until a voter counts as dead")
@@ -159,19 +158,19 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 	s := newSteadySwarm(t, 6, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	dead := s.kill(s.voter(false))
-	var leader *member0
-	s.whileItLeads(func(l *member0) error {
+	var leader *testNode
+	s.withLeader(func(l *testNode) error {
 		leader = l
-		err := s.prepare(l, seatOf(s.spare(), l.Node.voter.Replica().State()))
+		err := s.prepare(l, voterEntry(s.nonVoter(), l.Node.voter.Replica().State()))
 		if errors.Is(err, consensus.ErrRefused) {
-			return nil // the leader has found the voter dead, and is at it by itself
+			return nil // the leader has already started to replace the voter
 		}
 		return err
 	})
 
 	leader.stop()
 	<-leader.gone
-	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == leader })
+	s.robots = slices.DeleteFunc(s.robots, func(x *testNode) bool { return x == leader })
 	s.robots = append(s.robots, s.restart(leader))
 	s.wait("everybody is back", func() bool { return s.robots[len(s.robots)-1].cluster.IsReady() })
 	s.replaced(dead)
@@ -189,8 +188,8 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 	s.wait("whoever was invited in vain has gone home", func() bool { return servers() == 4 })
 }
 
-// A voter comes back with its log gone. It says so, and gets its seat back under a
-// new name: voting again with an empty memory under the old one could break promises.
+// A voter restarts without its Raft log, reports that, and is added again under a new server name.
+// Voting under the old name without the log could contradict its earlier votes.
 func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two whole rollouts")
@@ -198,13 +197,13 @@ func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
 	t.Parallel()
 	s := newSwarmFor(t, 6*time.Minute, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	s.ship("1.1.0") // so that something is certified
+	s.ship("1.1.0") // creates a certified order
 	hurt := s.voter(false)
 	name := string(hurt.cluster.ReadyView().ID)
 	s.wait("it has a certified order", func() bool { return hurt.cluster.ReadyView().Proven.Certificate != nil })
 	hurt.stop()
 	<-hurt.gone
-	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == hurt })
+	s.robots = slices.DeleteFunc(s.robots, func(x *testNode) bool { return x == hurt })
 	require.NoError(t, os.RemoveAll(hurt.cluster.Dir.Path("raft")))
 	again := s.restart(hurt)
 	s.robots = append(s.robots, again)
@@ -212,6 +211,6 @@ func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
 		e := s.op.cluster.ReadyView().Electorate
 		return e.Version == 2 && e.Voters[e.Seat(again.cluster.Key())].Server == name+"-v2"
 	})
-	s.replaced("op") // has no seat anyway: waits for four that serve
+	s.replaced("op") // op is no voter; this only waits for four running voters
 	s.ship("1.3.0")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// voters are the names of those who vote, as the operator's node has verified.
+// voters returns the names of the voters, as verified by the operator's node.
 func (s *swarm) voters() []string {
 	v := s.op.cluster.ReadyView()
 	if v.Electorate == nil {
@@ -25,9 +25,9 @@ func (s *swarm) voters() []string {
 	return out
 }
 
-// voter is a running robot that votes; leads says whether it is to be the leader.
-func (s *swarm) voter(leads bool) *member0 {
-	var out *member0
+// voter returns a running robot that is a voter: the leader if leads is true, otherwise a follower.
+func (s *swarm) voter(leads bool) *testNode {
+	var out *testNode
 	s.wait("a voter", func() bool {
 		for _, m := range s.robots {
 			if r := m.Node.voter.Replica(); m.cluster.ReadyView().IsVoter() && r != nil && r.IsLeader() == leads {
@@ -40,17 +40,17 @@ func (s *swarm) voter(leads bool) *member0 {
 	return out
 }
 
-// kill ends a robot for good.
-func (s *swarm) kill(m *member0) string {
+// kill stops a robot permanently and returns its name.
+func (s *swarm) kill(m *testNode) string {
 	name := string(m.cluster.ReadyView().ID)
 	m.stop()
 	<-m.gone
-	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == m })
+	s.robots = slices.DeleteFunc(s.robots, func(x *testNode) bool { return x == m })
 	return name
 }
 
-// replaced waits until name has no seat and four that are there have one, with a
-// replica each, and everybody knows it.
+// replaced waits until name is not a voter, four voters are running a replica, and all nodes know
+// the new voters.
 func (s *swarm) replaced(name string) {
 	s.t.Helper()
 	s.wait(name+" has lost its seat", func() bool { return !slices.Contains(s.voters(), name) })
@@ -58,7 +58,7 @@ func (s *swarm) replaced(name string) {
 	version := s.op.cluster.ReadyView().Electorate.Version
 	s.wait("everybody knows the voters", func() bool {
 		serving := 0
-		for _, m := range append([]*member0{s.op}, s.robots...) {
+		for _, m := range append([]*testNode{s.op}, s.robots...) {
 			if m.cluster.ReadyView().Electorate.Version < version {
 				return false
 			}
@@ -82,15 +82,15 @@ func (s *swarm) ship(version string) {
 	s.wait("all on "+version, s.all(version))
 }
 
-// Voters die for good, one after the other, the leader among them: others take their
-// seats, and the swarm goes on shipping.
+// Voters, including the leader, fail permanently one after another. Other robots replace them, and
+// rollouts keep working.
 func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits until voters count as dead")
 	}
 	t.Parallel()
 	s := newSwarmFor(t, 6*time.Minute, 6, "1.0.0")
-	s.noCanary = true // it might be one of the dead
+	s.noCanary = true // the canary might be a stopped robot
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	first := s.kill(s.voter(true))
 	s.replaced(first)
@@ -113,8 +113,8 @@ func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
 	}
 }
 
-// A revoked voter is heard no more, also if it leads, and its seat is given away at
-// once; with nobody else there to the operator's node, which gives it up again.
+// A revoked voter is excluded and replaced immediately, even if it is the leader. If no robot is
+// available, the operator's node becomes a voter until a robot joins.
 func TestSeatOfARevokedVoterIsGivenAway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a swarm that changes its voters twice")
@@ -128,12 +128,12 @@ func TestSeatOfARevokedVoterIsGivenAway(t *testing.T) {
 	done, err := s.op.Revoke(s.ctx, name)
 	require.NoError(t, err)
 	require.True(t, done.WasVoter)
-	s.robots = slices.DeleteFunc(s.robots, func(x *member0) bool { return x == stolen })
+	s.robots = slices.DeleteFunc(s.robots, func(x *testNode) bool { return x == stolen })
 	s.replaced(string(name))
 	require.Contains(t, s.voters(), "op")
 	require.Less(t, time.Since(begun), 2*time.Minute, "the others listened on")
 	s.wait("all have the new gossip key", func() bool {
-		return !slices.ContainsFunc(s.robots, func(m *member0) bool { return m.cluster.ReadyView().GossipKey != s.op.cluster.ReadyView().GossipKey })
+		return !slices.ContainsFunc(s.robots, func(m *testNode) bool { return m.cluster.ReadyView().GossipKey != s.op.cluster.ReadyView().GossipKey })
 	})
 
 	s.addRobot("r05")

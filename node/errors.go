@@ -7,78 +7,75 @@ import (
 
 // Errors that callers can test for with errors.Is.
 var (
-	// ErrConfig is wrapped by New's complaints about a Config.
+	// ErrConfig is returned by New for an invalid Config.
 	ErrConfig = model.ErrConfig
-	// ErrPortTaken is returned when another process listens at the address.
+	// ErrPortTaken is returned when another process is listening on a configured address.
 	ErrPortTaken = model.ErrPortTaken
 	// ErrLocked is returned when another process runs a node in the same
 	// directory: stop it, or use another directory.
 	ErrLocked = model.ErrLocked
-	// ErrNotJoined is returned when a directory belongs to no swarm yet: join one
-	// with "starling join FILE", or name an invite in the configuration.
+	// ErrNotJoined is returned when a directory does not belong to a swarm yet. Join one with
+	// "starling join FILE", or set Config.Invite.
 	ErrNotJoined = model.ErrNotJoined
-	// ErrDamaged is returned when the disk has lost who this machine is, and the copy of it:
-	// what is installed runs, and the machine must join anew.
+	// ErrDamaged is returned when the machine's identity and its backup copy are both damaged. The
+	// installed programs still run, but the machine must join again.
 	ErrDamaged = model.ErrDamaged
-	// ErrClock is returned by an operator's node that does not sign with a clock which cannot be right:
-	// set the clock, or say with a renewal of the trust metadata that it is.
+	// ErrClock is returned when an operator's node refuses to sign because its clock is
+	// implausible. Set the clock, or confirm the date by renewing the trust metadata.
 	ErrClock = model.ErrClock
-	// ErrNobodyThere is returned when no member of the swarm answers at an address that a
-	// person named.
+	// ErrNobodyThere is returned when no member of the swarm responds at the given address.
 	ErrNobodyThere = model.ErrNobodyThere
-	// ErrRefused is returned when the operator's node does not let the robot in; the
-	// text says why and what to do.
+	// ErrRefused is returned when the operator's node rejects a robot's request to join. The error
+	// text gives the reason and the next step.
 	ErrRefused = model.ErrRefused
-	// ErrNotReady is returned while the node has not joined its swarm yet: wait
-	// for Ready, Status says for what.
+	// ErrNotReady is returned until the node has joined its swarm. Wait for Ready. Status shows
+	// what the node is waiting for.
 	ErrNotReady = model.ErrNotReady
-	// ErrNotOperator is returned for what only an operator's node can do: ask the
-	// operator's laptop.
+	// ErrNotOperator is returned for an operation that requires an operator's node.
 	ErrNotOperator = model.ErrNotOperator
-	// ErrRequest is wrapped by complaints about what was asked for.
+	// ErrRequest is returned for an invalid request.
 	ErrRequest = model.ErrRequest
-	// ErrNoMember is returned for a name that the roster does not have; Nodes lists
-	// those it has.
+	// ErrNoMember is returned for a name that is not in the roster. Nodes lists the members.
 	ErrNoMember = model.ErrNoMember
-	// ErrNoRelease is returned for a release that this node does not know; its list is
-	// that of Releases.
+	// ErrNoRelease is returned for an unknown release. Releases lists the known releases.
 	ErrNoRelease = model.ErrNoRelease
-	// ErrNoRollout is returned for a rollout that neither the order nor the history of
-	// this node has; Rollouts lists those it has.
+	// ErrNoRollout is returned for a rollout that is neither current nor in this node's history.
+	// Rollouts lists the known rollouts.
 	ErrNoRollout = model.ErrNoRollout
-	// ErrNoImage is returned for an image that this node does not serve: import its .star
-	// file.
+	// ErrNoImage is returned for an image that this node does not serve. Import its .star file.
 	ErrNoImage = model.ErrNoImage
-	// ErrNoDocument is returned for a document that is not here. Ask another member.
+	// ErrNoDocument is returned for a document that is not available. Another member may have it.
 	ErrNoDocument = model.ErrNoDocument
-	// ErrNeeded is returned for the release that the swarm runs, goes to or may go back to.
-	// Its images stay until another has taken its place.
+	// ErrNeeded is returned by RemoveRelease for a release that is active, is rolling out, or is a
+	// rollback target. Its images are kept until another release replaces it.
 	ErrNeeded = model.ErrNeeded
-	// ErrBlocked is returned by Rollback when it would lead to a release that the swarm has taken
-	// back. Stop the program, or ship another release.
+	// ErrBlocked is returned by Rollback when the swarm has rolled back and blocked the target
+	// release. Stop the program, or ship another release.
 	ErrBlocked = model.ErrBlocked
-	// ErrNoWay is returned when no listed releases lead from what a robot runs to what
-	// the swarm runs: the operator must list one that does.
+	// ErrNoWay is returned when the listed releases have no upgrade path from a robot's release to
+	// the active release. The operator must publish an intermediate release.
 	ErrNoWay = model.ErrNoWay
-	// ErrNoAck is returned when no voter confirmed that this robot's order is still
-	// the newest: it does not switch, and asks again.
+	// ErrNoAck is returned when no voter has confirmed that this robot's order is still the newest.
+	// The robot does not switch, and retries.
 	ErrNoAck = model.ErrNoAck
-	// ErrNoQuorum is returned when no leader was found in time: too few voters are
-	// reachable. Status says who votes.
+	// ErrNoQuorum is returned when no leader was found in time because too few voters are
+	// reachable. Status lists the voters.
 	ErrNoQuorum = model.ErrNoQuorum
-	// ErrProposal is returned for a decision that the voters refused; the text has
-	// their reason.
+	// ErrProposal is returned when the voters reject a decision. The error text contains their
+	// reason.
 	ErrProposal = model.ErrProposal
-	// ErrOvertaken is returned for what was signed here against trust metadata or a roster
-	// that another laptop replaced first. Sign it again: it is then made from what is
-	// current.
+	// ErrOvertaken is returned for a change that is based on trust metadata or a roster that
+	// another operator has replaced in the meantime. Sign the change again, based on the current
+	// state.
 	ErrOvertaken = model.ErrOvertaken
-	// ErrNoAnswer is returned when a member that was asked for its logs is off or out of reach: ask again.
+	// ErrNoAnswer is returned when a queried member is offline or unreachable. Retry later.
 	ErrNoAnswer = model.ErrNoAnswer
-	// ErrNotSpoken is returned when such a member does not take the question.
+	// ErrNotSpoken is returned when a queried member does not support the request, because it runs
+	// an older Starling or is still starting.
 	ErrNotSpoken = model.ErrNotSpoken
-	// ErrNoMetrics is returned for a member whose build does not know the question: update it.
+	// ErrNoMetrics is returned by Metrics when the member's build does not support the request.
+	// Update Starling on that member.
 	ErrNoMetrics = diagnostics.ErrNoMetrics
-	// ErrMetricsUnheard is returned for a member that does not answer: ask again when it is there.
+	// ErrMetricsUnheard is returned by Metrics when the member does not respond. Retry later.
 	ErrMetricsUnheard = diagnostics.ErrMetricsUnheard
 )

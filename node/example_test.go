@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A robot's program embeds a node: it says where the slots are and how to tell
-// whether the payload is well, and the node does the rest.
+// A robot's program embeds a node. It configures the location of the slots and a health probe, and
+// the node does the rest.
 func ExampleNode() {
 	invite, dir, end := exampleSwarm() // an operator's node, and an invite from it
 	defer end()
@@ -51,7 +51,7 @@ func ExampleNode() {
 	// ended: <nil>
 }
 
-// exampleSwarm founds a swarm with an operator's node and writes an invite for it.
+// exampleSwarm creates a swarm with an operator's node and returns an invite for it.
 func exampleSwarm() (*join.Invite, string, func()) {
 	must := func(err error) {
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Two robots that hold different certified orders for one place find out by gossip
-// alone, ask each other for proof, and both hold still.
+// Two nodes hold different certified orders with the same index. They detect that through gossip,
+// exchange the proofs, and both suspend updates.
 func TestAForkIsFoundByGossip(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0)
@@ -30,7 +30,7 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 	start := order.Order{Swarm: v.Swarm, Generation: 1, Roster: v.RosterRef, Trust: v.Trust.Ref()}
 	h := ordertest.Begin(s.operator, v.Trust.Roles(), start, "start")
 	truths := []order.Proven{h.Certify(5, 3, nil), h.Certify(5, 4, func(o *order.Order) { o.Halt = 7 })}
-	for i, m := range []**member0{&s.op, &base} {
+	for i, m := range []**testNode{&s.op, &base} {
 		n := *m
 		n.stop()
 		<-n.gone
@@ -45,7 +45,7 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 	s.wait("both hold", func() bool {
 		return s.op.cluster.IsReady() && base.cluster.IsReady() && s.op.cluster.ReadyView().Alarm != "" && base.cluster.ReadyView().Alarm != ""
 	})
-	for i, n := range []*member0{s.op, base} {
+	for i, n := range []*testNode{s.op, base} {
 		require.Equal(t, truths[i].Order.Digest(), n.cluster.ReadyView().Order.Digest(), "what was there first stays")
 		require.ErrorContains(t, n.host.Permits.Request(s.ctx, "app", manifest.Ref{}, false), "two different decisions")
 	}

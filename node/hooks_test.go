@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// writeHooks makes a hook for each point that appends what it is told to a file.
+// writeHooks creates a hook for each point. Each hook appends its input to the file into.
 func writeHooks(t *testing.T, dir, into string) {
 	for _, p := range []install.Point{install.PreCheck, install.Quiesce, install.PreActivate, install.Committed, install.PreRevert, install.PostRevert} {
 		at := filepath.Join(dir, string(p))
@@ -24,7 +24,7 @@ func writeHooks(t *testing.T, dir, into string) {
 	}
 }
 
-func toldHooks(t *testing.T, from string) (out []install.HookInput) {
+func hookInputs(t *testing.T, from string) (out []install.HookInput) {
 	f, err := os.Open(from)
 	require.NoError(t, err)
 	defer f.Close()
@@ -37,9 +37,8 @@ func toldHooks(t *testing.T, from string) (out []install.HookInput) {
 	return out
 }
 
-// Hooks are told what they need to act on: which slots, which plan, how many attempts
-// are left, and where the payload keeps its data. One robot takes its first release,
-// then a good one by a rollout, then goes back from it.
+// Hooks receive the slots, the plan, the remaining attempts and the program's data directory. One
+// robot installs its first release, updates in a rollout, and then rolls back.
 func TestHooksAreToldHowThingsStand(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
@@ -60,14 +59,14 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 	_, err := m.Rollback(s.ctx, "app", "by hand")
 	require.NoError(t, err)
 	s.wait("1.0.0 again", func() bool {
-		return slices.ContainsFunc(toldHooks(t, told), func(h install.HookInput) bool {
+		return slices.ContainsFunc(hookInputs(t, told), func(h install.HookInput) bool {
 			return h.Point == install.Committed && h.Version == "1.0.0" && h.From == "b"
 		})
 	})
 
 	var got []string
 	data, cache := filepath.Join(m.cfg.Dir, "slots", "app", "data"), filepath.Join(m.cfg.Dir, "slots", "app", "cache")
-	for _, h := range toldHooks(t, told) {
+	for _, h := range hookInputs(t, told) {
 		require.Equal(t, []any{1, "app", data, cache}, []any{h.API, h.Component, h.Data, h.Cache})
 		require.Equal(t, filepath.Join(m.cfg.Dir, "slots", "app", h.To), h.SlotDir)
 		if h.Version == "1.1.0" {
@@ -77,7 +76,7 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 			require.True(t, h.Plan.IsZero())
 		}
 		line := fmt.Sprintf("%s %s %s>%s %d", h.Point, h.Version, h.From, h.To, h.Attempts)
-		refused := h.Point == install.PostRevert && h.Attempts > 0 // asked again: that is no matter here
+		refused := h.Point == install.PostRevert && h.Attempts > 0 // retries are irrelevant here
 		if !refused && !slices.Contains(got, line) {
 			got = append(got, line)
 		}
@@ -89,7 +88,8 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 	}, got)
 }
 
-// A health hook is asked on trial: it says "later" once, lets the first release pass, and not the second.
+// A health hook runs during the trial. It requests one retry, passes the first release and fails
+// the second.
 func TestAHealthHookFailsATrial(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// One of two machines with the same card joins as a new member, goes on with the release
-// that it had, and leaves the other who it is.
+// One of two machines with cloned SD cards joins as a new member and keeps its release. The other
+// machine keeps its identity.
 func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, "1.0.0")
@@ -24,7 +24,7 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	require.ErrorIs(t, err, statedir.ErrLocked, "not while a node runs there")
 
 	clone := filepath.Join(s.dir, "clone")
-	first := s.again(0, func(c *Config) { require.NoError(t, os.CopyFS(clone, os.DirFS(c.Dir))) })
+	first := s.reconfigure(0, func(c *Config) { require.NoError(t, os.CopyFS(clone, os.DirFS(c.Dir))) })
 	cfg := loopback(clone)
 	cfg.Name = first.cfg.Name
 	cfg.Components = []Component{s.component(clone)}
@@ -54,7 +54,7 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	})
 }
 
-// A machine whose power was cut while it left has left at its next start.
+// If the power fails while a machine leaves its swarm, the next start completes the operation.
 func TestAStartFinishesLeaving(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
 	require.NoError(t, d.SaveMembership(statedir.Membership{Format: 1, Swarm: "orchard-3"}))

@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// addBase lets a base node in: it votes, and runs no payload.
-func (s *swarm) addBase(name string) *member0 {
+// addBase adds a base station, which can vote and runs no program.
+func (s *swarm) addBase(name string) *testNode {
 	i, err := join.New(join.Invite{
 		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		Role: member.Base, Expires: time.Now().Add(time.Hour), Uses: 1,
@@ -32,22 +32,22 @@ func (s *swarm) addBase(name string) *member0 {
 	return m
 }
 
-// waitsFor is whom the level waits for, as a node has it.
-func waitsFor(m *member0) []LevelWait {
+// waitsFor returns the members that block the next feature level, as m sees them.
+func waitsFor(m *testNode) []LevelWait {
 	if l := m.Status().FeatureLevel; l != nil {
 		return l.WaitsFor
 	}
 	return nil
 }
 
-// A swarm that an older build founded stays at its level while one member is of that
-// build: here the operator's laptop, which does not vote. When that is updated too, the
-// swarm comes to level 2 by itself.
+// A swarm created by an older build stays at its feature level while any member runs that build,
+// here the operator's node, which is not a voter. Once that node is updated, the swarm moves to
+// level 2 automatically.
 func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 	t.Parallel()
-	s := &swarm{t: t, older: voter.MaxAutoLevel - 1}
+	s := &swarm{t: t, maxLevel: voter.MaxAutoLevel - 1}
 	s.begin(5*time.Minute, 0, "1.0.0")
-	s.older = voter.MaxAutoLevel
+	s.maxLevel = voter.MaxAutoLevel
 	s.addBase("base")
 	for i := range 3 {
 		s.addRobot(fmt.Sprintf("r%02d", i+1))
@@ -91,19 +91,19 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 	s.ship("1.4.0")
 }
 
-// A level that the operator asks for does not come by itself, however long all read it. It comes on
-// the word of an operator's node, and without the robot that nobody has heard of for a month.
+// A level that requires an operator's request is never raised automatically, even if all members
+// support it. The request does not wait for a robot that has been offline for a month.
 func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	t.Parallel()
-	s := &swarm{t: t, older: order.Level - 1, unasked: order.Level - 1}
+	s := &swarm{t: t, maxLevel: order.Level - 1, maxAutoLevel: order.Level - 1}
 	s.begin(5*time.Minute, 0, "1.0.0")
-	s.older = 0
+	s.maxLevel = 0
 	s.addBase("base")
 	for i := range 3 {
 		s.addRobot(fmt.Sprintf("r%02d", i+1))
 	}
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	level := func(m *member0) uint { return m.cluster.ReadyView().Order.Level }
+	level := func(m *testNode) uint { return m.cluster.ReadyView().Order.Level }
 	err := s.op.RaiseLevel(s.ctx, order.Level)
 	require.ErrorIs(t, err, ErrProposal)
 	require.ErrorContains(t, err, fmt.Sprintf("waits for op (reads %d)", order.Level-1))
@@ -120,7 +120,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	s.ship("1.1.0")
 	require.True(t, offered(), "leaders looked for seconds")
 
-	s.older = order.Level - 1
+	s.maxLevel = order.Level - 1
 	gone := s.addRobot("r04")
 	s.wait("it is of an older build", func() bool { return slices.Equal(waitsFor(s.op), []LevelWait{{ID: "r04", Reads: order.Level - 1}}) })
 	s.robots = s.robots[:len(s.robots)-1]

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A robot whose port somebody else has runs its program and takes part all the same, and says
-// what is wrong.
+// A robot whose port is in use still runs its program and takes part in the swarm, and shows a
+// warning.
 func TestATakenPortStopsNoRobot(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
@@ -24,7 +24,7 @@ func TestATakenPortStopsNoRobot(t *testing.T) {
 	_, err = New(cfg)
 	require.ErrorIs(t, err, ErrPortTaken, "who types a port is told that it is taken")
 
-	r := s.again(0, func(c *Config) { c.AnyPort, c.Control = true, taken.Addr().String() })
+	r := s.reconfigure(0, func(c *Config) { c.AnyPort, c.Control = true, taken.Addr().String() })
 	s.wait("it runs 1.0.0, and others hear that", s.all("1.0.0"))
 	var codes []string
 	for _, w := range r.Status().Warnings {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/diagnostics"
 )
 
-// A member need not keep to what this build does: neither the one who asks nor the one who answers.
+// Log requests must cope with a requester or a responder that behaves differently from this build.
 func TestLogsBetweenMembers(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1)

@@ -2,5 +2,5 @@
 
 package node
 
-// mark does nothing: this system gives sockets no DSCP.
+// mark does nothing, because this system cannot set the DSCP of a socket.
 func mark(uintptr, int) {}

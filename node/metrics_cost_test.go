@@ -43,7 +43,7 @@ func (c meteredConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// The page of alerts counts with these figures.
+// The manual's page on alerts relies on these sizes.
 func TestWhatAQuestionCosts(t *testing.T) {
 	s := newSwarm(t, 0, "1.0")
 	asked, asker := s.addRobot("r01"), s.addRobot("r02")
@@ -60,7 +60,7 @@ func TestWhatAQuestionCosts(t *testing.T) {
 		return err == nil && len(m.Metrics) == len(values)
 	}
 	first := int64(math.MaxInt64)
-	for range 3 { // the least counts: the two may have something else to say meanwhile
+	for range 3 { // use the minimum, because other traffic may share the connection
 		asker.stop()
 		<-asker.gone
 		bytes.Store(0)

@@ -13,26 +13,27 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A release that needs a newer component is made ready on each robot, and waits there until
-// that runs; a robot without the component says that it can never take it.
+// A release that requires a newer version of another component is staged on each robot, and waits
+// until that version runs. A robot without the component reports that it can never install the
+// release.
 func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}
 	t.Parallel()
 	s := newSteadySwarm(t, 0, "1.0.0", "maps/1.0.0")
-	s.noCanary = true // nobody can be one
+	s.noCanary = true // no robot can switch, so none can be a canary
 	publish := func(component, version string, needs ...manifest.Need) *manifest.Release {
 		star := filepath.Join(s.dir, component+version+".star")
 		rel := s.buildOf(component, version, star, needs...)
 		s.publish(rel, star)
 		return rel
 	}
-	s.beside = "maps"
+	s.secondComponent = "maps"
 	for _, name := range []string{"r01", "r02", "r03"} {
 		s.addRobot(name)
 	}
-	s.beside = ""
+	s.secondComponent = ""
 	bare := s.addRobot("r04")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	_, err := s.robots[0].programs.Find("")
@@ -49,7 +50,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 			return st.Phase == member.Staged && st.Result == member.Deferred && st.Reason == why && st.Running.Version == "1.0.0"
 		})
 	}
-	explained := func(m *member0) *Explanation {
+	explained := func(m *testNode) *Explanation {
 		x, err := s.op.Explain(string(m.cluster.ReadyView().ID))
 		require.NoError(t, err)
 		return x
@@ -66,7 +67,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	require.Contains(t, details, "r02 "+why)
 	require.Contains(t, details, never)
 
-	// Going back waits for nothing, and who runs what was taken back goes.
+	// A rollback does not wait for required components.
 	v := *s.robots[0].cluster.ReadyView()
 	o := *v.Order
 	later := manifest.Ref{Version: "1.2.0", Counter: app.Counter + 1, Digest: manifest.Sum([]byte("1.2.0"))}

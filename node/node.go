@@ -1,12 +1,21 @@
-// Package node is Starling's runtime on one machine: it joins a swarm, keeps up
-// with what the swarm decides, fetches releases from other members, installs them
-// through the robot's Installer, and reports how they fare. If it is a voter it
-// takes part in the deciding.
+// Package node is Starling's runtime on one machine. A node joins a swarm, follows the swarm's
+// decisions, downloads releases from other members, installs them through the robot's Installer,
+// and reports their health. A node that is a voter also takes part in making the decisions.
 //
 //	n, err := node.New(node.Config{Dir: dir, Invite: invite, Components: components})
 //	if err != nil { … }
 //	defer n.Close()
-//	err = n.Run(ctx) // blocks; nil when ctx ends it
+//	err = n.Run(ctx) // blocks; returns nil when ctx ends
+//
+// The documentation uses these terms:
+//
+//   - The roster is the signed list of the swarm's members.
+//   - The trust metadata is the TUF metadata that lists the valid keys and releases.
+//   - An order is the state that the voters have decided and signed.
+//   - A generation is the period from one bootstrap of the swarm to the next. The genesis is
+//     the signed document that starts it.
+//   - A slot holds one installed image of a component.
+//   - A trial is the time from the start of a new release until it is committed or rolled back.
 //
 // This package only creates the services in node/internal, connects them and runs them.
 // ARCHITECTURE.md describes them.
@@ -70,7 +79,7 @@ type Node struct {
 	records   *diagnostics.Records
 	host      *updates.Host
 
-	lock       *flock.Flock // of the state directory
+	lock       *flock.Flock // locks the state directory
 	leaderless status.LeaderlessTimer
 	lastView   atomic.Pointer[View]
 	close      func() error // runs once
@@ -111,7 +120,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.programs.Start() // first, because programs must run and roll back without a swarm
 	start(n.programs.Run, n.metrics.Run, n.metrics.SavePeriodically, n.rpc.Bulk.Run, n.rpc.Control.Run,
-		func(ctx context.Context) error { return n.takePart(ctx, start) })
+		func(ctx context.Context) error { return n.joinAndStart(ctx, start) })
 	err := g.Wait()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
@@ -119,8 +128,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// takePart joins the swarm, and starts each remaining loop as soon as its inputs exist.
-func (n *Node) takePart(ctx context.Context, start func(...loop)) error {
+// joinAndStart joins the swarm, and starts each remaining loop as soon as its inputs exist.
+func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	c, log := n.cluster, n.cfg.Log
 	if c.Membership.Swarm == "" {
 		if err := n.joiner.Join(ctx); err != nil {
@@ -189,20 +198,21 @@ func (n *Node) takePart(ctx context.Context, start func(...loop)) error {
 // Close releases what New has opened. It may be called at any time, and more than once.
 func (n *Node) Close() error { return n.close() }
 
-// Ready is closed when the node has joined its swarm and takes part.
+// Ready returns a channel that is closed when the node has joined its swarm and is taking part in
+// it.
 func (n *Node) Ready() <-chan struct{} { return n.cluster.Ready() }
 
-// Ping asks what a healthy node keeps running: who keeps the documents, each component,
-// gossip, consensus if this node votes, and the store with its disk. It returns nil if all
-// have answered, and names the one that has not when ctx ends: for a watchdog. A node that
-// has not joined yet is well, however long that takes.
+// Ping is a liveness check for a watchdog. It checks the metadata keeper, each component, gossip,
+// consensus if this node is a voter, and the image store with its disk. It returns nil if all of
+// them respond. If ctx ends first, the error names the part that did not respond. A node that has
+// not joined yet is always considered healthy.
 func (n *Node) Ping(ctx context.Context) error {
 	if !n.cluster.IsReady() {
 		return nil
 	}
 	for _, part := range []struct {
 		name string
-		ask  func(context.Context) error
+		ping func(context.Context) error
 	}{
 		{"keeper", func(ctx context.Context) error {
 			return n.cluster.Keeper.Offer(ctx, &join.MetaReply{Format: join.MetaFormat})
@@ -212,29 +222,31 @@ func (n *Node) Ping(ctx context.Context) error {
 		{"consensus", n.voter.Ping},
 		{"store", n.images.Ping},
 	} {
-		if err := part.ask(ctx); err != nil {
+		if err := part.ping(ctx); err != nil {
 			return fmt.Errorf("%s: %w", part.name, err)
 		}
 	}
 	return nil
 }
 
-// Leave says goodbye before Run is ended: this node is being switched off, which is
-// nobody's failure, nor is what happens to its payloads from now on. It hands the lead
-// over if it has it, tells the voters, then everybody. It returns ctx's error if ctx ends
-// first; Run must still be ended. It does nothing when it is called again.
+// Leave announces a planned shutdown, so that the swarm counts neither the node's absence nor the
+// exit of its programs as a failure. It transfers the leadership if this node is the leader,
+// notifies the voters, and then notifies all members.
+//
+// Call Leave before cancelling Run; it does not stop Run itself. It returns ctx's error if ctx ends
+// first. Further calls do nothing.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.cluster.Leaving.Swap(true) {
 		return nil
 	}
-	for _, r := range n.programs.All() { // first: their payloads may be ending with us
+	for _, r := range n.programs.All() { // first, because the programs may be exiting already
 		r.Shutdown()
 	}
 	if !n.cluster.IsReady() {
 		return nil
 	}
 	n.reports.SendNow()
-	share, cancel := context.WithTimeout(ctx, n.cluster.Timing.Call/4) // what is left is gossip's
+	share, cancel := context.WithTimeout(ctx, n.cluster.Timing.Call/4) // the remaining time is for gossip
 	defer cancel()
 	if r := n.voter.Replica(); r != nil {
 		if err := r.HandOver(share); err != nil {
@@ -244,7 +256,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if len(n.programs.Components) > 0 {
 		select {
 		case <-n.reports.Done():
-		case <-share.Done(): // a voter out of reach: the others have heard it
+		case <-share.Done(): // a voter is unreachable; the others have the report
 		}
 	}
 	return n.cluster.Gossip.Leave(ctx)

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
-// open opens everything that the node needs to have an address. The components come first. A failure
-// of something that the node can do without is only logged.
+// open opens the components, the node's identity and its ports, in that order. Failures of optional
+// parts are only logged.
 func (n *Node) open() (err error) {
 	if err := n.openPrograms(); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (n *Node) open() (err error) {
 	return n.transfer.Open()
 }
 
-// openIdentity reads this machine's key and membership, and what it remembers of earlier runs.
+// openIdentity loads this machine's key and membership, and the state saved by earlier runs.
 func (n *Node) openIdentity() error {
 	c, log := n.cluster, n.cfg.Log
 	if !n.cfg.NoReserve {
@@ -117,8 +117,8 @@ func (n *Node) openPrograms() (err error) {
 	return nil
 }
 
-// release closes what is open, in the reverse order of opening.
-func (n *Node) release() error {
+// closeServices closes the open services, in the reverse order of opening.
+func (n *Node) closeServices() error {
 	n.programs.Stop()
 	n.records.Close()
 	errs := []error{n.images.Cache.Close()}

@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// newPair is a swarm that has not started, with two robots that know each other.
-func newPair(t *testing.T) (s *swarm, a, b *member0) {
+// newPair returns a swarm that is not bootstrapped yet, with two robots that know each other.
+func newPair(t *testing.T) (s *swarm, a, b *testNode) {
 	s = newSwarm(t, 2, "1.0.0")
 	a, b = s.robots[0], s.robots[1]
 	s.wait("the robots know each other", func() bool {

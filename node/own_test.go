@@ -37,13 +37,13 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	var o *OwnView
-	ask := func(from *member0, id member.ID, cond func() bool) func() bool {
+	ask := func(from *testNode, id member.ID, cond func() bool) func() bool {
 		return func() bool {
 			o, err = from.Own(s.ctx, id)
 			return err == nil && cond()
 		}
 	}
-	var sends, takes bool // each is true for a few seconds, in either order
+	var sends, takes bool // each is observable for a few seconds, in either order
 	s.wait("pieces flow", func() bool {
 		sends = sends || ask(s.op, "", func() bool { return len(o.Links) > 0 && o.Links[0].Up > 0 })()
 		takes = takes || ask(s.op, "r01", func() bool { return slices.ContainsFunc(o.Links, func(l OwnLink) bool { return l.Down > 0 }) })()

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// exportTo writes a release into a file.
+// exportTo exports a release to a file.
 func (s *swarm) exportTo(rel *manifest.Release, path string) {
 	e, err := s.op.Export(s.ctx, rel.Component, rel.Version, true)
 	require.NoError(s.t, err)
@@ -29,8 +29,8 @@ func (s *swarm) exportTo(rel *manifest.Release, path string) {
 	require.NoError(s.t, os.WriteFile(path, out.Bytes(), 0o600))
 }
 
-// forget removes the pack between two images from the operator's node, if it is there.
-func (s *swarm) forget(from, to manifest.Digest) {
+// removePack removes the pack between two images from the operator's node, if it exists.
+func (s *swarm) removePack(from, to manifest.Digest) {
 	x, err := s.op.images.Cache.Notice(s.op.cluster.ReadyView(), from, to)
 	if err != nil {
 		return
@@ -41,7 +41,8 @@ func (s *swarm) forget(from, to manifest.Digest) {
 	require.NoError(s.t, os.Remove(s.op.cluster.Dir.Path("docs", string(join.DeltaDocument), delta.Name(from, to).String())))
 }
 
-// A robot that is given a file with a pack hands it to those beside it; nobody else has it.
+// A robot that imports a file with a pack serves the pack to the other robots. No other member has
+// it.
 func TestAPackComesInAFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two whole rollouts")
@@ -55,7 +56,7 @@ func TestAPackComesInAFile(t *testing.T) {
 		require.Len(t, packs.Packs, 1)
 		carried := filepath.Join(s.dir, "carried.star")
 		s.exportTo(fresh, carried)
-		s.forget(from, to)
+		s.removePack(from, to)
 		require.NoError(t, s.op.images.Cache.Remove(to))
 		b, err := bundle.Open(carried)
 		require.NoError(t, err)
@@ -74,11 +75,11 @@ func TestAPackComesInAFile(t *testing.T) {
 		require.Contains(t, in.Text, "packs that lead to it: 1")
 		require.Equal(t, b.Packs()[0].Bytes(), room(), "the image is here")
 	})
-	require.Equal(t, 3, s.noted("patched"), "all but the one that has the image from the file")
+	require.Equal(t, 3, s.countWithEvent("patched"), "all but the one that has the image from the file")
 	st, held := s.robots[0].transfer.Exchange.Stats(to)
 	require.True(t, held)
 	require.Zero(t, st.SentBytes, "no robot needed a chunk of the image")
-	// Who used the pack carries it on.
+	// A robot that has used the pack includes it in exports.
 	e, err := s.robots[1].Export(s.ctx, "app", "1.3.0", true)
 	require.NoError(t, err)
 	defer e.Close()
@@ -88,7 +89,7 @@ func TestAPackComesInAFile(t *testing.T) {
 	require.Greater(t, e.Bytes(), plain.Bytes())
 }
 
-// packOf is what a pack of these bytes travels as.
+// packOf wraps data in an image, the form in which packs are transferred.
 func packOf(t *testing.T, data []byte) bundle.Held {
 	dir := t.TempDir()
 	in, star := filepath.Join(dir, delta.PackFile), filepath.Join(dir, "x.star")
@@ -105,8 +106,8 @@ func packOf(t *testing.T, data []byte) bundle.Held {
 	return out
 }
 
-// Whatever is wrong with the packs in a file, its release is imported, and nothing of
-// the pack stays.
+// A file's release is imported even if its packs are invalid, and invalid packs leave nothing
+// behind.
 func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 	s := newSwarm(t, 0, "1.0.0")
 	sign := func(version string, shift uint32) (*manifest.Release, string) {
@@ -139,7 +140,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 	}
 	x, notice, img := image(fresh)
 	_, otherNotice, otherImg := image(other)
-	s.forget(from, other.Variants[0].Manifest)
+	s.removePack(from, other.Variants[0].Manifest)
 	sealed := func(root manifest.Digest, key ed25519.PrivateKey, change func(*delta.Notice)) []byte {
 		c := *x
 		change(&c)
@@ -154,7 +155,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 	require.NoError(t, err)
 	changed := bytes.Clone(inside)
 	changed[len(changed)/2] ^= 1
-	long := packOf(t, program(400<<10, 0)) // of several chunks, whatever it makes
+	long := packOf(t, program(400<<10, 0)) // several chunks; the content is irrelevant
 	longNotice := sealed(root, s.operator, func(n *delta.Notice) { n.Pack, n.Bytes = long.Manifest().Digest(), 400<<10 })
 
 	good := bundle.Carried{Notice: notice, Image: img}
@@ -167,7 +168,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		name      string
 		packs     []bundle.Carried
 		here, not int
-		damage    bool // in the last byte of the last pack
+		damage    bool // corrupt the last byte of the last pack
 	}{
 		{name: "as it should be", packs: []bundle.Carried{good}, here: 1},
 		{name: "twice the same", packs: []bundle.Carried{good, good}, here: 1},
@@ -187,7 +188,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		{name: "damaged", packs: []bundle.Carried{good}, damage: true, not: 1},
 		{name: "damaged at its end", packs: []bundle.Carried{{Notice: longNotice, Image: long}}, damage: true, not: 1},
 	} {
-		s.forget(from, to)
+		s.removePack(from, to)
 		e, err := bundle.NewExport(b.ReleaseBytes(), b.ProvenanceBytes(), nil, map[manifest.Digest]bundle.Held{to: whole}, c.packs)
 		require.NoError(t, err, c.name)
 		var out bytes.Buffer
@@ -217,7 +218,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 	}
 }
 
-// lastOfData is where the last byte before the index of a bundle stands.
+// lastOfData returns the offset of the last byte before a bundle's index.
 func lastOfData(star []byte) int {
 	return 55 + int(binary.BigEndian.Uint64(star[8:]))
 }

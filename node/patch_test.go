@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// program is bulk like that of a linked program: random code with an address every
-// 96 bytes, all of which move by shift.
+// program returns data that resembles a linked executable: random bytes with an address every 96
+// bytes. All addresses are offset by shift.
 func program(bytes int, shift uint32) []byte {
 	out := make([]byte, bytes)
 	r := mrand.New(mrand.NewPCG(1, 2))
@@ -33,7 +33,7 @@ func program(bytes int, shift uint32) []byte {
 	return out
 }
 
-// buildProgram makes a release of a payload with a program of 2 MiB beside it.
+// buildProgram builds a release with a run script and a 2 MiB executable.
 func (s *swarm) buildProgram(version string, shift uint32) (*manifest.Release, string) {
 	dir, star := filepath.Join(s.dir, "program-"+version), filepath.Join(s.dir, version+".star")
 	require.NoError(s.t, os.MkdirAll(dir, 0o755))
@@ -49,8 +49,8 @@ func (s *swarm) buildProgram(version string, shift uint32) (*manifest.Release, s
 	return rel, star
 }
 
-// newLinkedSwarm is four robots that run the release old, and the next one of the same program, whose
-// addresses have moved, in the file star.
+// newLinkedSwarm starts four robots that run the release old. It also builds the release fresh in
+// the file star, which is the same executable with shifted addresses.
 func newLinkedSwarm(t *testing.T) (s *swarm, old, fresh *manifest.Release, star string) {
 	s = newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
@@ -60,8 +60,8 @@ func newLinkedSwarm(t *testing.T) (s *swarm, old, fresh *manifest.Release, star 
 	return s, old, fresh, star
 }
 
-// update publishes a release and rolls it out, and waits until all have it. before
-// is called in between, when it is served.
+// update publishes a release, rolls it out and waits until all robots run it. If before is not nil,
+// it is called between publishing and the rollout.
 func (s *swarm) update(rel *manifest.Release, star string, before func()) {
 	s.publish(rel, star)
 	if before != nil {
@@ -74,15 +74,15 @@ func (s *swarm) update(rel *manifest.Release, star string, before func()) {
 	s.wait("all on "+rel.Version, s.all(rel.Version))
 }
 
-// sent is how many bytes of an image the operator's node has put on the wire.
+// sent returns how many bytes of an image the operator's node has uploaded.
 func (s *swarm) sent(d manifest.Digest) int64 {
 	x, ok := s.op.transfer.Exchange.Stats(d)
 	require.True(s.t, ok, "image %s is not served", d.Short())
 	return x.SentBytes
 }
 
-// noted counts the robots that have an event of this kind.
-func (s *swarm) noted(kind string) int {
+// countWithEvent counts the robots that have recorded an event of this kind.
+func (s *swarm) countWithEvent(kind string) int {
 	n := 0
 	for _, m := range s.robots {
 		if slices.ContainsFunc(m.history.Since(0), func(e Event) bool { return e.Kind == kind }) {
@@ -110,19 +110,20 @@ func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
 		x, err = s.op.transfer.Notice(s.ctx, from, to)
 		require.NoError(t, err)
 	})
-	require.Equal(t, 4, s.noted("patched"))
+	require.Equal(t, 4, s.countWithEvent("patched"))
 	require.Zero(t, s.sent(to), "no robot needed a chunk of the image")
 	require.NotZero(t, s.sent(x.Pack))
 	require.LessOrEqual(t, s.sent(x.Pack), 4*int64(x.Bytes))
 	s.wait("the operator may leave", func() bool { st, _ := s.op.transfer.Exchange.Stats(to); return st.Safe })
-	// A robot hands the notice and the pack on when the operator has gone.
+	// A robot keeps serving the notice and the pack, so the operator's node can leave.
 	_, err := s.robots[0].cluster.Docs.Get(join.DeltaDocument, delta.Name(from, to))
 	require.NoError(t, err)
 	_, held := s.robots[0].transfer.Exchange.Stats(x.Pack)
 	require.True(t, held)
 }
 
-// A rollout does not wait for its pack: who fetches chunks when it is made changes over to it.
+// A rollout does not wait for its pack. Robots that are downloading chunks switch to the pack when
+// it is ready.
 func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two whole rollouts")
@@ -138,12 +139,12 @@ func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1.1.0", packs.From)
 	s.wait("all on 1.3.0", s.all("1.3.0"))
-	require.Equal(t, 4, s.noted("patched"))
+	require.Equal(t, 4, s.countWithEvent("patched"))
 	require.Less(t, s.sent(to), int64(1<<20), "the rest came from the pack")
 }
 
-// A pack that is signed and wrong costs its fetch: the robots drop it, blame nobody
-// and fetch the chunks.
+// Robots discard a signed pack that produces wrong data, blame no peer, and download the chunks
+// instead.
 func TestABadPackIsDropped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("two whole rollouts")
@@ -152,12 +153,12 @@ func TestABadPackIsDropped(t *testing.T) {
 	s, old, fresh, star := newLinkedSwarm(t)
 	from, to := old.Variants[0].Manifest, fresh.Variants[0].Manifest
 	s.update(fresh, star, func() { s.signBadPack(from, to) })
-	require.Equal(t, 4, s.noted("pack-dropped"))
-	require.Zero(t, s.noted("chunk-rejected"))
+	require.Equal(t, 4, s.countWithEvent("pack-dropped"))
+	require.Zero(t, s.countWithEvent("chunk-rejected"))
 	require.GreaterOrEqual(t, s.sent(to), int64(1<<20))
 }
 
-// signBadPack makes a pack whose last segment makes wrong bytes, and serves it.
+// signBadPack builds, signs and serves a corrupt pack.
 func (s *swarm) signBadPack(from, to manifest.Digest) {
 	a, err := s.op.images.Cache.Open(from)
 	require.NoError(s.t, err)

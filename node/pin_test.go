@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A pinned robot stays on its release through a rollout that does not wait for it, and comes along
-// when it is let go.
+// A pinned robot keeps its release, and the rollout does not wait for it. The robot catches up when
+// it is unpinned.
 func TestAPinnedRobotStays(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a whole rollout")
 	}
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
-	s.noCanary = true // it might be the pinned one
+	s.noCanary = true // the canary might be the pinned robot
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	kept := s.robots[2]
 	id := kept.cluster.ReadyView().ID
@@ -26,7 +26,7 @@ func TestAPinnedRobotStays(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("it is done", func() bool { r := s.op.Status().Rollout; return r != nil && r.Final })
-	runs := func(m *member0) string { return m.programs.Components[0].Status().Committed.Version }
+	runs := func(m *testNode) string { return m.programs.Components[0].Status().Committed.Version }
 	for _, m := range s.robots {
 		want := "1.1.0"
 		if m == kept {

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 )
 
-// By its plan a release is fetched by robots that charge, and at a rate that their own
-// configuration does not set; when the rollout is over they are as before.
+// A plan restricts downloads to charging robots and sets rate limits. The configured limits apply
+// again after the rollout.
 func TestAPlanLimitsTransfers(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))
 	s.transfer = rollout.Transfer{UpBytesPerSec: 1 << 20, DownBytesPerSec: 8 << 20, OnlyWhen: rollout.WhenCharging | rollout.WhenIdle}
-	own := s.again(3, func(c *Config) { c.UploadBytesPerSec = 512 << 10 })
+	own := s.reconfigure(3, func(c *Config) { c.UploadBytesPerSec = 512 << 10 })
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
@@ -62,7 +62,7 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 		require.Nil(t, m.Status().Transfer.Plan)
 	}
 	require.EqualValues(t, 512<<10, own.Status().Transfer.MaxUp)
-	s.wait("nothing limits it", func() bool { // what a busy machine has slowed takes some seconds to come back
+	s.wait("nothing limits it", func() bool { // on a busy machine, the rate takes a few seconds to recover
 		up, _, _ := s.op.transfer.Exchange.Pace()
 		return up == 0
 	})

@@ -16,18 +16,18 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// StartPrograms starts what the components have committed, and leaves it running: for a robot
-// whose node cannot be made of its configuration. Only Dir, Components and Log count. What runs
-// already goes on.
+// StartPrograms starts the committed release of each component and leaves it running. It is a
+// fallback for a robot on which New fails with the full configuration. It uses only Dir, Components
+// and Log. Programs that are already running are not restarted.
 func StartPrograms(cfg Config) error {
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
 	return KeepPrograms(ctx, cfg, func([]ComponentView) {})
 }
 
-// KeepPrograms is StartPrograms for as long as ctx lasts: what ends is started again by the usual
-// rule. It tells how the components stand, again and again.
-func KeepPrograms(ctx context.Context, cfg Config, tell func([]ComponentView)) error {
+// KeepPrograms is like StartPrograms, but supervises the programs until ctx ends and restarts them
+// by the usual policy. It periodically calls report with the state of the components.
+func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView)) error {
 	n := assemble(cfg, cluster.Timing{})
 	if err := n.openPrograms(); err != nil {
 		return errors.Join(err, n.Close())
@@ -37,7 +37,7 @@ func KeepPrograms(ctx context.Context, cfg Config, tell func([]ComponentView)) e
 	tick := time.NewTicker(programs.StatusInterval)
 	defer tick.Stop()
 	for {
-		tell(n.programs.Views())
+		report(n.programs.Views())
 		select {
 		case <-ctx.Done():
 			return n.Close()
@@ -46,13 +46,16 @@ func KeepPrograms(ctx context.Context, cfg Config, tell func([]ComponentView)) e
 	}
 }
 
-// Supervise lets the program that embeds a node be a component of that node, as starlingd is: the Installer is for the
-// Component of that name, and dir is Config.Dir. Call it first in main. In the program that was installed it becomes
-// the file run of the release whose turn it is, with the same arguments, and then does not return. A release that ends
-// at three starts is passed over, and goes back.
+// Supervise lets a program that embeds a node update itself, as starlingd does. It returns the
+// Installer for the Component with the given name. dir is Config.Dir, and log may be nil.
 //
-// restart is called for a switch, and must not wait: have Run end, without Leave, and exit. Something must start the
-// installed program again whenever it ends or hangs, such as systemd with Restart=always and WatchdogSec. log may be nil.
+// Call Supervise first in main. In the originally installed program, it executes the file "run" of
+// the current release, if there is one, with the same arguments, and then does not return. A
+// release that exits at three starts is skipped and rolled back.
+//
+// restart is called to switch releases and must not block. It should make Run return, without
+// calling Leave, and make the process exit. A service manager must restart the installed program
+// whenever it exits or hangs, for example systemd with Restart=always and WatchdogSec.
 func Supervise(dir, component string, restart func(), log *slog.Logger) (Installer, error) {
 	component = cmp.Or(component, manifest.DefaultComponent)
 	if dir == "" || restart == nil || !manifest.ValidName(component) {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A disk that does not answer holds the node up, and not the program: here the file of members'
-// addresses is read for as long as the test wants.
+// A hanging disk delays the node, but not the program. The test simulates it by making the file of
+// peer addresses a FIFO.
 func TestTheProgramDoesNotWaitForTheDisk(t *testing.T) {
 	r := newLoneRobot(t)
 	r.cfg.AtOnce = true

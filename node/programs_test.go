@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// ranOnce waits for the word of the program, which writes a line at each start.
+// ranOnce waits for the program to start, and checks that it has started once. The program writes
+// one line at each start.
 func (r *loneRobot) ranOnce() {
 	r.t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -24,11 +25,11 @@ func (r *loneRobot) ranOnce() {
 	require.Equal(r.t, "1.0.0\n", r.ran())
 }
 
-// What was committed starts before anything else is opened, and runs whatever comes of that.
+// The committed release starts before anything else is opened, and keeps running if that fails.
 func TestTheProgramRunsWhateverElseIsBroken(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(t *testing.T, r *loneRobot)
-		fails error // of New; nil if the node does without
+		fails error // the error of New; nil if the node tolerates the damage
 	}{
 		"a port is taken": {func(t *testing.T, r *loneRobot) {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,7 +70,7 @@ func TestTheProgramRunsWhateverElseIsBroken(t *testing.T) {
 				defer func() { require.NoError(t, n.Close()) }()
 			}
 			r.ranOnce()
-			if c.fails != nil { // and the next try finds it
+			if c.fails != nil { // a second attempt finds the running program
 				_, err := New(r.cfg)
 				require.ErrorIs(t, err, c.fails)
 				r.ranOnce()
@@ -78,7 +79,7 @@ func TestTheProgramRunsWhateverElseIsBroken(t *testing.T) {
 	}
 }
 
-// A configuration of which no node can be made does not keep the program from starting.
+// StartPrograms starts the program even if New rejects the configuration.
 func TestStartPrograms(t *testing.T) {
 	r := newLoneRobot(t)
 	require.NoError(t, r.disk.Save(r.rec))

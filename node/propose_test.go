@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// files lists what lies below a directory.
+// files lists the files below a directory.
 func files(t *testing.T, dir string) (out []string) {
 	require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -31,8 +31,8 @@ func files(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// A leader takes nothing from others that does not carry the signatures it must:
-// neither to its log nor to its disk, which a stolen robot could otherwise fill.
+// A leader rejects proposals that lack the required signatures before it writes them to its log or
+// its disk. Otherwise a stolen robot could fill both.
 func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
@@ -93,15 +93,15 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 			require.Equal(t, index, s.op.voter.Replica().State().Index, "it went to the log")
 		})
 	}
-	// A start that proves itself is kept and goes to the log, which refuses this one.
+	// A correctly signed start is stored and appended to the log, where this one is rejected.
 	a := propose(rollout.Decision{Kind: rollout.KindStart, Start: &rollout.Start{Intent: intent(s.operator), Plan: p(s.operator), Release: rel}})
 	require.Equal(t, voter.Refused, a.Code)
 	require.NotEqual(t, before, files(t, s.op.cluster.Dir.Path("docs")))
 	require.Greater(t, s.op.voter.Replica().State().Index, index)
 }
 
-// An intent whose answer was lost counts once, and whoever brings it again hears that
-// it did; one that was said before is refused.
+// An intent whose response was lost is applied once, and the retry succeeds. Submitting an already
+// applied intent as a new request is rejected.
 func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
@@ -165,7 +165,7 @@ func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
 	s.sign(rel, star)
 	require.NoError(t, s.tryRollOut(rel))
 
-	// The same without a race: the roster here is one that no order has yet.
+	// The same case without a race: no order names the local roster yet.
 	v, o := *before, *before.Order
 	v.Order, o.Roster.Epoch, o.Roster.Digest = &o, v.RosterRef.Epoch-1, v.Roster.Previous
 	x := rollout.Extract{Trust: v.Trust.Ref().Digest, Roster: v.RosterRef}

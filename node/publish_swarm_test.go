@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// addLaptop lets a second operator's node in, which does not vote.
-func (s *swarm) addLaptop(name string) *member0 {
+// addLaptop adds a second operator's node, which is not a voter.
+func (s *swarm) addLaptop(name string) *testNode {
 	i, err := join.New(join.Invite{
 		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		NoVote: true, Expires: time.Now().Add(time.Hour), Uses: 1,
@@ -30,8 +30,8 @@ func (s *swarm) addLaptop(name string) *member0 {
 	return s.start(cfg)
 }
 
-// Two laptops publish at the same moment: one is first, the other is told so at once
-// and publishes again upon that; in the end both releases are the swarm's.
+// Two operators publish at the same time. One succeeds; the other gets an error immediately and
+// publishes again. In the end both releases are listed.
 func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4)
@@ -41,7 +41,7 @@ func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 		return south.cluster.IsReady() && south.cluster.ReadyView().Order != nil && south.cluster.ReadyView().Me() != nil &&
 			s.op.cluster.ReadyView().Trust.Ref() == south.cluster.ReadyView().Order.Trust && s.op.cluster.ReadyView().RosterRef == s.op.cluster.ReadyView().Order.Roster
 	})
-	laptops := []*member0{s.op, south}
+	laptops := []*testNode{s.op, south}
 	base := s.op.cluster.ReadyView().Trust.Bundle()
 	var rels []*manifest.Release
 	var bundles []*trust.Bundle
@@ -72,10 +72,10 @@ func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 	require.ErrorIs(t, lost.err, verified.ErrOvertaken)
 	require.ErrorContains(t, lost.err, rels[loser].Version+" of app was not published")
 	l := laptops[loser]
-	require.True(t, told(l.Events(0), rels[loser].Version))
+	require.True(t, hasNotPublishedEvent(l.Events(0), rels[loser].Version))
 
 	rel := rels[loser]
-	rel.Counter = 9 // the other one took its place
+	rel.Counter = 9 // the other release has used its counter
 	b, err := trust.Publish(l.cluster.ReadyView().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(t, err)
 	ok, err := l.TakeTrust(s.ctx, b.Encode())
@@ -88,7 +88,7 @@ func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 	}
 }
 
-func told(all []Event, version string) bool {
+func hasNotPublishedEvent(all []Event, version string) bool {
 	for _, e := range all {
 		if e.Kind == "not-published" && strings.Contains(e.Text, version) {
 			return true
@@ -97,8 +97,8 @@ func told(all []Event, version string) bool {
 	return false
 }
 
-// What is published must be with the leader before it is decided: were it gone with the laptop that
-// signed it, no order could be signed any more.
+// The leader must have the published documents before it accepts a publication. If they were lost
+// with the operator's laptop, the voters could not sign any further order.
 func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a whole swarm")

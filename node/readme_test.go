@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReadmeShowsTheExample keeps the README's program the one that is compiled.
+// TestReadmeShowsTheExample checks that the README's program is the compiled example.
 func TestReadmeShowsTheExample(t *testing.T) {
 	src, err := os.ReadFile("example_test.go")
 	require.NoError(t, err)

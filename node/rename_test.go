@@ -9,14 +9,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/admin"
 )
 
-// A robot whose configuration gives it another name gets it, also in the eyes of others and
-// after another restart; a name that is taken gets a number, once.
+// A robot is renamed when its configured name changes. Other members see the new name, and it
+// survives a restart. A name that is in use gets a numeric suffix, only once.
 func TestRenamed(t *testing.T) {
 	s := newSwarm(t, 2)
 	r := s.robots[0]
 	s.wait("both there", func() bool { return s.op.cluster.ReadyView().Roster.ByID("r02") != nil && r.cluster.IsReady() })
 	again := func(name string) {
-		r = s.again(0, func(c *Config) { c.Name, c.Named = name, true })
+		r = s.reconfigure(0, func(c *Config) { c.Name, c.Named = name, true })
 		s.wait("taking part as "+name, func() bool { return r.cluster.IsReady() })
 	}
 	again("tractor")
@@ -39,7 +39,7 @@ func TestRenamed(t *testing.T) {
 func TestMemberKeepsItsFormerName(t *testing.T) {
 	s := newSwarm(t, 1)
 	s.wait("joined", s.robots[0].cluster.IsReady)
-	r := s.again(0, func(c *Config) { c.Name, c.Named, c.FormerName = "010", true, "r01" })
+	r := s.reconfigure(0, func(c *Config) { c.Name, c.Named, c.FormerName = "010", true, "r01" })
 	s.wait("restarted", r.cluster.IsReady)
 	require.NoError(t, r.joiner.KeepName(s.ctx))
 	require.NotNil(t, s.op.cluster.ReadyView().Roster.ByID("r01"))

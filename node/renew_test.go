@@ -9,13 +9,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A generation is renewed: the voters stay, rollouts go on, and who joins next gets the
-// place of one that was revoked.
+// After a renewal, the voters are unchanged, rollouts work, and the next member to join gets the
+// index of a revoked member.
 func TestAGenerationIsRenewed(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 5, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
-	var gone *member0
+	var gone *testNode
 	for i, m := range s.robots {
 		if !m.cluster.ReadyView().IsVoter() {
 			gone = m
@@ -29,7 +29,7 @@ func TestAGenerationIsRenewed(t *testing.T) {
 	voters := s.op.cluster.ReadyView().Electorate.Voters
 
 	other := envelope.KeyOf(NewKey(t))
-	for _, m := range s.robots { // another laptop came first
+	for _, m := range s.robots { // another operator's node has requested a renewal first
 		require.True(t, m.Node.voter.Renewal.Promise(1, other, time.Now()))
 	}
 	err = s.op.Renew(s.ctx)

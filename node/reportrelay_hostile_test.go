@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/reports"
 )
 
-// A robot that says what it is not, or says old things again, has a voter pass on no more
-// than an honest one.
+// A robot that sends false or replayed reports cannot make a voter forward more reports than an
+// honest robot can.
 func TestOnlyNewsIsPassedOn(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")

@@ -13,15 +13,15 @@ import (
 	"github.com/starling-swarm/starling/node/internal/electorate"
 )
 
-// In a crowd a robot tells one voter, and all who listen hear it; also when the voter that
-// it told is gone.
+// In a large swarm a robot reports to only one voter, and all voters and operators still receive
+// the report, even after that voter fails.
 func TestACrowdTellsOneVoter(t *testing.T) {
 	t.Parallel()
-	s := &swarm{t: t, crowd: 2, heartbeat: 2 * time.Second}
+	s := &swarm{t: t, largeFrom: 2, heartbeat: 2 * time.Second}
 	s.begin(6*time.Minute, 7, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	heard := func(what string) {
-		listeners := []*member0{s.op}
+		listeners := []*testNode{s.op}
 		since := map[member.Index]uint64{}
 		for _, m := range s.robots {
 			if since[m.cluster.ReadyView().Self] = m.reports.Sequence.Load(); m.cluster.ReadyView().IsVoter() {
@@ -40,12 +40,12 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 		})
 	}
 	heard("all are heard by all who listen")
-	voter := func(robot *member0) string {
+	voter := func(robot *testNode) string {
 		v := robot.cluster.ReadyView()
 		voters := v.Electorate.Voters
 		return v.NameOf(voters[(uint32(v.Self)+robot.reports.Recipient.Load())%uint32(len(voters))].Member)
 	}
-	var teller *member0
+	var teller *testNode
 	s.wait("a robot has no connection with some voter", func() bool {
 		for _, robot := range s.robots {
 			if !robot.cluster.ReadyView().IsVoter() && len(robot.rpc.Control.Connected()) < electorate.InitialVoters {
@@ -57,7 +57,7 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 	require.True(t, slices.ContainsFunc(teller.cluster.ReadyView().Electorate.Voters, func(to order.Voter) bool {
 		return to.Key == teller.documents.Sources(teller.cluster.ReadyView())[0]
 	}), "for documents it asks a voter first")
-	s.wait("then all others", func() bool { return len(teller.documents.Sources(teller.cluster.ReadyView())) == 7 }) // a busy machine has some take others for dead
+	s.wait("then all others", func() bool { return len(teller.documents.Sources(teller.cluster.ReadyView())) == 7 }) // on a busy machine, members may briefly appear offline
 	asks := teller.syncer.Sources(teller.cluster.ReadyView())[0]
 	require.NoError(t, teller.syncer.Pull(s.ctx, asks, ""))
 	require.NotEqual(t, s.op.cluster.Key(), asks)

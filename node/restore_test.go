@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// backedUp is a swarm that decides, and the spare node of its operator's backup.
+// backedUp returns a bootstrapped swarm, and the spare node from its operator's backup.
 func backedUp(t *testing.T) (*swarm, *Heir) {
 	s, key := newSwarmFor(t, 2*time.Minute, 4), NewKey(t)
 	s.wait("the swarm decides", s.rosterDecided)
@@ -34,10 +34,11 @@ func backedUp(t *testing.T) (*swarm, *Heir) {
 	return s, &Heir{Swarm: s.op.cluster.ReadyView().Swarm, Root: s.op.cluster.ReadyView().Root, Key: key, Documents: hand.Documents}
 }
 
-// rosterDecided reports whether every node's order names the operator's roster, and has it. Revoked ones hear nothing.
+// rosterDecided reports whether every unrevoked node has the operator's roster, and an order that
+// names it.
 func (s *swarm) rosterDecided() bool {
 	want := s.op.cluster.ReadyView()
-	for _, m := range append([]*member0{s.op}, s.robots...) {
+	for _, m := range append([]*testNode{s.op}, s.robots...) {
 		if !m.cluster.IsReady() {
 			return false
 		}
@@ -49,7 +50,8 @@ func (s *swarm) rosterDecided() bool {
 	return true
 }
 
-// restore loses the operator's laptop, and returns the swarm's roster when the heir has taken its place.
+// restore stops the operator's node, restores it from h, and returns the roster once the restored
+// node has taken over.
 func (s *swarm) restore(h *Heir) *member.Roster {
 	s.op.stop()
 	<-s.op.gone
@@ -65,7 +67,8 @@ func (s *swarm) restore(h *Heir) *member.Roster {
 	return s.op.cluster.ReadyView().Roster
 }
 
-// Whenever the heir is lost in its turn, the roster says which laptop was in use.
+// The takeover is a single roster change, so the roster always shows which laptop is in use, even
+// if the restored laptop is lost too.
 func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
 	t.Parallel()
 	s, h := backedUp(t)

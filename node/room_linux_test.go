@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A robot says before a rollout whether it has room, as it finds it later: with what gives way to the
-// new image.
+// A robot's disk space check before a rollout matches what it finds during the rollout. The check
+// counts the space of the image that will be overwritten.
 func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a whole rollout")
@@ -24,7 +24,7 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	t.Parallel()
 	disk, fill := durabletest.Disk(t, "16m")
 	s := newSteadySwarm(t, 3, "1.0.0")
-	s.noCanary = true // the one without room might be it
+	s.noCanary = true // the canary might be the robot without space
 	require.NoError(t, os.Symlink(disk, filepath.Join(s.dir, "small")))
 	small := s.addRobot("small")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
@@ -50,7 +50,7 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 		require.NoError(t, unix.Statfs(disk, &st))
 		return int64(st.Bavail) * int64(st.Bsize) //nolint:unconvert // its type differs by machine
 	}
-	// The robot's own records grow on that disk too.
+	// The robot's own state files also grow on that disk.
 	needs := func(rel *manifest.Release) (need int64) {
 		s.wait("it answers while it writes nothing", func() bool {
 			before := free()
@@ -85,7 +85,7 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	s.wait("the others have it", func() bool { return s.status() == order.Finished })
 
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
-	small.stop() // it would look again in a while
+	small.stop() // restart instead of waiting for its next retry
 	<-small.gone
 	s.robots[3] = s.restart(small)
 	s.wait("all on 1.1.0", s.all("1.1.0"))

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// An import that the disk has no room for leaves nothing that would be called damaged.
+// An import that fails for lack of disk space leaves no files that would be reported as damaged.
 func TestARefusedImportLeavesNothing(t *testing.T) {
 	s := newSwarm(t, 0)
 	star := filepath.Join(s.dir, "1.0.0.star")
@@ -27,7 +27,7 @@ func TestARefusedImportLeavesNothing(t *testing.T) {
 	require.True(t, c.OK, c.Text)
 }
 
-// An image whose folder somebody deleted is not said to be here: an import brings it back.
+// An image whose directory was deleted does not count as stored, so an import restores it.
 func TestAnImportBringsBackWhatWasDeleted(t *testing.T) {
 	s := newSwarm(t, 0, "1.0.0")
 	all, err := s.op.Stored()

@@ -25,15 +25,15 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// nowhere is a network without anybody on it.
-type nowhere struct{ OSNetwork }
+// unreachableNetwork is a network on which every dial times out.
+type unreachableNetwork struct{ OSNetwork }
 
-func (nowhere) Dial(context.Context, string, pace.Class) (net.Conn, error) {
+func (unreachableNetwork) Dial(context.Context, string, pace.Class) (net.Conn, error) {
 	return nil, os.ErrDeadlineExceeded
 }
 
-// loneRobot has joined, and then power was lost before it heard anything of the
-// swarm: it knows no roster and no key of the gossip. Its slots hold a payload each.
+// A loneRobot has joined a swarm, but lost power before it received a roster or a gossip key. Its
+// committed slot holds a program.
 type loneRobot struct {
 	t    *testing.T
 	cfg  Config
@@ -45,7 +45,7 @@ type loneRobot struct {
 func newLoneRobot(t *testing.T) *loneRobot {
 	dir := t.TempDir()
 	cfg := loopback(dir)
-	cfg.Network = nowhere{}
+	cfg.Network = unreachableNetwork{}
 	if l := testLog(t); l != nil {
 		cfg.Log = l
 	}
@@ -67,8 +67,8 @@ func newLoneRobot(t *testing.T) *loneRobot {
 	return r
 }
 
-// content puts a payload into a slot that says in a file which one it is, and goes on
-// with then.
+// content writes a script into a slot. The script appends its version to a file, and then runs the
+// command then.
 func (r *loneRobot) content(d *install.DirSlot, s update.Slot, version, then string) update.SlotRecord {
 	script := "#!/bin/sh\necho " + version + " >> \"$STARLING_DATA/ran\"\n" + then + "\n"
 	require.NoError(r.t, os.WriteFile(filepath.Join(d.SlotDir(s), "run"), []byte(script), 0o755))
@@ -96,14 +96,14 @@ func (r *loneRobot) start() (stop func()) {
 	return end
 }
 
-// until looks at the component until cond holds.
+// until waits until cond holds for the component.
 func (r *loneRobot) until(what string, cond func(component.Snapshot) bool) {
 	r.t.Helper()
 	end := time.After(2 * time.Minute)
 	for !cond(r.node.programs.Components[0].Status()) {
 		select {
 		case <-r.node.Changed():
-		case <-time.After(20 * time.Millisecond): // not every step of the machine wakes people
+		case <-time.After(20 * time.Millisecond): // not every step of the updater triggers Changed
 		case <-end:
 			require.Fail(r.t, "timed out waiting for: "+what, "%s", r.node.programs.Components[0].Status().Status)
 		}
@@ -113,13 +113,13 @@ func (r *loneRobot) until(what string, cond func(component.Snapshot) bool) {
 func (r *loneRobot) ran() string {
 	data, err := os.ReadFile(filepath.Join(r.cfg.Dir, "slots", "app", "data", "ran"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return "" // nothing has yet
+		return "" // no program has run yet
 	}
 	require.NoError(r.t, err)
 	return string(data)
 }
 
-// A robot that reaches nobody runs what it has committed.
+// A robot that reaches no other member runs its committed release.
 func TestAloneTheCommittedSlotRuns(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
@@ -129,7 +129,7 @@ func TestAloneTheCommittedSlotRuns(t *testing.T) {
 	require.False(t, r.node.cluster.IsReady(), "it knows no roster")
 }
 
-// onTrial is a robot that lost power while 1.1.0 was on trial.
+// onTrial sets up the state after a power cut during the trial of 1.1.0.
 func (r *loneRobot) onTrial(then string) update.SlotRecord {
 	d := r.cfg.Components[0].Installer.(*install.DirSlot)
 	b := r.content(d, update.B, "1.1.0", then)
@@ -140,8 +140,8 @@ func (r *loneRobot) onTrial(then string) update.SlotRecord {
 	return b
 }
 
-// A trial that power interrupted, and whose deadline is over, ends where it began,
-// though nobody is there who could say so.
+// A trial that was interrupted by a power cut and then reaches its deadline is rolled back, even if
+// no other member is reachable.
 func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
@@ -162,8 +162,8 @@ func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 	require.Equal(t, []update.Failure{{Release: b.Release.Digest, Rollout: 7}}, rec.Failed, "its rollout does not bring it again")
 }
 
-// What a payload said last is in the robot's report, with as much as that has room
-// for, and all of it where its owner looks.
+// The program's last output appears in the robot's report, truncated to fit, and in full in the
+// local status and log.
 func TestTheLastWordsOfAPayloadAreReported(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A robot that got a halt token from anywhere passes it on: these robots ask each
-// other what they missed twice a minute, and the token is there at once.
+// A robot forwards a freeze token from any source immediately. These robots pull metadata only
+// twice a minute, so the token must have been pushed.
 func TestAHaltIsPassedOn(t *testing.T) {
 	s := newSwarm(t, 0)
 	for _, name := range []string{"r01", "r02"} {
@@ -27,7 +27,7 @@ func TestAHaltIsPassedOn(t *testing.T) {
 	}
 	s.wait("all have heard of the laptop", func() bool {
 		for _, m := range s.robots {
-			if !m.cluster.IsReady() || len(m.cluster.Gossip.Members()) < 2 { // the operator's node, at least
+			if !m.cluster.IsReady() || len(m.cluster.Gossip.Members()) < 2 { // at least itself and the operator's node
 				return false
 			}
 		}
@@ -44,8 +44,8 @@ func TestAHaltIsPassedOn(t *testing.T) {
 	require.ErrorIs(t, err, halt.ErrOld)
 }
 
-// A robot that says goodbye is seen as one that left, and its last report says so.
-// It does not switch any more.
+// After Leave, other members see the robot as having left, its last report shows that, and it does
+// not switch releases.
 func TestGoodbyeReachesTheOthers(t *testing.T) {
 	s := newSwarm(t, 2)
 	s.wait("two robots", func() bool { return s.robots[0].cluster.IsReady() && s.robots[1].cluster.IsReady() })
@@ -60,7 +60,7 @@ func TestGoodbyeReachesTheOthers(t *testing.T) {
 	})
 
 	gone := s.robots[1].cluster.ReadyView().Self
-	ctx, cancel := context.WithTimeout(s.ctx, 20*time.Second) // gossip alone may take 10
+	ctx, cancel := context.WithTimeout(s.ctx, 20*time.Second) // gossip alone may take 10 seconds
 	defer cancel()
 	require.NoError(t, s.robots[1].Leave(ctx))
 	require.ErrorContains(t, s.robots[1].host.Permits.Request(ctx, "app", manifest.Ref{}, false), "being switched off")

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A disk that has lost the small document of what the swarm runs does not cost the image.
+// The active release's image is not collected when its release document is lost.
 func TestAnImageOutlivesItsReleaseDocument(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
@@ -22,7 +22,7 @@ func TestAnImageOutlivesItsReleaseDocument(t *testing.T) {
 	require.Empty(t, gone.Removed)
 }
 
-// An image that is being exported is not pulled away.
+// An image cannot be removed while it is being exported.
 func TestAnExportKeepsItsImages(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")

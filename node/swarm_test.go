@@ -28,37 +28,38 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// swarm is an operator's node and robots in one process, on loopback.
+// A swarm runs an operator's node and robots in one process, on the loopback interface.
 type swarm struct {
 	t        *testing.T
 	ctx      context.Context
 	dir      string
 	owner    ed25519.PrivateKey
 	operator ed25519.PrivateKey
-	op       *member0
-	robots   []*member0
+	op       *testNode
+	robots   []*testNode
 	counter  uint64
 	noCanary bool
-	transfer rollout.Transfer // what plans ask of transfers
-	hooks    string           // of robots added from now on
-	// heartbeat is raft's in nodes started from now on; zero is the profile's. On a busy
-	// machine that of the profile local costs a leader its lead again and again.
-	heartbeat time.Duration
-	crowd     int    // members of a swarm that is one, for nodes started from now on; zero is the usual
-	beside    string // a second component of robots added from now on; empty is none
-	// older is the newest feature level that nodes started from now on read; zero is this build's.
-	older uint
-	// unasked is the newest level that comes without the operator's word, for nodes started from
-	// now on; zero is the usual.
-	unasked uint
+	transfer rollout.Transfer // transfer limits of plans
+	hooks    string           // hook directory of robots added later
+	// heartbeat is the Raft heartbeat of nodes started later; zero selects the profile's. On a busy
+	// machine, the heartbeat of the profile "local" causes frequent elections.
+	heartbeat       time.Duration
+	largeFrom       int    // size from which nodes started later treat the swarm as large; zero is the default
+	secondComponent string // optional second component of robots added later
+	// maxLevel is the highest feature level that nodes started later support; zero selects this
+	// build's.
+	maxLevel uint
+	// maxAutoLevel is the highest level that nodes started later adopt without an operator's
+	// request; zero is the default.
+	maxAutoLevel uint
 }
 
-// member0 is one running node.
-type member0 struct {
+// A testNode is one running node.
+type testNode struct {
 	*Node
 	cfg  Config
 	stop context.CancelFunc
-	gone chan struct{} // closed when it has ended and is closed
+	gone chan struct{} // closed after Run and Close have returned
 	err  error
 }
 
@@ -80,7 +81,7 @@ func loopback(dir string) Config {
 }
 
 // start runs a node until the test ends or stop is called.
-func (s *swarm) start(cfg Config) *member0 {
+func (s *swarm) start(cfg Config) *testNode {
 	if l := testLog(s.t); l != nil {
 		cfg.Log = l.With("me", filepath.Base(cfg.Dir))
 	}
@@ -89,12 +90,12 @@ func (s *swarm) start(cfg Config) *member0 {
 	if s.heartbeat > 0 {
 		n.cluster.Timing.Heartbeat = s.heartbeat
 	}
-	if s.crowd > 0 {
-		n.cluster.LargeFrom = s.crowd
+	if s.largeFrom > 0 {
+		n.cluster.LargeFrom = s.largeFrom
 	}
-	n.cluster.MaxLevel, n.cluster.MaxAutoLevel = s.older, s.unasked
+	n.cluster.MaxLevel, n.cluster.MaxAutoLevel = s.maxLevel, s.maxAutoLevel
 	ctx, cancel := context.WithCancel(s.ctx)
-	m := &member0{Node: n, cfg: cfg, stop: cancel, gone: make(chan struct{})}
+	m := &testNode{Node: n, cfg: cfg, stop: cancel, gone: make(chan struct{})}
 	go func() {
 		defer close(m.gone)
 		m.err = errors.Join(n.Run(ctx), n.Close())
@@ -111,21 +112,21 @@ func newSwarm(t *testing.T, robots int, releases ...string) *swarm {
 	return newSwarmFor(t, 5*time.Minute, robots, releases...)
 }
 
-// newSwarmFor is newSwarm for a test that may take as long as limit.
+// newSwarmFor is like newSwarm, with the given time limit.
 func newSwarmFor(t *testing.T, limit time.Duration, robots int, releases ...string) *swarm {
 	s := &swarm{t: t}
 	s.begin(limit, robots, releases...)
 	return s
 }
 
-// newSteadySwarm is a swarm that mostly keeps its leader.
+// newSteadySwarm returns a swarm with a long heartbeat, so that its leader rarely changes.
 func newSteadySwarm(t *testing.T, robots int, releases ...string) *swarm {
 	s := &swarm{t: t, heartbeat: 2 * time.Second}
 	s.begin(6*time.Minute, robots, releases...)
 	return s
 }
 
-// begin starts the operator's node with the releases, and robots.
+// begin starts the operator's node, imports the releases and adds the robots.
 func (s *swarm) begin(limit time.Duration, robots int, releases ...string) {
 	t := s.t
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
@@ -164,17 +165,17 @@ func (s *swarm) signers() trust.Signers {
 	return trust.Signers{Owner: []ed25519.PrivateKey{s.owner}, Operator: []ed25519.PrivateKey{s.operator}}
 }
 
-// sick is a version that begins well and then falls ill.
-const sick = "1.2.0"
+// unhealthyVersion is a version that starts healthy and then becomes unhealthy.
+const unhealthyVersion = "1.2.0"
 
-// build makes a release of a script that runs, and of some bulk.
+// build builds a release with a run script and 600 KiB of random data.
 func (s *swarm) build(version, star string) *manifest.Release { return s.buildOf("app", version, star) }
 
 func (s *swarm) buildOf(component, version, star string, needs ...manifest.Need) *manifest.Release {
 	dir := filepath.Join(s.dir, "src-"+component+version)
 	require.NoError(s.t, os.MkdirAll(dir, 0o755))
 	script := "#!/bin/sh\necho ok > \"$STARLING_DATA/health\"\n"
-	if version == sick {
+	if version == unhealthyVersion {
 		script += "sleep 0.3\necho 'navigation lost heartbeat' > \"$STARLING_DATA/health\"\n"
 	}
 	script += "exec sleep 600\n"
@@ -194,7 +195,7 @@ func (s *swarm) buildOf(component, version, star string, needs ...manifest.Need)
 	return rel
 }
 
-func (s *swarm) addRobot(name string) *member0 {
+func (s *swarm) addRobot(name string) *testNode {
 	i, err := join.New(join.Invite{
 		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
 		Labels: map[string]string{"model": "mk1"}, Expires: time.Now().Add(time.Hour), Uses: 1,
@@ -205,8 +206,8 @@ func (s *swarm) addRobot(name string) *member0 {
 	cfg := loopback(dir)
 	cfg.Name, cfg.Invite = name, i
 	cfg.Components = []Component{s.component(dir)}
-	if s.beside != "" {
-		cfg.Components = append(cfg.Components, s.componentOf(s.beside, dir))
+	if s.secondComponent != "" {
+		cfg.Components = append(cfg.Components, s.componentOf(s.secondComponent, dir))
 	}
 	m := s.start(cfg)
 	s.robots = append(s.robots, m)
@@ -226,16 +227,16 @@ func (s *swarm) componentOf(name, dir string) Component {
 	}}}
 }
 
-// wait looks again at each change of any node until cond holds.
+// wait blocks until cond holds, and fails the test at the swarm's time limit.
 func (s *swarm) wait(what string, cond func() bool) {
 	s.t.Helper()
 	for !cond() {
 		var changed <-chan struct{} = s.op.Changed()
 		select {
 		case <-changed:
-		case <-time.After(50 * time.Millisecond): // other nodes change without telling the operator's
+		case <-time.After(50 * time.Millisecond): // changes on other nodes are found by polling
 		case <-s.ctx.Done():
-			for _, m := range append([]*member0{s.op}, s.robots...) {
+			for _, m := range append([]*testNode{s.op}, s.robots...) {
 				if m.cluster.IsReady() {
 					v := m.cluster.ReadyView()
 					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.cluster.Gossip.Members()), len(m.programs.Components))
@@ -274,14 +275,14 @@ func (s *swarm) plan(from, to manifest.Ref) *rollout.Plan {
 	p.SoakGate = rollout.Gate{SoakSeconds: 0, OnFail: rollout.Hold}
 	p.Waves, p.BatchPermille = []uint16{500, 1000}, 500
 	p.MinHealthySeconds, p.HealthyDeadlineSeconds, p.SilenceDeadlineSeconds, p.InstallDeadlineSeconds = 1, 60, 90, 60
-	if to.Version == sick {
-		p.MinHealthySeconds = 30 // however slow it is to fall ill
+	if to.Version == unhealthyVersion {
+		p.MinHealthySeconds = 30 // long enough to see the failure on a slow machine
 	}
 	p.Prefetch = rollout.FetchAll
 	p.Limit(s.transfer)
 	if s.noCanary {
 		p.CanaryPermille, p.CanaryMin = 0, 0
-		p.InstallDeadlineSeconds = 6 // nobody waits long for robots that are away
+		p.InstallDeadlineSeconds = 6 // do not wait long for offline robots
 	}
 	return &p
 }
@@ -337,8 +338,8 @@ func TestASwarmTakesAGoodReleaseAndThrowsBackABadOne(t *testing.T) {
 	s.wait("1.1.0 done", func() bool { return s.status() == order.Finished })
 	s.wait("all on 1.1.0", s.all("1.1.0"))
 
-	star = filepath.Join(s.dir, sick+".star")
-	bad := s.build(sick, star)
+	star = filepath.Join(s.dir, unhealthyVersion+".star")
+	bad := s.build(unhealthyVersion, star)
 	s.publish(bad, star)
 	s.rollOut(bad)
 	s.wait("it is taken back", func() bool { return s.status() == order.Reverted })
@@ -349,8 +350,8 @@ func TestASwarmTakesAGoodReleaseAndThrowsBackABadOne(t *testing.T) {
 	require.Equal(t, member.ID("op"), s.op.cluster.ReadyView().ID)
 }
 
-// restart runs a node again in the directory of one that was stopped.
-func (s *swarm) restart(m *member0) *member0 {
+// restart starts a new node in the directory of a stopped node.
+func (s *swarm) restart(m *testNode) *testNode {
 	cfg := m.cfg
 	cfg.Invite = nil
 	cfg.Components = []Component{s.component(cfg.Dir)}
@@ -363,7 +364,7 @@ func TestARobotThatWasAwayCatchesUp(t *testing.T) {
 	}
 	t.Parallel()
 	s := newSwarm(t, 5, "1.0.0")
-	s.noCanary = true // the robot that is away might be the only one
+	s.noCanary = true // the offline robot might be the only canary
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	away := s.robots[4]
 	away.stop()

@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// pid is the process of the payload; 0 before there is one.
+// pid returns the program's process ID, or 0 before it has started.
 func (r *loneRobot) pid() int {
 	data, err := os.ReadFile(filepath.Join(r.cfg.Dir, "slots", "app", "pid"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -36,15 +36,15 @@ func (r *loneRobot) pid() int {
 	return f.Pid
 }
 
-// ended reports whether a process runs no more.
+// ended reports whether a process has exited.
 func ended(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, state, _ := strings.Cut(string(stat), ") ")
 	return err != nil || strings.HasPrefix(state, "Z")
 }
 
-// An ordinary unit ends daemon and payload together. That is no failure of what was on
-// trial: it goes on after the restart, and nothing was lost by it.
+// An ordinary systemd unit stops the daemon and the program together. That does not fail the trial,
+// which continues after the restart without losing an attempt.
 func TestARestartOfBothIsNoFailure(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
@@ -73,9 +73,9 @@ func TestARestartOfBothIsNoFailure(t *testing.T) {
 	require.Equal(t, update.B, rec.Into)
 }
 
-// A technician stops the program before reaching into the arm. It stays stopped over a
-// restart of the daemon, and while a person takes the release back; status and report say
-// why. When the technician starts it, it is what the robot went back to.
+// A technician stops the program before reaching into the robot's arm. It stays stopped across a
+// daemon restart and a manual rollback, and the status and the report give the reason. When the
+// technician starts it, the earlier release runs.
 func TestStoppedByHandStaysStopped(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
@@ -120,8 +120,8 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	require.Len(t, d.Starts(), 1, "it was started twice")
 }
 
-// A person stops a program that no unit runs. The word outlives the daemon, and nothing of the
-// program runs when the answer comes.
+// A person stops a program that systemd does not manage. All its processes have exited when
+// SetProgram returns, and it stays stopped across a daemon restart.
 func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
@@ -146,7 +146,7 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	require.Empty(t, c.Stopped)
 	r.until("it runs again", func(component.Snapshot) bool { return r.ran() == "1.0.0\n1.0.0\n" })
 
-	// A boot ends it: the robot goes to work.
+	// A reboot clears the stop.
 	_, err = r.node.SetProgram(t.Context(), ProgramRequest{Action: "stop"})
 	require.NoError(t, err)
 	stop()
@@ -156,7 +156,7 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	r.start()
 	r.until("it runs after a boot", func(component.Snapshot) bool { return r.ran() == "1.0.0\n1.0.0\n1.0.0\n" })
 
-	// A disk that does not take the word is no reason to let the program run.
+	// The program is stopped even if the stop cannot be written to disk.
 	pid = r.pid()
 	require.NoError(t, os.MkdirAll(filepath.Join(r.node.cluster.Dir.Path("state", "app", "stopped"), "in the way"), 0o700))
 	_, err = r.node.SetProgram(t.Context(), ProgramRequest{Action: "stop"})

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/transfer"
 )
 
-// A robot told to use an interface that it does not have fetches nothing; told to use
-// the right one, it does.
+// A robot that is restricted to a missing interface downloads nothing. With the right interface,
+// transfers work.
 func TestImagesKeepToTheirInterfaces(t *testing.T) {
 	t.Parallel()
 	if _, err := net.InterfaceByName("lo"); err != nil {
@@ -18,12 +18,12 @@ func TestImagesKeepToTheirInterfaces(t *testing.T) {
 	}
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))
-	good := s.again(3, func(c *Config) { c.Interfaces = []string{"lo"} })
-	bad := s.again(2, func(c *Config) { c.Interfaces = []string{"wlan77"} })
+	good := s.reconfigure(3, func(c *Config) { c.Interfaces = []string{"lo"} })
+	bad := s.reconfigure(2, func(c *Config) { c.Interfaces = []string{"wlan77"} })
 	_, err := transfer.Peers{Service: bad.transfer}.Open(t.Context(), s.op.cluster.Key())
 	require.ErrorContains(t, err, "not over this interface")
 	x, err := transfer.Peers{Service: s.op.transfer}.Open(t.Context(), bad.cluster.Key())
-	if err == nil { // the stream is taken, and reset before a word is said
+	if err == nil { // the stream is accepted, and reset before any data is sent
 		_, err = x.Read(make([]byte, 1))
 	}
 	require.Error(t, err, "it does not serve either")

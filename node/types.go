@@ -13,9 +13,12 @@ import (
 	"github.com/starling-swarm/starling/node/internal/transfer"
 )
 
-// The types and constants of the API are defined by the services that use them.
+// The types and constants of the API are defined in the internal packages that use them, which also
+// document their fields.
 
-// The network of a node.
+// Network types; see Config.Network. Network is the interface, and OSNetwork its default
+// implementation. MobileNetwork and LocalNetwork are optional extensions, for address changes and
+// for the discovery of nearby members.
 type (
 	LocalNetwork  = network.LocalNetwork
 	MobileNetwork = network.MobileNetwork
@@ -24,7 +27,8 @@ type (
 	OSNetwork     = network.OSNetwork
 )
 
-// The status of a node and its swarm.
+// The results of Node.Status, Node.Nodes, Node.Releases, Node.Rollouts, Node.Explain and
+// Node.Events, and their parts. The local API serves them as JSON.
 type (
 	ComponentView     = model.ComponentView
 	Condition         = model.Condition
@@ -63,30 +67,31 @@ type (
 	Warning           = model.Warning
 )
 
-// Requests to the components of a robot.
+// The requests of Node.SetGate and Node.SetProgram.
 type (
 	GateRequest    = programs.GateRequest
 	ProgramRequest = programs.ProgramRequest
 )
 
-// Conditions for downloads.
+// The request and result types of Node.Conditions and Node.SetConditions.
 type (
 	ConditionView     = transfer.ConditionView
 	Conditions        = transfer.Conditions
 	ConditionsRequest = transfer.ConditionsRequest
 )
 
-// The result of a freeze.
+// Halting is the result of Node.Halt: it lists the members that have received a freeze token.
 type (
 	Halting = metadata.Halting
 )
 
-// The result of Reach.
+// Reached is the result of Node.Reach.
 type (
 	Reached = discovery.Reached
 )
 
-// Administration of a swarm.
+// Types for administering a swarm: invites, publications, revoking and replacing members, restoring
+// an operator's node (Heir), and key rotation (Handover, Successors, Succession).
 type (
 	Handover       = admin.Handover
 	Heir           = admin.Heir
@@ -99,7 +104,8 @@ type (
 	Successors     = admin.Successors
 )
 
-// Stored images.
+// Types for local images: importing, exporting, listing, verifying and removing them, delta packs,
+// and the progress of these operations (Work).
 type (
 	CheckedImage = storage.CheckedImage
 	Collected    = storage.Collected
@@ -115,7 +121,9 @@ type (
 	Works        = storage.Works
 )
 
-// Queries to members.
+// Diagnostic types: rollout progress (Course), diagnostic bundles (Evidence), facts, links, logs,
+// metrics and their configuration (Measure), a member's local details (Own), and disk space checks
+// (Room).
 type (
 	Course          = diagnostics.Course
 	CourseMetric    = diagnostics.CourseMetric
@@ -143,7 +151,8 @@ type (
 	Room            = diagnostics.Room
 )
 
-// Constants. The package that defines each one documents it.
+// Download conditions, the values of CongestionReason, the schema names of JSON documents, limits
+// and defaults. The package that defines a constant documents it.
 const (
 	Charging              = model.Charging
 	CollectedSchema       = model.CollectedSchema

@@ -9,39 +9,39 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// View is what a node has verified of its swarm at one moment. It is immutable.
+// A View is an immutable snapshot of the swarm state that a node has verified.
 type View struct {
 	Swarm string
-	Root  manifest.Digest // of the first TUF root
+	Root  manifest.Digest // digest of the first TUF root
 	Self  member.Index
 	ID    member.ID
-	// Trust and Roster are nil until the first of each has been verified.
+	// Trust and Roster are each nil until the node has verified a first version.
 	Trust     *trust.Set
 	Roster    *member.Roster
 	RosterRef order.RosterRef
-	// Genesis and Order are nil until the generation has started.
+	// Genesis and Order are nil until the swarm has been bootstrapped.
 	Genesis    *order.Genesis
 	GenesisRef manifest.Digest
 	Order      *order.Order
 	Electorate *order.Electorate
-	// Halted says that a halt lies over the swarm, or that the halt file cannot be
-	// read. Alarm is why this robot holds still by itself: conflicting certified orders.
+	// Halted reports that updates are frozen, or that the freeze file is unreadable. Alarm is set
+	// when this robot has suspended updates because it has seen conflicting certified orders.
 	Halted     bool
 	HaltReason string
 	Alarm      string
 
-	known *verified.View
-	me    *member.Member
-	votes bool
+	verified *verified.View
+	me       *member.Member
+	votes    bool
 }
 
-// View is what the node has verified of its swarm; nil before it has joined.
+// View returns the swarm state that the node has verified, or nil before it has joined.
 func (n *Node) View() *View {
 	v := n.cluster.ReadyView()
 	if v == nil {
 		return nil
 	}
-	if last := n.lastView.Load(); last != nil && last.known == v {
+	if last := n.lastView.Load(); last != nil && last.verified == v {
 		return last
 	}
 	out := &View{
@@ -49,34 +49,34 @@ func (n *Node) View() *View {
 		Trust: v.Trust, Roster: v.Roster, RosterRef: v.RosterRef,
 		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Order, Electorate: v.Electorate,
 		Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm,
-		known: v, me: v.Me(), votes: v.IsVoter(),
+		verified: v, me: v.Me(), votes: v.IsVoter(),
 	}
 	n.lastView.Store(out)
 	return out
 }
 
-// Pointer is where the newest verified order stands; zero before the first.
-func (v *View) Pointer() order.Pointer { return v.known.Pointer() }
+// Pointer returns the position of the newest verified order, or zero if there is none.
+func (v *View) Pointer() order.Pointer { return v.verified.Pointer() }
 
-// Me is this node's entry in the roster, or nil if it has none (any more).
+// Me returns this node's entry in the roster, or nil if it has none or has been revoked.
 func (v *View) Me() *member.Member { return v.me }
 
 // Member returns the member with key k, or nil.
-func (v *View) Member(k envelope.Key) *member.Member { return v.known.Member(k) }
+func (v *View) Member(k envelope.Key) *member.Member { return v.verified.Member(k) }
 
 // Votes reports whether this node is a voter.
 func (v *View) Votes() bool { return v.votes }
 
-// Proof is what shows that the view's order is the swarm's: the genesis envelope, the
-// orders that changed the electorate since, oldest first, and the order with its
-// certificate. Who does not trust this node's judgement can check them again. All
-// are empty before the generation has started, and must not be changed.
+// Proof returns the documents with which a caller can verify the view's order independently: the
+// genesis envelope, the orders that have changed the voters since then (oldest first), and the
+// newest order with its certificate. All are empty until the swarm has been bootstrapped. The
+// caller must not modify them.
 func (v *View) Proof() (genesis []byte, chain []order.Proven, newest order.Proven) {
-	return v.known.SealedGenesis, v.known.Chain, v.known.Proven
+	return v.verified.SealedGenesis, v.verified.Chain, v.verified.Proven
 }
 
-// RosterBytes is how long the sealed roster is.
-func (v *View) RosterBytes() int { return len(v.known.SealedRoster) }
+// RosterBytes returns the size of the signed roster in bytes.
+func (v *View) RosterBytes() int { return len(v.verified.SealedRoster) }
 
-// HaltCounter is the highest counter of a halt token that this node has verified.
-func (v *View) HaltCounter() uint64 { return v.known.HaltCounter }
+// HaltCounter returns the highest counter of any freeze token that this node has verified.
+func (v *View) HaltCounter() uint64 { return v.verified.HaltCounter }

@@ -42,7 +42,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	c := cluster.New(statedir.Dir(cfg.Dir), cfg.Profile, t)
 	c.OperatorNode = cfg.OperatorKey != nil
 	n := &Node{cfg: cfg, cluster: c, history: history.New(log), rpc: &rpc.Client{Cluster: c, Log: log}}
-	n.close = sync.OnceValue(n.release)
+	n.close = sync.OnceValue(n.closeServices)
 	faults, tracker, health := &rpc.Faults{Cluster: c, History: n.history}, &plans.Tracker{Cluster: c}, reports.NewTable()
 
 	// Members and metadata.
@@ -94,7 +94,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
 	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
 
-	// The node as its components see it.
+	// The interface between the components and the node.
 	n.host = &updates.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
 		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint,

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// halted gives out a halt.
-func (s *swarm) halted(counter uint64, reason string) {
+// freezeAll freezes updates and waits until all robots have the token.
+func (s *swarm) freezeAll(counter uint64, reason string) {
 	t := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: counter, Halted: true, Reason: reason}
 	_, err := s.op.Halt(s.ctx, t.Seal().Sign(s.operator).Encode())
 	require.NoError(s.t, err)
@@ -28,8 +28,8 @@ func (s *swarm) halted(counter uint64, reason string) {
 	})
 }
 
-// Whoever has halted the swarm for a bad release gets rid of it without letting updates go
-// on: robots go back under the halt, and take nothing else.
+// An operator who has frozen updates because of a bad release can roll it back without unfreezing.
+// Robots roll back during the freeze and install nothing else.
 func TestRobotsGoBackUnderAHalt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a whole rollout, and back")
@@ -44,7 +44,7 @@ func TestRobotsGoBackUnderAHalt(t *testing.T) {
 	s.wait("1.1.0 done", func() bool { return s.status() == order.Finished })
 	s.wait("all on 1.1.0", s.all("1.1.0"))
 
-	s.halted(1, "carts drive in circles")
+	s.freezeAll(1, "carts drive in circles")
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "orchard-3", Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbRollback, Rollout: 1}
 	require.NoError(t, s.op.Propose(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(s.operator).Encode()}))
 	s.wait("all on 1.0.0 again", s.all("1.0.0"))
@@ -53,8 +53,8 @@ func TestRobotsGoBackUnderAHalt(t *testing.T) {
 	}
 }
 
-// Members that know a newer token take an older one without a word. Whoever halts hears of
-// it, and can sign a higher counter.
+// Members that have a newer token ignore an older one. Halt reports that, so that the operator can
+// sign a higher counter.
 func TestAHaltThatOthersOutdoIsNotCalledHeard(t *testing.T) {
 	s := newSwarm(t, 0)
 	i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base"})

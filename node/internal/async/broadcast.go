@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Signal puts a value into a channel of depth 1, if there is none.
+// Signal sends to a channel of capacity 1 without blocking. It does nothing if a signal is pending.
 func Signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -13,21 +13,23 @@ func Signal(c chan struct{}) {
 	}
 }
 
-// Broadcast wakes everybody who waits, any number of times.
+// A Broadcast wakes all waiting goroutines. It can be used any number of times.
 type Broadcast struct {
 	mu sync.Mutex // guards c
 	c  chan struct{}
 }
 
+// NewBroadcast returns a Broadcast that is ready to use.
 func NewBroadcast() *Broadcast { return &Broadcast{c: make(chan struct{})} }
 
-// Next is closed at the next wake.
+// Next returns a channel that is closed at the next call of Wake.
 func (b *Broadcast) Next() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.c
 }
 
+// Wake closes the channel that Next has returned since the last Wake.
 func (b *Broadcast) Wake() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

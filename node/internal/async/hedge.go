@@ -13,14 +13,16 @@ import (
 // so a few extra requests cost less than waiting for an unreachable member.
 const HedgeWidth = 3
 
-// Jitter spreads d by ± 50 %, so that robots that started together do not act
-// together.
+// Jitter returns a random duration within ±50% of d, so that robots that started together do not
+// act at the same time.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
-// Hedge asks members for the same thing and returns the first answer: the next one
-// when the last has failed, or has not answered after a while, and askWidth at once
-// at most. Asks that lost are cancelled, and have ended when it returns. If all
-// fail, the error has all of theirs; with nobody to ask it is ErrNoDocument.
+// Hedge sends the same request to the members in turn and returns the first successful response. It
+// starts the next request when one fails, or when the delay after has passed without a response. At
+// most HedgeWidth requests run at a time.
+//
+// The remaining requests are cancelled and have ended when Hedge returns. If all requests fail,
+// their errors are joined. If from is empty, the error is verified.ErrNoDocument.
 func Hedge[Member any](ctx context.Context, from []Member, after time.Duration, ask func(context.Context, Member) ([]byte, error)) (data []byte, err error) {
 	if len(from) == 0 {
 		return nil, verified.ErrNoDocument
@@ -30,7 +32,7 @@ func Hedge[Member any](ctx context.Context, from []Member, after time.Duration, 
 		data []byte
 		err  error
 	}
-	answers := make(chan answer, HedgeWidth) // never full: as deep as there are asks out
+	answers := make(chan answer, HedgeWidth) // has space for every pending request
 	out := 0
 	defer func() {
 		cancel()

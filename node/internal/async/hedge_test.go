@@ -12,25 +12,23 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// hosts are members that are asked for a document: how long each takes, and what
-// comes of it.
+// hosts describes the response time and the result of each member that is queried.
 type hosts []struct {
-	takes time.Duration // 0: it never answers
+	takes time.Duration // 0 means that it never responds
 	err   error
 }
 
 var errHasNot = errors.New("has it not")
 
-// ask runs hedged over the hosts with a second between asks. It returns the first
-// byte of the answer, how many were asked, how many at once at most, and how long it
-// took.
+// ask runs Hedge over the hosts with a delay of one second. It returns the first byte of the
+// response, the number of requests, the peak number of concurrent requests, and the elapsed time.
 func (h hosts) ask(ctx context.Context) (got byte, asked, most int, took time.Duration, err error) {
 	var keys []envelope.Key
 	for i := range h {
 		keys = append(keys, envelope.Key{byte(i)})
 	}
 	at, now := time.Now(), 0
-	calls := make(chan int, 2*len(h)) // +1 as one begins, -1 as it ends
+	calls := make(chan int, 2*len(h)) // +1 when a request starts, -1 when it ends
 	data, err := Hedge(ctx, keys, time.Second, func(ctx context.Context, k envelope.Key) ([]byte, error) {
 		calls <- 1
 		defer func() { calls <- -1 }()
@@ -47,7 +45,7 @@ func (h hosts) ask(ctx context.Context) (got byte, asked, most int, took time.Du
 		}
 	})
 	took = time.Since(at)
-	close(calls) // nobody sends any more: all have ended
+	close(calls) // safe, because all requests have ended
 	for c := range calls {
 		now += c
 		if c > 0 {

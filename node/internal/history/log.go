@@ -24,73 +24,75 @@ import (
 )
 
 const (
-	// maxRecent bounds the events kept in memory for those who watch.
+	// maxRecent is the maximum number of events kept in memory.
 	maxRecent = 1024
-	// maxEventText bounds an event's text and its reason, in bytes.
+	// maxEventText is the maximum length of an event's text and of its reason, in bytes.
 	maxEventText = 2 << 10
-	// historyBytes is how long the file gets before a new one begins; as much again is kept.
-	historyBytes = 8 << 20
-	// historyRead is how much of the end of a file is read back.
-	historyRead = 1 << 20
-	// lastNumber is above every number of an event; a line that has a higher one is damaged.
-	lastNumber = 1 << 53
+	// maxFileBytes is the size at which the file is rotated. One rotated file is kept.
+	maxFileBytes = 8 << 20
+	// tailBytes is how much of the end of each file Open reads.
+	tailBytes = 1 << 20
+	// numberLimit is greater than every valid event number. A line that reaches it is corrupt.
+	numberLimit = 1 << 53
 )
 
-// Log is the history of this node: the newest in memory, all in a file that is
-// only appended to. At historyBytes the file becomes path.1, in place of the one that was
-// that, and a new one begins. A node goes on without a file, and tries again at each event.
+// A Log is a node's event history. It keeps the newest events in memory and appends all events to a
+// file. At maxFileBytes the file is renamed to path.1, replacing the previous one. If the file
+// cannot be written, the log continues in memory and retries with each event.
 type Log struct {
 	log       *slog.Logger
 	changes   *async.Broadcast
 	lastPhase atomic.Pointer[model.Event]
 
-	mu     sync.Mutex    // guards what is below, and the order of lines in file
-	path   string        // empty before open
-	file   *os.File      // nil while there is none
-	bytes  int64         // of file
-	torn   bool          // file does not end with a whole line
-	recent []model.Event // oldest first, at most maxRecent
-	next   uint64
-	early  []model.Event // from before open, without a number
-	bad    error         // why the last event is not in the file; nil if it is
+	mu       sync.Mutex    // guards the fields below and orders the writes
+	path     string        // empty until Open
+	file     *os.File      // nil while no file is open
+	bytes    int64         // size of file
+	torn     bool          // file ends with an incomplete line
+	recent   []model.Event // oldest first, at most maxRecent
+	next     uint64
+	early    []model.Event // added before Open, not numbered yet
+	writeErr error         // why the last write failed; nil if it succeeded
 }
 
 // New returns a log that keeps events in memory until Open is called.
 func New(log *slog.Logger) *Log { return &Log{log: log, changes: async.NewBroadcast(), next: 1} }
 
-// Open reads the newest events back, and has the file take what comes, and what came before.
-// After an error the events are kept in memory. self is whom events from before are about.
+// Open loads the newest events from the file at path, and appends the events that were added before
+// Open. Those of them that name no member are attributed to self. After an error the log still
+// keeps events in memory.
 func (hl *Log) Open(path string, self member.ID) error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
 	hl.path = path
 	err := errors.Join(hl.load(path+".1"), hl.load(path))
-	hl.bad = hl.reopen()
+	hl.writeErr = hl.reopen()
 	for _, ev := range hl.early {
 		if ev.Member == "" {
 			ev.Member = string(self)
 		}
-		hl.bad = hl.append(ev)
+		hl.writeErr = hl.append(ev)
 	}
 	hl.early = nil
-	return errors.Join(err, hl.bad)
+	return errors.Join(err, hl.writeErr)
 }
 
-// RetryWrite writes to a file that has refused the last event, and returns why it still does.
+// RetryWrite tests whether the file is writable again after a failed write, and returns the error
+// if it is not.
 func (hl *Log) RetryWrite() error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
-	if hl.bad != nil {
-		hl.bad = hl.write(nil)
+	if hl.writeErr != nil {
+		hl.writeErr = hl.write(nil)
 	}
-	return hl.bad
+	return hl.writeErr
 }
 
-// WriteError is why the last event was not written.
+// WriteError returns the error of the last write, or nil if it succeeded.
 func (hl *Log) WriteError() error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
-	return hl.bad
+	return hl.writeErr
 }
 
 func (hl *Log) reopen() error {
@@ -112,8 +114,7 @@ func (hl *Log) reopen() error {
 	return nil
 }
 
-// load reads the newest events back. What is no event is left out: a torn line, or a
-// damaged one.
+// load reads the events at the end of a file. It skips incomplete and corrupt lines.
 func (hl *Log) load(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -123,15 +124,15 @@ func (hl *Log) load(path string) error {
 		return fmt.Errorf("read the history: %w", err)
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.Size() > historyRead {
-		if _, err := f.Seek(-historyRead, io.SeekEnd); err != nil {
+	if info, err := f.Stat(); err == nil && info.Size() > tailBytes {
+		if _, err := f.Seek(-tailBytes, io.SeekEnd); err != nil {
 			return fmt.Errorf("read the history: %w", err)
 		}
 	}
-	data, err := io.ReadAll(io.LimitReader(f, historyRead))
+	data, err := io.ReadAll(io.LimitReader(f, tailBytes))
 	for line := range bytes.Lines(data) {
 		var ev model.Event
-		if json.Unmarshal(line, &ev) == nil && ev.Number >= hl.next && ev.Number < lastNumber {
+		if json.Unmarshal(line, &ev) == nil && ev.Number >= hl.next && ev.Number < numberLimit {
 			hl.keep(ev)
 		}
 	}
@@ -149,7 +150,8 @@ func (hl *Log) keep(ev model.Event) {
 	}
 }
 
-// Add numbers and keeps an event, also when it cannot be written down.
+// Add numbers an event and appends it to the log. The event stays in memory even if the write
+// fails.
 func (hl *Log) Add(ev model.Event) error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
@@ -158,8 +160,8 @@ func (hl *Log) Add(ev model.Event) error {
 		hl.early = append(hl.early, ev)
 		return nil
 	}
-	hl.bad = hl.append(ev)
-	return hl.bad
+	hl.writeErr = hl.append(ev)
+	return hl.writeErr
 }
 
 func (hl *Log) append(ev model.Event) error {
@@ -184,25 +186,25 @@ func (hl *Log) write(line []byte) error {
 	n, err := hl.file.Write(append(line, '\n'))
 	hl.bytes += int64(n)
 	hl.torn = hl.torn && n == 0 || err != nil && n > 0
-	if err == nil && hl.bytes > historyBytes {
+	if err == nil && hl.bytes > maxFileBytes {
 		err = hl.rotate()
 	}
 	return err
 }
 
-// rotate begins a new file.
+// rotate renames the file to path.1 and starts a new file.
 func (hl *Log) rotate() error {
 	old := hl.file
 	hl.file = nil
 	return errors.Join(old.Close(), os.Rename(hl.path, hl.path+".1"), hl.reopen())
 }
 
-// Since returns the events with a higher number.
+// Since returns a copy of the events in memory with a number greater than n.
 func (hl *Log) Since(n uint64) []model.Event {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
 	from := len(hl.recent)
-	for from > 0 && hl.recent[from-1].Number > n { // who asks mostly lacks none
+	for from > 0 && hl.recent[from-1].Number > n { // from the end, because most callers are up to date
 		from--
 	}
 	return append([]model.Event(nil), hl.recent[from:]...)
@@ -215,13 +217,14 @@ func (hl *Log) All() []model.Event {
 	return slices.Clip(hl.recent)
 }
 
-// LastNumber is the number of the newest event.
+// LastNumber returns the number of the newest event.
 func (hl *Log) LastNumber() uint64 {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
 	return hl.next - 1
 }
 
+// Close closes the file.
 func (hl *Log) Close() error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
@@ -231,7 +234,7 @@ func (hl *Log) Close() error {
 	return hl.file.Close()
 }
 
-// Record records an event and wakes those who watch.
+// Record adds an event and notifies the watchers. A write error is only logged.
 func (hl *Log) Record(ev model.Event) {
 	if err := hl.Add(ev); err != nil {
 		hl.log.Warn("history not written", "err", err)
@@ -239,7 +242,7 @@ func (hl *Log) Record(ev model.Event) {
 	hl.NotifyChange()
 }
 
-// WriteErrorText is why this node's disk takes nothing, in short; empty if it does.
+// WriteErrorText returns a short form of WriteError, or "" if there is no error.
 func (hl *Log) WriteErrorText() string {
 	err := hl.WriteError()
 	var number syscall.Errno
@@ -251,10 +254,10 @@ func (hl *Log) WriteErrorText() string {
 	return ""
 }
 
-// NotifyChange tells those who look at the node that there is something to see.
+// NotifyChange notifies the watchers that the node's status has changed.
 func (hl *Log) NotifyChange() { hl.changes.Wake() }
 
-// Changed is closed when something in Status has changed since it was called.
+// Changed returns a channel that is closed at the next NotifyChange.
 func (hl *Log) Changed() <-chan struct{} { return hl.changes.Next() }
 
 // RecordPhase records that a component has entered another phase. Progress within a phase only

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// The history is read back whatever became of it, and goes on after what is whole.
+// A damaged history file is still loaded, and numbering continues after the last valid event.
 func TestADamagedHistoryGoesOn(t *testing.T) {
 	line := func(n uint64, text string) string {
 		data, err := json.Marshal(model.Event{Number: n, Kind: "order", Text: text})
@@ -25,7 +25,7 @@ func TestADamagedHistoryGoesOn(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		file string
-		last uint64 // number of the newest event that is read back
+		last uint64 // number of the newest event that is loaded
 	}{
 		"a long line":       {line(1, "one") + line(2, strings.Repeat("<", 60_000)) + line(3, "three"), 3},
 		"a torn line":       {line(1, "one") + line(2, "two")[:20], 1},
@@ -51,7 +51,7 @@ func TestADamagedHistoryGoesOn(t *testing.T) {
 	}
 }
 
-// A node without a history remembers what happens, and writes it down once it can.
+// If the file cannot be opened, events are kept in memory, and writing resumes when it can be.
 func TestAHistoryThatCannotBeOpened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	require.NoError(t, os.Mkdir(path, 0o700))
@@ -73,7 +73,7 @@ func TestAHistoryThatCannotBeOpened(t *testing.T) {
 	require.NoError(t, e.Close())
 }
 
-// However long a node lives, its history takes no more than two files, and numbers go on.
+// The history never uses more than two files, and numbering continues across rotations.
 func TestTheHistoryIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	e, err := openEvents(path)
@@ -86,7 +86,7 @@ func TestTheHistoryIsBounded(t *testing.T) {
 	for _, name := range []string{path, path + ".1"} {
 		info, err := os.Stat(name)
 		require.NoError(t, err)
-		require.LessOrEqual(t, info.Size(), int64(historyBytes+2*maxEventText))
+		require.LessOrEqual(t, info.Size(), int64(maxFileBytes+2*maxEventText))
 	}
 	require.NoError(t, os.Truncate(path, 0))
 	e, err = openEvents(path)
@@ -95,7 +95,7 @@ func TestTheHistoryIsBounded(t *testing.T) {
 	require.NoError(t, e.Close())
 }
 
-// What robots and people write stays text: no escape sequence reaches a terminal.
+// Event texts are sanitised, so that no escape sequence reaches a terminal.
 func TestEventsAreText(t *testing.T) {
 	e, err := openEvents(filepath.Join(t.TempDir(), "history"))
 	require.NoError(t, err)
@@ -110,7 +110,7 @@ func openEvents(path string) (*Log, error) {
 	return e, e.Open(path, "")
 }
 
-// Whoever looks at the node hears of each new view, also of one that came while it looked.
+// Watchers are notified of every new view.
 func TestChangedTellsOfEachView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, k := New(nil), &verified.Keeper{}

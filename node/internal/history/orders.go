@@ -53,7 +53,7 @@ func (hl *Log) NotifyViews(ctx context.Context, k *verified.Keeper) error {
 	}
 }
 
-// Changes are the events that lead from one view to a later one.
+// Changes returns the events that describe the differences between a view and a later view.
 func Changes(was, v *verified.View) []model.Event {
 	var out []model.Event
 	say := func(kind, format string, args ...any) {
@@ -83,12 +83,13 @@ func Changes(was, v *verified.View) []model.Event {
 	if v.Order.Generation != old.Generation {
 		say(model.OrderEvent, "%s: %s", model.DescribeBootstrap(v.Order.Generation), v.Genesis.Reason)
 	}
-	out = append(out, decided(old, v)...)
-	return append(out, rolled(old, v)...)
+	out = append(out, decisionEvents(old, v)...)
+	return append(out, rolloutEvents(old, v)...)
 }
 
-// decided are the changes of components, quarantine and voters.
-func decided(old *order.Order, v *verified.View) []model.Event {
+// decisionEvents returns the events for changes of active releases, blocked releases, the feature
+// level and the voters.
+func decisionEvents(old *order.Order, v *verified.View) []model.Event {
 	var out []model.Event
 	o := v.Order
 	for _, c := range o.Components {
@@ -121,8 +122,8 @@ func decided(old *order.Order, v *verified.View) []model.Event {
 	return out
 }
 
-// rolled is the event of a rollout that has moved.
-func rolled(old *order.Order, v *verified.View) []model.Event {
+// rolloutEvents returns one event if the rollout has changed, and none otherwise.
+func rolloutEvents(old *order.Order, v *verified.View) []model.Event {
 	r, before := v.Order.Rollout, old.Rollout
 	if r == nil {
 		return nil

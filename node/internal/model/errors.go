@@ -41,15 +41,16 @@ var (
 	ErrOvertaken   = verified.ErrOvertaken
 )
 
-// ErrNoVoters says that nobody decides yet.
+// ErrNoVoters is returned while the swarm has not been bootstrapped.
 var ErrNoVoters = fmt.Errorf("node: the swarm has not started yet: %d robots that may decide must join first", electorate.InitialVoters)
 
+// Errors of queries to a member. Their text follows the member's name.
 var (
 	ErrNoAnswer  = errors.New("does not answer")
 	ErrNotSpoken = errors.New("runs an older Starling, or is starting just now")
 )
 
-// Errors of request handlers, which members receive.
+// Errors that request handlers send to the requesting member.
 var (
 	ErrStarting = errors.New("node: has not joined yet")
 	ErrStranger = errors.New("node: not a member of this swarm")

@@ -9,16 +9,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/text"
 )
 
-// An Event is something that happened on this node, for people and for the audit.
-// Numbers rise by one, so that whoever watches sees a gap.
+// An Event is an entry in a node's history, for display and for the audit. Numbers increase by one,
+// so a client can detect missed events.
 type Event struct {
 	Number uint64    `json:"number"`
 	Time   time.Time `json:"time"`
 	Kind   string    `json:"kind"` // "phase", "order", "leader", "joined", …
 	Member string    `json:"member,omitempty"`
 	Text   string    `json:"text"`
-	// Component, Release and Phase are set for kind phase; Rollout, Status and Stage
-	// for kind order when it is about a rollout.
+	// Component, Release and Phase are set for kind "phase". Rollout, Status and Stage are set for
+	// kind "order" if the event concerns a rollout.
 	Component string `json:"component,omitempty"`
 	Release   string `json:"release,omitempty"`
 	Digest    string `json:"digest,omitempty"`
@@ -29,10 +29,10 @@ type Event struct {
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status
 }
 
-// OrderEvent is the Kind of events about what the swarm has decided.
+// OrderEvent is the Kind of events about the swarm's decisions.
 const OrderEvent = "order"
 
-// DescribeBootstrap is the start of a generation, for people: they never read of those.
+// DescribeBootstrap describes the start of a generation, avoiding that internal term.
 func DescribeBootstrap(generation uint32) string {
 	if generation == 1 {
 		return "the swarm starts"
@@ -40,7 +40,7 @@ func DescribeBootstrap(generation uint32) string {
 	return fmt.Sprintf("the swarm starts anew (start %d)", generation)
 }
 
-// RosterEntry is the entry with this name, revoked or not; nil if there is none.
+// RosterEntry returns the member with the given name, even if it is revoked, or nil.
 func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.ID == id }); i >= 0 {
 		return &r.Members[i]
@@ -48,8 +48,8 @@ func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 	return nil
 }
 
-// FormerName is what the entry of a computer that was replaced is called, with a number from the
-// second on. It leaves room for that.
+// FormerName returns the name that the roster entry of a replaced computer gets. The result is
+// short enough for the number that is appended from the second replacement on.
 func FormerName(id member.ID) string { return text.Clip(string(id), 23) + ".old" }
 
 const (

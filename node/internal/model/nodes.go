@@ -19,17 +19,17 @@ const (
 	NeedWaits, NeedNever = "waits for ", "has no "
 )
 
-// Nodes is every member of the roster, as seen from one node.
+// Nodes lists all members of the roster as one node sees them.
 type Nodes struct {
 	Schema string     `json:"schema"`
 	Time   time.Time  `json:"time"`
 	SeenBy member.ID  `json:"seen_by"`
-	Nodes  []NodeView `json:"nodes"` // by index
+	Nodes  []NodeView `json:"nodes"` // sorted by index
 }
 
-// A NodeView is one member. State is gossip's word, and "unheard" for one that was
-// not heard in this run. Voters and operators hear every robot's reports, others
-// only their own: then Reports is empty.
+// A NodeView describes one member. State is its gossip state, or "unheard" if this node has had no
+// contact with it since starting. Voters and operators' nodes receive the reports of all robots. On
+// other nodes, Reports is empty for every other member.
 type NodeView struct {
 	ID           member.ID         `json:"id"`
 	Index        member.Index      `json:"index"`
@@ -45,20 +45,20 @@ type NodeView struct {
 	Host         string            `json:"host,omitempty"`
 	Level        uint              `json:"level,omitempty"`
 	TooOld       bool              `json:"too_old"`
-	Held         bool              `json:"held"` // its gate is closed
+	Held         bool              `json:"held"` // its update lock is closed
 	Halted       bool              `json:"halted"`
 	Leaving      bool              `json:"leaving"`
 	Reports      []ReportView      `json:"reports"`
-	// Goodbye says of a member that is off that it said so before, to this node or to another.
+	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
 	Goodbye bool `json:"goodbye,omitempty"`
 }
 
-// A ReportView is what a robot last said of one component.
+// A ReportView is a robot's latest health report for one component.
 type ReportView struct {
 	Component      string       `json:"component"`
-	AgeSeconds     int64        `json:"age_seconds"` // since the member last said anything
+	AgeSeconds     int64        `json:"age_seconds"` // time since the latest report
 	Running        *ReleaseName `json:"running,omitempty"`
-	Release        *ReleaseName `json:"release,omitempty"` // what Phase and Result are about
+	Release        *ReleaseName `json:"release,omitempty"` // the release that Phase and Result refer to
 	Phase          string       `json:"phase"`
 	Progress       uint16       `json:"progress_permille"`
 	Result         string       `json:"result"`
@@ -66,12 +66,12 @@ type ReportView struct {
 	HealthySeconds uint32       `json:"healthy_seconds"`
 	Crashes        uint16       `json:"crashes"`
 	Failures       uint16       `json:"probe_failures"`
-	Order          string       `json:"order"` // the newest that it has verified: "g1/42"
+	Order          string       `json:"order"` // the newest order that the robot has verified, such as "g1/42"
 	Held           bool         `json:"held"`
 	Leaving        bool         `json:"leaving"`
 }
 
-// ReportOf returns what the member said of a component, nil if nothing.
+// ReportOf returns a member's report for a component, or nil.
 func ReportOf(w *NodeView, component string) *ReportView {
 	for i := range w.Reports {
 		if w.Reports[i].Component == component {
@@ -81,7 +81,8 @@ func ReportOf(w *NodeView, component string) *ReportView {
 	return nil
 }
 
-// TrialWaits reports whether the release on trial does not run: it cannot be started, or somebody has stopped it.
+// TrialWaits reports whether the release on trial is not running, because it cannot be started or
+// was stopped manually.
 func (r *ReportView) TrialWaits() bool {
 	return r.Phase == member.Trial.String() && r.Result == member.Deferred.String() && r.Reason != update.TrialAgain
 }
@@ -93,8 +94,8 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 	})
 }
 
-// LacksNeed reports whether the robot does not switch for want of another component, or of a
-// newer release of one.
+// LacksNeed reports whether the robot defers its update because a required component is missing or
+// too old.
 func (r *ReportView) LacksNeed() bool {
 	return r.Result == member.Deferred.String() && (strings.HasPrefix(r.Reason, NeedWaits) || strings.HasPrefix(r.Reason, NeedNever))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// ReleaseByDigest names a digest by what the owner has listed; the digest alone if it is
-// not listed.
+// ReleaseByDigest looks up a release in the trust metadata. For an unlisted release, the result has
+// only the digest. For a zero digest it returns nil.
 func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	if d.IsZero() {
 		return nil
@@ -34,7 +34,7 @@ func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	return out
 }
 
-// ReleaseByRef is nil for a Ref that names nothing.
+// ReleaseByRef converts r to a ReleaseName. It returns nil if r is zero.
 func ReleaseByRef(component string, r manifest.Ref) *ReleaseName {
 	if r.IsZero() {
 		return nil
@@ -42,8 +42,8 @@ func ReleaseByRef(component string, r manifest.Ref) *ReleaseName {
 	return &ReleaseName{component, r.Version, r.Counter, r.Digest}
 }
 
-// String is "1.4.2", or the digest if the version is not known, or "nothing", or "its own
-// program" for what a robot ran before it was adopted.
+// String returns the version, such as "1.4.2", or the short digest if the version is unknown. It
+// returns "nothing" for nil, and a description for a program that was installed without Starling.
 func (r *ReleaseName) String() string {
 	switch {
 	case r == nil:
@@ -66,7 +66,7 @@ func (r *ReleaseName) Ref() manifest.Ref {
 	return manifest.Ref{Version: r.Version, Counter: r.Counter, Digest: r.Digest}
 }
 
-// A ReleaseName names a release for people and tools.
+// A ReleaseName identifies a release.
 type ReleaseName struct {
 	Component string          `json:"component,omitempty"`
 	Version   string          `json:"version,omitempty"` // empty if the trust metadata does not list it
@@ -74,7 +74,7 @@ type ReleaseName struct {
 	Digest    manifest.Digest `json:"digest"`
 }
 
-// WithMemberNames puts robots' names into a sentence of package rollout.
+// WithMemberNames replaces the member indexes in a message of package rollout with names.
 func WithMemberNames(v *verified.View, sentence string) string {
 	if v.Roster == nil {
 		return sentence
@@ -82,6 +82,7 @@ func WithMemberNames(v *verified.View, sentence string) string {
 	return rollout.Named(sentence, v.Roster)
 }
 
+// MemberNames returns the names of the members in s.
 func MemberNames(v *verified.View, s member.Set) []string {
 	if v.Roster == nil || s.Count() == 0 {
 		return []string{}
@@ -89,13 +90,14 @@ func MemberNames(v *verified.View, s member.Set) []string {
 	return v.Roster.Names(s)
 }
 
-// MaxNamed bounds the robots that one explanation names one by one.
+// MaxNamed is the maximum number of robots that one message lists by name.
 const MaxNamed = 8
 
-// Platform is what the node says of the machine it runs on.
+// Platform returns this machine's platform, such as "linux/arm64".
 func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 
-// LabelsWithPlatform are those of the roster and the platform.
+// LabelsWithPlatform returns a copy of m's labels. The platform label defaults to this machine's
+// platform.
 func LabelsWithPlatform(m *member.Member) map[string]string {
 	out := map[string]string{member.PlatformLabel: Platform()}
 	for k, v := range m.Labels {

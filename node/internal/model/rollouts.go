@@ -6,92 +6,92 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// RolloutView is one rollout. Of one that is over, only what the history of this
-// node has may be known; then Counts is nil.
+// A RolloutView describes one rollout. For a past rollout that is known only from the node's
+// history, Counts is absent.
 type RolloutView struct {
 	ID        uint64       `json:"id"`
 	Component string       `json:"component"`
 	Release   ReleaseName  `json:"release"`
 	From      *ReleaseName `json:"from,omitempty"`
-	Plan      string       `json:"plan,omitempty"` // digest
+	Plan      string       `json:"plan,omitempty"` // digest of the plan
 	Status    string       `json:"status"`
 	Final     bool         `json:"final"`
 	Stage     string       `json:"stage"`
 	Wave      uint8        `json:"wave,omitempty"`
 	Batch     uint16       `json:"batch,omitempty"`
 	Reason    string       `json:"reason,omitempty"`
-	// Text is one sentence: where it stands and why.
+	// Text describes the state and its reason in one sentence.
 	Text   string   `json:"text"`
 	Open   []string `json:"open"`   // names of the robots that may switch now
-	Opened []string `json:"opened"` // of those that were in a batch so far
-	// Missing are the robots that the end of the rollout has not reached yet: they do not run a
-	// release that is finished, or still run one that was taken back. It is absent where that is
-	// not known: before the end, and on robots that do not hear all others.
+	Opened []string `json:"opened"` // names of the robots in the current and earlier batches
+	// Missing lists the robots that are still pending after the rollout has ended. They do not run
+	// the completed release yet, or still run the rolled-back release. It is absent when unknown:
+	// before the rollout ends, and on nodes that do not receive all robots' reports.
 	Missing []string       `json:"missing,omitzero"`
 	Counts  *RolloutCounts `json:"counts,omitempty"`
 }
 
-// RolloutCounts are robots, as far as SeenBy knows: it has reports of Heard of
-// them, the oldest from OldestSeconds ago. Voters and operators hear all robots,
-// others only themselves.
+// RolloutCounts counts the robots of a rollout by state, as SeenBy sees them. Heard is the number
+// of robots that have reported, and OldestSeconds is the age of the oldest of those reports. Voters
+// and operators' nodes receive the reports of all robots; other nodes have only their own.
 type RolloutCounts struct {
 	SeenBy        member.ID `json:"seen_by"`
-	Robots        int       `json:"robots"` // in the roster
-	Apart         int       `json:"apart"`  // of these, that the plan leaves out: what follows does not count them
+	Robots        int       `json:"robots"` // robots in the roster
+	Apart         int       `json:"apart"`  // robots that the plan excludes; not counted by state
 	Heard         int       `json:"heard"`
 	OldestSeconds int64     `json:"oldest_seconds"`
-	Opened        int       `json:"opened"` // were in a batch; by the order
-	Open          int       `json:"open"`   // may switch now; by the order
+	Opened        int       `json:"opened"` // robots in the current and earlier batches
+	Open          int       `json:"open"`   // robots that may switch now
 	Committed     int       `json:"committed"`
-	Switching     int       `json:"switching"` // armed, on trial or going back
-	Fetching      int       `json:"fetching"`  // or ready to switch
+	Switching     int       `json:"switching"` // armed, on trial or rolling back
+	Fetching      int       `json:"fetching"`  // downloading, or ready to switch
 	Failed        int       `json:"failed"`
 	Deferred      int       `json:"deferred"`
 }
 
-// Releases are what the owner has signed, as far as this node knows.
+// Releases lists the signed releases that this node knows.
 type Releases struct {
 	Schema   string        `json:"schema"`
 	Time     time.Time     `json:"time"`
 	Trust    TrustView     `json:"trust"`
-	Releases []ReleaseView `json:"releases"` // by component, then counter
+	Releases []ReleaseView `json:"releases"` // sorted by component, then by counter
 }
 
-// TrustView says which trust metadata this node has, and which the swarm has.
+// A TrustView describes this node's trust metadata, and whether the swarm has the same version.
 type TrustView struct {
 	Root      uint64    `json:"root"`
 	Targets   uint64    `json:"targets"`
 	Digest    string    `json:"digest"`
 	Expires   time.Time `json:"expires"`
 	Expired   bool      `json:"expired"`
-	Published bool      `json:"published"` // the voters have it too
+	Published bool      `json:"published"` // the voters have this version too
 }
 
-// A ReleaseView is one release with how the swarm stands to it.
+// A ReleaseView describes one release and its state in the swarm.
 type ReleaseView struct {
 	ReleaseName
 	Active      bool     `json:"active"`
 	Previous    bool     `json:"previous"`
-	Rolling     bool     `json:"rolling"` // a rollout of it is under way
+	Rolling     bool     `json:"rolling"` // a rollout of the release is in progress
 	Quarantined bool     `json:"quarantined"`
-	Variants    []string `json:"variants"` // empty if the release document is not here
+	Variants    []string `json:"variants"` // empty if this node lacks the release document
 	Notes       string   `json:"notes,omitempty"`
-	Held        []string `json:"held"` // variants whose image is served from here
+	Held        []string `json:"held"` // variants whose image this node serves
 }
 
-// Rollouts are those that this node knows of, the newest first.
+// Rollouts lists the rollouts that this node knows, newest first.
 type Rollouts struct {
 	Schema   string        `json:"schema"`
 	Time     time.Time     `json:"time"`
 	SeenBy   member.ID     `json:"seen_by"`
-	Started  uint64        `json:"started"` // how many there ever were, by the order, and one for each new start of the swarm
+	Started  uint64        `json:"started"` // total number of rollouts, plus one for each re-bootstrap of the swarm
 	Rollouts []RolloutView `json:"rollouts"`
 }
 
-// A RolloutDetail is one rollout with what this node saw of it, oldest first.
+// A RolloutDetail is one rollout with the events that this node recorded for it, oldest first.
 type RolloutDetail struct {
 	Schema string `json:"schema"`
 	RolloutView
-	Details []string `json:"details"` // what a voter knows beyond the order
+	Details []string `json:"details"` // further sentences about its progress; most complete on a voter
 	Events  []Event  `json:"events"`
 }

@@ -10,49 +10,50 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// LevelView says why the swarm's feature level is below what this build reads.
+// A LevelView explains why the swarm's feature level is lower than the highest level that this
+// build supports.
 type LevelView struct {
-	Next uint `json:"next"` // the level that comes next
-	// WaitsFor are the first of the members that keep it from coming, as seen from here,
-	// and More is how many there are beside them.
+	Next uint `json:"next"` // the next feature level
+	// WaitsFor lists the first members that block the next level, as this node sees them. More is
+	// the number of further such members.
 	WaitsFor []LevelWait `json:"waits_for"`
 	More     int         `json:"more"`
 	Text     string      `json:"text"`
-	// Brings is what the next level is for, empty if this build has no word for it.
+	// Brings describes the features of the next level. It is empty if this build has no
+	// description.
 	Brings string `json:"brings,omitempty"`
-	// Asks is that the level comes on the operator's word only, and LeftBehind whom it does not
-	// wait for then: all members that were not heard of for a month.
+	// Asks reports that the level is raised only at an operator's request. LeftBehind lists the
+	// members that such a request does not wait for, because they have been offline for a month.
 	Asks       bool        `json:"asks,omitempty"`
 	LeftBehind []member.ID `json:"left_behind,omitempty"`
 }
 
-// LevelWait is one member of whom it is not known yet that it reads the next level.
+// A LevelWait is a member that is not yet known to support the next feature level.
 type LevelWait struct {
 	ID member.ID `json:"id"`
-	// Reads is the newest level that it says it reads, 0 if it is not heard. Of a voter
-	// it may be the next one: then its signed word is to come.
+	// Reads is the highest level that the member advertises, or 0 if it is unreachable. For a voter
+	// it may already be the next level; its signed confirmation is then still missing.
 	Reads uint `json:"reads"`
 }
 
-// Status is how a swarm looks from one node, for people and tools. Ages are in
-// seconds before Time.
+// Status is the state of a swarm as one node sees it. Ages are in seconds before Time.
 type Status struct {
 	Schema string    `json:"schema"`
 	Time   time.Time `json:"time"`
-	// Warnings come first: what a person should do something about.
+	// Warnings lists the problems that need a person's attention.
 	Warnings []Warning `json:"warnings"`
-	// Summary is one line for people.
+	// Summary describes the status in one line.
 	Summary string `json:"summary"`
-	// Joined is false until the node takes part; then Text says what it waits
-	// for, and what follows is empty.
+	// Joined is false until the node takes part in the swarm. Until then, Text explains what the
+	// node is waiting for, and the fields that describe the swarm are empty.
 	Joined    bool            `json:"joined"`
 	Text      string          `json:"text,omitempty"`
 	Swarm     string          `json:"swarm"`
 	TrustRoot manifest.Digest `json:"trust_root"`
 	Self      Self            `json:"self"`
 
-	Order *OrderView `json:"order,omitempty"` // nil before the first generation
-	// FeatureLevel is nil unless the swarm's level is below what this build reads.
+	Order *OrderView `json:"order,omitempty"` // absent until the swarm is bootstrapped
+	// FeatureLevel is present only if this build supports a higher level than the swarm uses.
 	FeatureLevel *LevelView `json:"feature_level,omitempty"`
 
 	Halted bool   `json:"halted"`
@@ -63,25 +64,26 @@ type Status struct {
 	Members    MemberCounts     `json:"members"`
 	Components []SwarmComponent `json:"components"`
 	Quarantine []ReleaseName    `json:"quarantine"`
-	Rollout    *RolloutView     `json:"rollout,omitempty"` // the last one that was started
-	// Beside are the rollouts of other components that go on meanwhile, as far as this node has heard.
+	Rollout    *RolloutView     `json:"rollout,omitempty"` // the most recently started rollout
+	// Beside lists the concurrent rollouts of other components that this node knows.
 	Beside []RolloutView `json:"beside,omitempty"`
-	// Others are releases that robots run though they are not active, as far as this node hears robots.
+	// Others lists the releases that robots run although they are not active, according to the
+	// reports that this node has received.
 	Others    []RunsOn        `json:"others,omitempty"`
-	Adopted   int             `json:"adopted,omitempty"` // robots that run the program they had before Starling
+	Adopted   int             `json:"adopted,omitempty"` // robots that still run their program from before Starling
 	Here      []ComponentView `json:"here"`              // this robot's components
-	Seeds     []Seed          `json:"seeds"`             // images served from here
-	Transfer  Transfer        `json:"transfer"`          // how images use this machine's links
-	LastEvent uint64          `json:"last_event"`        // number of the newest event of this node
-	// Prometheus is the URL at which this node is scraped, if it can be.
+	Seeds     []Seed          `json:"seeds"`             // images that this node serves
+	Transfer  Transfer        `json:"transfer"`          // limits and rates of image transfers
+	LastEvent uint64          `json:"last_event"`        // number of this node's newest event
+	// Prometheus is the URL of this node's Prometheus endpoint, if it has one.
 	Prometheus string `json:"prometheus,omitempty"`
 }
 
-// A Warning is something that a person should look at.
+// A Warning is a problem that needs a person's attention.
 type Warning struct {
 	Code string `json:"code"` // "halted", "alarm", "no_quorum", …
 	Text string `json:"text"` // one sentence
-	Next string `json:"next"` // what to do
+	Next string `json:"next"` // the recommended next step
 }
 
 // Self is this node's entry in the roster.
@@ -92,27 +94,29 @@ type Self struct {
 	Role     string            `json:"role"`
 	Labels   map[string]string `json:"labels"`
 	Platform string            `json:"platform"`
-	Address  string            `json:"address,omitempty"` // where others reach it; empty without a network
-	Operator bool              `json:"operator"`          // this node signs rosters and lets robots in
+	Address  string            `json:"address,omitempty"` // where other members reach this node; empty without a network
+	Operator bool              `json:"operator"`          // this node signs rosters and admits robots
 	Voter    bool              `json:"voter"`
 	Leader   bool              `json:"leader"`
 }
 
-// OrderView is the newest order that the node has verified.
+// An OrderView describes the newest order (the state signed by the voters) that the node has
+// verified.
 type OrderView struct {
 	Generation uint32          `json:"generation"`
 	Index      uint64          `json:"index"`
 	Digest     manifest.Digest `json:"digest"`
 	Level      uint            `json:"level"`       // the swarm's feature level
-	BuildLevel uint            `json:"build_level"` // the newest that this build reads
-	Time       time.Time       `json:"time"`        // by the leader's clock
+	BuildLevel uint            `json:"build_level"` // the highest level that this build supports
+	Time       time.Time       `json:"time"`        // according to the leader's clock
 	AgeSeconds int64           `json:"age_seconds"`
-	// RosterBefore is the roster that the order names, while the one here was made from it and the swarm has
-	// not decided on that: what a further one is to replace.
+	// RosterBefore is the digest of the order's roster. It is present only while this node has a
+	// newer roster, derived from it, that the voters have not accepted yet. A further roster change
+	// must name it as the roster to replace.
 	RosterBefore *manifest.Digest `json:"roster_before,omitempty"`
 }
 
-// Quorum says who decides, and whether enough of them are there, as seen here.
+// Quorum lists the voters, and reports whether this node can reach enough of them.
 type Quorum struct {
 	OK     bool      `json:"ok"`
 	Need   int       `json:"need"`
@@ -120,11 +124,11 @@ type Quorum struct {
 	Leader member.ID `json:"leader,omitempty"` // as far as this node knows
 	Term   uint64    `json:"term,omitempty"`   // known to voters only
 	Voters []Voter   `json:"voters"`
-	// Text is one sentence; if too few are there, it names who must be on.
+	// Text describes the quorum in one sentence. Without a quorum, it names the unreachable voters.
 	Text string `json:"text"`
 }
 
-// A Voter is one seat.
+// A Voter describes one voting member.
 type Voter struct {
 	ID     member.ID    `json:"id"`
 	Index  member.Index `json:"index"`
@@ -134,8 +138,8 @@ type Voter struct {
 	Self   bool         `json:"self"`
 }
 
-// MemberCounts counts the unrevoked members of the roster by what gossip says of
-// them here. Unheard were never heard in this run.
+// MemberCounts counts the unrevoked members of the roster by their gossip state on this node.
+// Unheard counts the members with which this node has had no contact since it started.
 type MemberCounts struct {
 	Total   int `json:"total"`
 	Robots  int `json:"robots"`
@@ -146,7 +150,7 @@ type MemberCounts struct {
 	Unheard int `json:"unheard"`
 }
 
-// A SwarmComponent is what the swarm has decided for one component.
+// A SwarmComponent holds the releases that the swarm has selected for one component.
 type SwarmComponent struct {
 	Name     string       `json:"name"`
 	Active   *ReleaseName `json:"active,omitempty"`
@@ -154,41 +158,41 @@ type SwarmComponent struct {
 	Floor    uint64       `json:"floor"`
 }
 
-// RunsOn is how many robots run a release of a component.
+// RunsOn counts the robots that run one release of a component.
 type RunsOn struct {
 	Component string      `json:"component"`
 	Release   ReleaseName `json:"release"`
 	Robots    int         `json:"robots"`
 }
 
-// ComponentView is one component of this robot.
+// A ComponentView is the state of one component on this robot.
 type ComponentView struct {
 	Name      string       `json:"name"`
 	Phase     string       `json:"phase"`
-	Release   *ReleaseName `json:"release,omitempty"` // on its way or on trial, else the committed one
+	Release   *ReleaseName `json:"release,omitempty"` // the release being installed or on trial, otherwise the committed release
 	Running   *ReleaseName `json:"running,omitempty"`
 	Committed *ReleaseName `json:"committed,omitempty"`
 	Slot      string       `json:"slot"`
 	Progress  uint16       `json:"progress_permille"`
 	Result    string       `json:"result"`
 	Reason    string       `json:"reason,omitempty"`
-	// Stopped is why the payload does not run though it may: somebody has stopped it by
-	// hand, or this robot cannot start it.
+	// Stopped is the reason why the program is not running: it was stopped manually, or this robot
+	// cannot start it.
 	Stopped        string `json:"stopped,omitempty"`
 	HealthySeconds uint32 `json:"healthy_seconds"`
 	Crashes        uint16 `json:"crashes"`
 	Failures       uint16 `json:"probe_failures"`
 	Attempts       uint8  `json:"attempts_left"`
 	Rollout        uint64 `json:"rollout,omitempty"`
-	// LastExit is how the payload last ended by itself since the node was started, with
-	// the last line it wrote; Log is where all that it prints goes: a file, or the command
-	// that shows it.
+	// LastExit describes the program's last unrequested exit since the node started, and includes
+	// its last line of output. Log is the path of the program's log file, or the command that shows
+	// its output.
 	LastExit string   `json:"last_exit,omitempty"`
 	Log      string   `json:"log,omitempty"`
 	Gate     GateView `json:"gate"`
 }
 
-// GateView is how a component's interlock stands.
+// A GateView is the state of a component's update lock.
 type GateView struct {
 	Schema    string      `json:"schema,omitempty"`
 	Component string      `json:"component,omitempty"`
@@ -198,28 +202,28 @@ type GateView struct {
 	Leases    []LeaseView `json:"leases"`
 }
 
-// LeaseView is one application's word on a gate.
+// A LeaseView is one application's lease on an update lock.
 type LeaseView struct {
 	Owner       string  `json:"owner"`
 	Reason      string  `json:"reason,omitempty"`
 	LeftSeconds float64 `json:"left_seconds"`
 }
 
-// A Seed is an image that this node serves. What was sent before Since is not
-// counted: the figures are kept in memory, and start anew with the node.
+// A Seed is an image that this node serves. The upload counters are kept in memory and are reset
+// when the node restarts.
 type Seed struct {
 	Release     ReleaseName     `json:"release"`
 	Variant     string          `json:"variant"`
-	Image       manifest.Digest `json:"image"` // of its manifest
+	Image       manifest.Digest `json:"image"` // digest of the image's manifest
 	Bytes       int64           `json:"bytes"`
 	SentBytes   int64           `json:"sent_bytes"`
-	SentRatio   float64         `json:"sent_ratio"` // how often the image has left this node
-	Since       time.Time       `json:"since"`      // SentBytes and SentRatio count from here
-	Takers      int             `json:"takers"`     // members that fetch from here now
+	SentRatio   float64         `json:"sent_ratio"` // SentBytes divided by Bytes
+	Since       time.Time       `json:"since"`      // start of the period that SentBytes and SentRatio cover
+	Takers      int             `json:"takers"`     // members that are currently downloading from this node
 	SafeToLeave bool            `json:"safe_to_leave"`
 }
 
-// Open are the rollouts that are under way, as far as the node has heard, the newest first.
+// Open returns the rollouts in progress that the node knows, newest first.
 func (s *Status) Open() []*RolloutView {
 	var out []*RolloutView
 	for i := range s.Beside {
@@ -232,15 +236,16 @@ func (s *Status) Open() []*RolloutView {
 	return out
 }
 
-// An Explanation says in one sentence why things stand as they do, and what to do.
+// An Explanation gives the reason for the state of a rollout or a node, and the recommended next
+// step.
 type Explanation struct {
 	Schema  string    `json:"schema"`
 	Time    time.Time `json:"time"`
 	SeenBy  member.ID `json:"seen_by"`
-	Node    member.ID `json:"node,omitempty"` // empty: the rollout
+	Node    member.ID `json:"node,omitempty"` // empty if the explanation is about the rollout
 	Rollout uint64    `json:"rollout,omitempty"`
-	// Code is a word for tools: "running", "held", "halted", "no_quorum", and of a
-	// node "gate_closed", "fetching", "out_of_reach", "no_variant", …
+	// Code is the machine-readable reason. For a rollout it is "running", "held", "halted",
+	// "no_quorum", …; for a node it is "gate_closed", "fetching", "out_of_reach", "no_variant", …
 	Code    string   `json:"code"`
 	Text    string   `json:"text"`
 	Details []string `json:"details"`

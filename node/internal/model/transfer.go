@@ -4,48 +4,48 @@ import (
 	"time"
 )
 
-// A PeerFaults counts what one peer did wrong since the node was started.
+// PeerFaults counts one peer's faults of one kind since the node started.
 type PeerFaults struct {
-	// Member is its name, or the address of a stranger.
+	// Member is the peer's name, or its address if it is not a member.
 	Member string    `json:"member"`
 	Kind   string    `json:"kind"` // "wrong-bytes", "protocol", "false-have", "stalled", "flood"
 	Count  uint64    `json:"count"`
 	Last   time.Time `json:"last"`
-	Text   string    `json:"text"` // of the last
-	// Out says that this node leaves it out, for some minutes after Last.
+	Text   string    `json:"text"` // describes the last fault
+	// Out reports that this node excludes the peer, which it does for some minutes after Last.
 	Out bool `json:"out"`
 }
 
-// Transfer is how images use this machine's links. Rates are in bytes per second; a
-// limit of 0 is none. The limits are those in force: the configuration's, or the open
-// plan's where that is lower. OnlyWhen is the configuration's.
+// Transfer describes the limits and rates of this machine's image transfers. Rates are in bytes per
+// second, and a limit of 0 means no limit. Each limit is the lower of the configured limit and the
+// limit in the current rollout's plan. OnlyWhen lists the configured conditions only.
 type Transfer struct {
 	Profile string `json:"profile"` // "lan", "mesh", "narrow" or "local"
 	MaxUp   int64  `json:"max_up"`
 	MaxDown int64  `json:"max_down"`
 	MaxPeer int64  `json:"max_peer"`
-	// MaxControl is what may be sent beside images and documents.
+	// MaxControl limits outgoing traffic other than images and documents.
 	MaxControl int64 `json:"max_control"`
-	// Now is what may be sent at this moment. Slowed says that it is less because
-	// queues on the link are growing, Floored because the robot spares itself.
+	// Now is the current upload limit. Slowed reports that it is reduced because queues on the link are
+	// growing. Floored reports that it is reduced because the robot is conserving its resources.
 	Now        int64       `json:"now"`
 	Slowed     bool        `json:"slowed"`
 	Floored    bool        `json:"floored"`
-	Interfaces []string    `json:"interfaces"` // none: all
+	Interfaces []string    `json:"interfaces"` // empty means all interfaces
 	OnlyWhen   []Condition `json:"only_when"`
-	// Plan is what the plan of the open rollout asks for beside the configuration, absent
-	// if that is nothing, or the plan is not here.
+	// Plan holds the additional limits from the current rollout's plan. It is absent if the plan
+	// sets none, or if this node does not have the plan.
 	Plan  *PlanTransfer `json:"plan,omitempty"`
-	Waits string        `json:"waits,omitempty"` // why nothing is fetched now
+	Waits string        `json:"waits,omitempty"` // why downloads are paused
 	// CongestionControl is the TCP congestion control in use.
 	CongestionControl CongestionControl `json:"congestion_control"`
-	// Measured are links in use since the node was started, as they were seen here.
+	// Measured lists the rates that this node has measured on its links since it started.
 	Measured []LinkRate   `json:"measured"`
 	Faults   []PeerFaults `json:"faults"`
 }
 
-// A LinkRate is what was measured of a member's link: what it took, and what it sent.
-// 0 is not measured.
+// A LinkRate holds the measured rates of the link to one member: Up to the member, and Down from
+// it. 0 means not measured.
 type LinkRate struct {
 	Member string `json:"member"`
 	Up     int64  `json:"up"`
@@ -58,13 +58,13 @@ type CongestionControl struct {
 	Configured string `json:"configured"`
 	// InUse is the name of the algorithm. It is absent before the first connection.
 	InUse string `json:"in_use,omitempty"`
-	// Reason tells why the configured algorithm, which is BBR for "auto", is not in use: "denied"
-	// by the kernel, "missing" from the kernel or not loaded, "unsupported" on systems other
-	// than Linux, or "failed" for another cause. It is absent if the algorithm is in use.
+	// Reason explains why the configured algorithm, which is BBR for "auto", is not in use:
+	// "denied" by the kernel, "missing" from the kernel or not loaded, "unsupported" on systems
+	// other than Linux, or "failed" for another cause. It is absent if the algorithm is in use.
 	Reason CongestionReason `json:"reason,omitempty"`
 }
 
-// A CongestionReason tells why the configured congestion control is not in use.
+// A CongestionReason explains why the configured congestion control is not in use.
 type CongestionReason string
 
 // The values of CongestionControl.Reason.
@@ -75,29 +75,29 @@ const (
 	CongestionFailed      CongestionReason = "failed"
 )
 
-// A Condition is a state of the robot in which it may fetch images: see
+// A Condition is a state of the robot that can be required for image downloads; see
 // Config.OnlyWhen.
 type Condition string
 
-// The conditions. The application says whether the first two hold, over the local API;
-// Idle holds while every component's gate is open.
+// The download conditions. The application reports Charging and Still through the local API. Idle
+// holds while the update lock of every component is open.
 const (
 	Charging Condition = "charging"
 	Still    Condition = "still"
 	Idle     Condition = "idle"
 )
 
-// AllConditions are those that there are.
+// AllConditions lists the known conditions.
 var AllConditions = []Condition{Charging, Still, Idle}
 
-// A PlanTransfer is what the plan of the open rollout asks of transfers. Rates are in
-// bytes per second, 0 is no limit.
+// A PlanTransfer holds the transfer limits in the current rollout's plan. Rates are in bytes per
+// second, and 0 means no limit.
 type PlanTransfer struct {
 	Rollout  uint64      `json:"rollout"`
-	Release  string      `json:"release"` // version
+	Release  string      `json:"release"` // version of the release
 	MaxUp    int64       `json:"max_up"`
 	MaxDown  int64       `json:"max_down"`
 	MaxPeer  int64       `json:"max_peer"`
 	OnlyWhen []Condition `json:"only_when"`
-	Text     string      `json:"text"` // the same, as one sentence
+	Text     string      `json:"text"` // the limits as one sentence
 }

@@ -28,8 +28,8 @@ type ListenConfig struct {
 
 // Ports are the open sockets of a node.
 type Ports struct {
-	Packets                net.PacketConn // of gossip
-	Streams, Bulk, Control net.Listener   // Streams is of gossip
+	Packets                net.PacketConn // gossip datagrams
+	Streams, Bulk, Control net.Listener   // Streams accepts gossip connections
 	// Displaced lists the configured ports that were in use and were replaced.
 	Displaced []string
 }
@@ -74,18 +74,18 @@ func (p *Ports) CloseGossip() error { return errors.Join(p.Streams.Close(), p.Pa
 
 // listenAt opens addr. If its port is in use and cfg allows it, it opens another port on that host.
 func (p *Ports) listenAt(cfg ListenConfig, addr string, kept int, open func(string) error) error {
-	err := withKept(addr, kept, open)
+	err := openPreferringSaved(addr, kept, open)
 	host, port, bad := net.SplitHostPort(addr)
 	if !errors.Is(err, model.ErrPortTaken) || !cfg.AnyPort || bad != nil || port == "0" {
 		return err
 	}
 	cfg.Log.Warn("listens at another port", "err", err)
 	p.Displaced = append(p.Displaced, port)
-	return withKept(net.JoinHostPort(host, "0"), kept, open)
+	return openPreferringSaved(net.JoinHostPort(host, "0"), kept, open)
 }
 
-// withKept opens addr; for port 0 it tries the port of the last start first.
-func withKept(addr string, kept int, open func(string) error) error {
+// openPreferringSaved opens addr. For port 0, it first tries the port saved at the last start.
+func openPreferringSaved(addr string, kept int, open func(string) error) error {
 	if host, port, err := net.SplitHostPort(addr); err == nil && port == "0" && kept != 0 {
 		if open(net.JoinHostPort(host, strconv.Itoa(kept))) == nil {
 			return nil
@@ -104,6 +104,7 @@ func closeAll(ls ...net.Listener) error {
 	return errors.Join(errs...)
 }
 
+// PortOf returns the port of an address, or 0 if it has none.
 func PortOf(a net.Addr) int {
 	if tcp, ok := a.(*net.TCPAddr); ok {
 		return tcp.Port
@@ -119,13 +120,13 @@ func PortOf(a net.Addr) int {
 	return p
 }
 
-// listenPair opens addr for gossip: for datagrams and for streams at one port.
+// listenPair opens the gossip sockets: a datagram socket and a stream listener on the same port.
 func listenPair(ctx context.Context, n Network, addr string) (net.PacketConn, net.Listener, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listen at %q: %w", addr, err)
 	}
-	const tries = 20 // a port that is free for streams may be taken for datagrams
+	const tries = 20 // a free TCP port may be in use for UDP
 	for i := 0; ; i++ {
 		l, err := n.Listen(ctx, addr, pace.Control)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
-// markOf is what the kernel writes into a socket's packets.
+// markOf returns the DSCP of a socket.
 func markOf(t *testing.T, c any, level, option int) (dscp int) {
 	return optionOf(t, c, level, option) >> 2
 }
@@ -28,7 +28,7 @@ func optionOf(t *testing.T, c any, level, option int) (value int) {
 	return value
 }
 
-// The node asks for itself whether a peer is there: the kernel does not, at either end.
+// TCP keep-alives are off at both ends, because the node detects dead peers itself.
 func TestTheKernelSendsNoKeepAlives(t *testing.T) {
 	l, err := OSNetwork{}.Listen(t.Context(), "127.0.0.1:0", pace.Control)
 	require.NoError(t, err)
@@ -43,14 +43,14 @@ func TestTheKernelSendsNoKeepAlives(t *testing.T) {
 	require.Zero(t, optionOf(t, in, unix.SOL_SOCKET, unix.SO_KEEPALIVE), "accepted")
 }
 
-// Each packet says of which class it is, also those of streams that were accepted.
+// Every socket has the DSCP of its traffic class, including accepted connections.
 func TestPacketsAreMarked(t *testing.T) {
 	n := OSNetwork{}
 	for class, want := range map[pace.Class]int{pace.Control: dscpControl, pace.Bulk: dscpBulk} {
 		for addr, option := range map[string][2]int{
 			"127.0.0.1:0": {unix.IPPROTO_IP, unix.IP_TOS},
 			"[::1]:0":     {unix.IPPROTO_IPV6, unix.IPV6_TCLASS},
-			":0":          {unix.IPPROTO_IP, unix.IP_TOS}, // for both versions: dialed by the older
+			":0":          {unix.IPPROTO_IP, unix.IP_TOS}, // dual-stack listener, dialed over IPv4
 		} {
 			l, err := n.Listen(t.Context(), addr, class)
 			if err != nil && addr == "[::1]:0" {
@@ -81,7 +81,7 @@ func TestPacketsAreMarked(t *testing.T) {
 	}
 }
 
-// Where the classes are switched off, packets are like anybody else's.
+// With Unmarked, sockets have no DSCP.
 func TestPacketsAreUnmarked(t *testing.T) {
 	n := OSNetwork{Unmarked: true}
 	l, err := n.Listen(t.Context(), "127.0.0.1:0", pace.Control)

@@ -6,11 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mark sets the DSCP of a socket's packets, of either version of IP: a socket for both
-// has two marks, one for one version lacks the other. Packets that bear no mark arrive
-// all the same, so that a refusal is nothing to tell anybody.
+// mark sets the DSCP of a socket for both IPv4 and IPv6. A dual-stack socket needs both options,
+// and other sockets may reject one of them. Errors are ignored, because unmarked packets are still
+// delivered.
 func mark(fd uintptr, dscp int) {
-	const ecn = 2 // bits below the DSCP, which the kernel keeps for itself
+	const ecn = 2 // the two ECN bits below the DSCP belong to the kernel
 	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, dscp<<ecn)
 	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_TCLASS, dscp<<ecn)
 }

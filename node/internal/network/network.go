@@ -12,53 +12,52 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Network is a node's only way to other machines. The operating system's is
-// OSNetwork; a simulator brings its own. What it sends for a socket is of the socket's
-// class, pace.Control or pace.Bulk: where links know classes, control goes first and
-// bulk last.
+// A Network provides all of a node's connections to other machines. OSNetwork uses the operating
+// system, and a simulator supplies its own implementation. Each socket has a traffic class,
+// pace.Control or pace.Bulk. Links that support priorities send control traffic first and bulk
+// traffic last.
 type Network interface {
-	// ListenPacket opens addr ("host:port", port 0 picks one) for datagrams.
+	// ListenPacket opens a datagram socket at addr ("host:port"). Port 0 selects a free port.
 	ListenPacket(ctx context.Context, addr string, c pace.Class) (net.PacketConn, error)
-	// Listen opens addr for streams.
+	// Listen opens a stream listener at addr.
 	Listen(ctx context.Context, addr string, c pace.Class) (net.Listener, error)
 	// Dial opens a stream to addr, whose host is a name or an IP address.
 	Dial(ctx context.Context, addr string, c pace.Class) (net.Conn, error)
-	// Host is the address at which the machine that has addr reaches this one,
-	// as far as this machine can tell.
+	// Host returns the local address at which the machine at addr can most likely reach this one.
 	Host(addr string) (string, error)
 }
 
-// A MobileNetwork is a Network whose machine gets and loses addresses while it runs. Of
-// any other a node asks Host once, and believes the answer for as long as it runs.
+// A MobileNetwork is a Network whose local addresses can change at run time. With any other
+// Network, a node calls Host once and uses the result until it stops.
 type MobileNetwork interface {
 	Network
-	// Addresses are those at which others may reach this machine now, the likeliest
-	// first. Loopback is none.
+	// Addresses returns the current addresses at which other machines may reach this one, the most
+	// likely first. It omits loopback addresses.
 	Addresses() ([]netip.Addr, error)
 	// WatchAddresses calls changed whenever Addresses may have changed, until ctx ends.
 	WatchAddresses(ctx context.Context, changed func())
 }
 
-// A LocalNetwork is a Network on which members near each other are found though no
-// address is known. What it finds is a hint: who answers must still prove a key.
+// A LocalNetwork is a Network that can discover nearby members without knowing their addresses. The
+// results are only hints: a discovered peer must still authenticate with its key.
 type LocalNetwork interface {
 	Network
-	// Show answers those who look for the neighbour's swarm, until ctx ends. name must be
-	// one that nobody else near has.
+	// Show advertises n to machines that search for its swarm, until ctx ends. name must be unique
+	// on the local network.
 	Show(ctx context.Context, name string, n Neighbour, log *slog.Logger)
-	// Find returns who near this machine shows itself as of the swarm. It takes some seconds.
+	// Find returns the nearby machines that advertise the swarm. It takes a few seconds.
 	Find(ctx context.Context, swarm string) ([]Neighbour, error)
 }
 
-// A Neighbour is a member as it shows itself to machines near it.
+// A Neighbour is a member's advertisement on the local network.
 type Neighbour struct {
 	Swarm        string
 	Member       member.Index
-	Host         netip.Addr // empty in what Show is given: the network knows it
+	Host         netip.Addr // left empty for Show; the network fills it in
 	Bulk, Gossip uint16     // ports
 }
 
-// Dialer is n's Dial for one class.
+// Dialer returns a function that calls n.Dial with traffic class c.
 func Dialer(n Network, c pace.Class) func(ctx context.Context, addr string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) { return n.Dial(ctx, addr, c) }
 }

@@ -16,20 +16,20 @@ import (
 	"github.com/starling-swarm/starling/node/internal/netif"
 )
 
-// OSNetwork is the operating system's network. It marks packets with the DSCP of their
-// class, by which Wi-Fi (WMM), switches and modems tell them apart; where the system
-// takes no marks, all are alike.
+// OSNetwork is the operating system's network. It marks packets with the DSCP of their traffic
+// class, which Wi-Fi (WMM), switches and modems use for prioritisation. On systems that do not
+// support marking, all packets have the same priority.
 type OSNetwork struct {
-	// Unmarked leaves packets without a DSCP.
+	// Unmarked disables DSCP marking.
 	Unmarked bool
-	// Hidden sends and answers no multicast: then members find each other by addresses
-	// that they know, or that a person names.
+	// Hidden disables multicast discovery. Members then find each other only through known
+	// addresses and addresses that a person enters.
 	Hidden bool
 }
 
-// The DSCP (RFC 2474) of what a node sends: CS6 is network control, CS1 is low-priority
-// data (RFC 4594). RFC 8622 would have bulk be LE instead, but Linux chooses the access
-// category of Wi-Fi by the three upper bits, which for LE are those of best effort.
+// The DSCP values (RFC 2474) of the traffic classes: CS6 is network control, and CS1 is
+// low-priority data (RFC 4594). RFC 8622 recommends LE for bulk traffic. However, Linux selects the
+// Wi-Fi access category by the upper three bits, which for LE are those of best effort.
 const (
 	dscpControl = 48
 	dscpBulk    = 8
@@ -42,8 +42,9 @@ func dscpOf(c pace.Class) int {
 	return dscpControl
 }
 
-// marked sets a new socket's DSCP, if that is wanted.
-func (n OSNetwork) marked(c pace.Class) func(network, address string, s syscall.RawConn) error {
+// dscpControlFunc returns a socket control function that sets the DSCP of class c, or nil if
+// marking is disabled.
+func (n OSNetwork) dscpControlFunc(c pace.Class) func(network, address string, s syscall.RawConn) error {
 	if n.Unmarked {
 		return nil
 	}
@@ -52,54 +53,54 @@ func (n OSNetwork) marked(c pace.Class) func(network, address string, s syscall.
 	}
 }
 
-// A marking marks what it accepts: with IPv6 the listener's mark is not passed on. A stream
-// that cannot be marked is as good: no peer shall end a listener by it.
-type marking struct {
+// A markingListener sets the DSCP of accepted connections, because IPv6 connections do not inherit
+// it from the listener. It ignores marking errors, so that a peer cannot make Accept fail.
+type markingListener struct {
 	net.Listener
-	mark func(network, address string, s syscall.RawConn) error // nil marks nothing
+	mark func(network, address string, s syscall.RawConn) error // nil disables marking
 }
 
-func (l marking) Accept() (net.Conn, error) {
+func (l markingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil && l.mark != nil {
-		_ = l.mark("", "", raw) // it is closed already: whoever reads from it is told
+		_ = l.mark("", "", raw) // fails only on a closed connection, which the first read reports
 	}
 	return c, nil
 }
 
-// noKeepAlive keeps the kernel from asking, every 15 seconds at both ends, whether the other end
-// of an idle connection is there: on a narrow radio each packet counts, whatever is in it. The node
-// finds out for itself: package p2p asks when an answer is due, and else every two minutes, and
-// gossip's streams last a minute at most.
+// noKeepAlive disables TCP keep-alives, which both ends would send every 15 seconds on an idle
+// connection. On a narrowband radio every packet is costly, whatever its size. The node detects
+// dead connections itself: package p2p probes when a response is overdue and otherwise every two
+// minutes, and gossip streams last at most a minute.
 const noKeepAlive = -1
 
 // ListenPacket opens a UDP socket.
 func (n OSNetwork) ListenPacket(ctx context.Context, addr string, class pace.Class) (net.PacketConn, error) {
-	c := net.ListenConfig{Control: n.marked(class)}
+	c := net.ListenConfig{Control: n.dscpControlFunc(class)}
 	p, err := c.ListenPacket(ctx, "udp", addr)
-	return p, explain(addr, err)
+	return p, listenError(addr, err)
 }
 
 // Listen opens a TCP listener.
 func (n OSNetwork) Listen(ctx context.Context, addr string, class pace.Class) (net.Listener, error) {
-	c := net.ListenConfig{Control: n.marked(class), KeepAlive: noKeepAlive}
+	c := net.ListenConfig{Control: n.dscpControlFunc(class), KeepAlive: noKeepAlive}
 	l, err := c.Listen(ctx, "tcp", addr)
 	if err != nil {
-		return nil, explain(addr, err)
+		return nil, listenError(addr, err)
 	}
-	return marking{l, n.marked(class)}, nil
+	return markingListener{l, n.dscpControlFunc(class)}, nil
 }
 
 // Dial opens a TCP connection.
 func (n OSNetwork) Dial(ctx context.Context, addr string, class pace.Class) (net.Conn, error) {
-	d := net.Dialer{Control: n.marked(class), KeepAlive: noKeepAlive}
+	d := net.Dialer{Control: n.dscpControlFunc(class), KeepAlive: noKeepAlive}
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// Host asks the routing table which local address leads to addr. No packet is sent.
+// Host looks up the local address for addr in the routing table. It sends no packet.
 func (OSNetwork) Host(addr string) (string, error) {
 	c, err := net.Dial("udp", addr)
 	if err != nil {
@@ -119,10 +120,11 @@ func (OSNetwork) Addresses() ([]netip.Addr, error) {
 	return out, err
 }
 
-// WatchAddresses is told by the kernel where that tells it.
+// WatchAddresses calls changed whenever Addresses may have changed, until ctx ends. It uses kernel
+// notifications where they are available.
 func (OSNetwork) WatchAddresses(ctx context.Context, changed func()) { netif.Watch(ctx, changed) }
 
-// Show answers by multicast DNS service discovery (RFC 6763), on every interface.
+// Show advertises n on every interface with multicast DNS service discovery (RFC 6763).
 func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog.Logger) {
 	if o.Hidden {
 		return
@@ -137,7 +139,7 @@ func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog
 	<-watched
 }
 
-// Find asks by multicast DNS on every interface.
+// Find sends a multicast DNS query on every interface.
 func (o OSNetwork) Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 	if o.Hidden {
 		return nil, nil
@@ -155,7 +157,8 @@ var (
 	_ LocalNetwork  = OSNetwork{}
 )
 
-func explain(addr string, err error) error {
+// listenError adds the address to err, and maps EADDRINUSE to model.ErrPortTaken.
+func listenError(addr string, err error) error {
 	switch {
 	case err == nil:
 		return nil

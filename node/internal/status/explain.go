@@ -14,12 +14,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Explain says why the last rollout stands as it does, or why one node does or does
-// not move. It returns ErrNoMember for an unknown name, and errNotReady before the
-// node has joined.
+// Explain explains why the named node is or is not updating. If node is empty, it explains the
+// state of the last rollout. It returns model.ErrNoMember for an unknown name. View must not be
+// nil.
 func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	v := sn.View
 	x := &model.Explanation{Schema: model.ExplainSchema, Time: sn.Now.UTC(), SeenBy: v.ID, Details: []string{}}
@@ -39,7 +40,7 @@ func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	return x, nil
 }
 
-// explainAs fills in what is to be said.
+// explainAs sets the code, the next step and the text of x.
 func explainAs(x *model.Explanation, code, next, format string, args ...any) {
 	x.Code, x.Next, x.Text = code, next, fmt.Sprintf(format, args...)
 }
@@ -47,7 +48,7 @@ func explainAs(x *model.Explanation, code, next, format string, args ...any) {
 func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 	if v.Order == nil {
 		text := sn.Quorum().Text
-		explainAs(x, "no_voters", noVotersNext(text), "%s", text)
+		explainAs(x, "no_voters", noVotersHint(text), "%s", text)
 		return
 	}
 	text := sn.rolloutText(v)
@@ -59,26 +60,27 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 	r := v.Order.Rollout
 	switch {
 	case v.Alarm != "":
-		explainAs(x, "alarm", startAnew, "updates are suspended here: %s", v.Alarm)
+		explainAs(x, "alarm", recoverHint, "updates are suspended here: %s", v.Alarm)
 	case v.Halted:
-		explainAs(x, "halted", thaw, "updates are frozen (%s); %s", v.HaltReason, text)
+		explainAs(x, "halted", unfreezeHint, "updates are frozen (%s); %s", v.HaltReason, text)
 	case r == nil:
 		explainAs(x, "none", "starling ship PATH --version V", "%s", text)
 	case !r.Status.Final() && !q.OK:
-		explainAs(x, "no_quorum", switchOn, "%s; but nothing new can start: %s", text, q.Text)
+		explainAs(x, "no_quorum", quorumHint, "%s; but nothing new can start: %s", text, q.Text)
 	default:
-		next := nextOf(r) + further(v.Order)
-		if missing, _ := sn.missing(v, r); missing.Count() > 0 && r.Status == order.Finished {
-			only, _ := sn.onlyOf(v, r)
-			next = fmt.Sprintf("%s; to take it back: starling rollout rollback %d", followWords(v, r, missing, only), r.ID)
+		next := rolloutHint(r) + furtherRollbackHint(v.Order)
+		if missing, _ := sn.pendingRobots(v, r); missing.Count() > 0 && r.Status == order.Finished {
+			only, _ := sn.participants(v, r)
+			next = fmt.Sprintf("%s; to take it back: starling rollout rollback %d", catchUpHint(v, r, missing, only), r.ID)
 		}
 		explainAs(x, r.Status.String(), next, "%s", text)
 	}
 }
 
-// followWords say how robots get a release that their rollout has not brought them: they follow what is
-// active, and one that was for some robots only has not changed that.
-func followWords(v *verified.View, r *order.Rollout, missing, only member.Set) string {
+// catchUpHint explains how pending robots get the release of a completed rollout. Robots follow the
+// active release by themselves, but a rollout for selected robots does not change the active
+// release.
+func catchUpHint(v *verified.View, r *order.Rollout, missing, only member.Set) string {
 	if len(only) == 0 {
 		return "they follow by themselves when they can"
 	}
@@ -86,8 +88,8 @@ func followWords(v *verified.View, r *order.Rollout, missing, only member.Set) s
 		r.Component, r.Release.Version, strings.Join(model.MemberNames(v, missing), ","))
 }
 
-// nextOf is what a person does about a rollout.
-func nextOf(r *order.Rollout) string {
+// rolloutHint returns the recommended next step for a rollout.
+func rolloutHint(r *order.Rollout) string {
 	id := strconv.FormatUint(r.ID, 10)
 	switch r.Status {
 	case order.Running:
@@ -108,9 +110,9 @@ func nextOf(r *order.Rollout) string {
 	return "build a better one under a new version: starling ship PATH --version V"
 }
 
-// further is what else a person may do after a rollout was taken back: the release
-// before it may be no better.
-func further(o *order.Order) string {
+// furtherRollbackHint suggests a second rollback after a rollout was rolled back, because the
+// earlier release may have the same fault.
+func furtherRollbackHint(o *order.Order) string {
 	c := o.Component(o.Rollout.Component)
 	if o.Rollout.Status != order.Reverted || c == nil || c.Previous.IsZero() {
 		return ""
@@ -118,41 +120,41 @@ func further(o *order.Order) string {
 	return fmt.Sprintf("; to take back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
 }
 
-// explainNode goes through the reasons, the strongest first.
+// explainNode fills in x with the most important reason that applies to the member.
 func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Explanation) {
 	reach := w.State == "alive" || w.State == "suspect"
 	switch {
 	case w.Revoked:
 		explainAs(x, "revoked", "nothing", "%s is revoked: nobody talks to it", w.ID)
 	case w.Role != member.Robot.String():
-		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, article(w.Role))
+		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, describeRole(w.Role))
 	case w.State == "left":
 		explainAs(x, "off", "switch it on; it catches up by itself", "%s was switched off %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
 		explainAs(x, "off", "switch it on again; it catches up by itself", "%s is being switched off", w.ID)
 	case !reach:
-		sn.explainAway(w, x)
+		sn.explainUnreachable(w, x)
 	case v.Alarm != "":
-		explainAs(x, "alarm", startAnew, "updates are suspended on %s: %s", w.ID, v.Alarm)
+		explainAs(x, "alarm", recoverHint, "updates are suspended on %s: %s", w.ID, v.Alarm)
 	case v.Halted || w.Halted:
-		explainAs(x, "halted", thaw, "updates are frozen on %s: %s", w.ID, v.HaltReason)
+		explainAs(x, "halted", unfreezeHint, "updates are frozen on %s: %s", w.ID, v.HaltReason)
 	case v.Order == nil:
 		text := sn.Quorum().Text
-		explainAs(x, "no_voters", noVotersNext(text), "%s", text)
+		explainAs(x, "no_voters", noVotersHint(text), "%s", text)
 	case w.TooOld:
 		explainAs(x, "too_old", "update starling on "+string(w.ID), "%s cannot read feature level %d and keeps what it runs", w.ID, v.Order.Level)
 	default:
 		name := sn.componentOf(v, w)
 		sn.explainUpdate(v, w, name, x)
-		if x.Node != "" { // somebody asks about this robot
-			sn.explainOthers(v, w, name, x)
+		if x.Node != "" { // the explanation was requested for this robot
+			sn.explainOtherComponents(v, w, name, x)
 		}
 	}
 }
 
-// explainOthers says how the other components of a robot stand. What to do is about the first that moves,
-// or should.
-func (sn *Snapshot) explainOthers(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
+// explainOtherComponents adds a detail for each of the robot's components other than main. If main
+// needs no update, the code and next step come from the first component that does.
+func (sn *Snapshot) explainOtherComponents(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
 	beside := sn.Concurrent
 	for i := range w.Reports {
 		name, of := w.Reports[i].Component, v
@@ -172,14 +174,14 @@ func (sn *Snapshot) explainOthers(v *verified.View, w *model.NodeView, main stri
 	}
 }
 
-func article(role string) string {
+func describeRole(role string) string {
 	if role == member.Operator.String() {
 		return "an operator's node"
 	}
 	return "a base node"
 }
 
-func (sn *Snapshot) explainAway(w *model.NodeView, x *model.Explanation) {
+func (sn *Snapshot) explainUnreachable(w *model.NodeView, x *model.Explanation) {
 	since := ""
 	if w.State != "unheard" {
 		since = " since " + seconds(w.SinceSeconds)
@@ -187,7 +189,7 @@ func (sn *Snapshot) explainAway(w *model.NodeView, x *model.Explanation) {
 	explainAs(x, "out_of_reach", "switch it on, or bring it within reach; it catches up by itself", "%s is out of reach from %s%s", w.ID, x.SeenBy, since)
 }
 
-// explainUpdate says how far a robot within reach has got with a component.
+// explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
 	rep := model.ReportOf(w, name)
 	t := rollout.TargetFor(v.Order, w.Index, name, sn.refOf(running(rep)))
@@ -196,9 +198,9 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	if rep == nil && len(w.Reports) > 0 {
-		next := unableNext
+		next := missingComponentHint
 		if r := v.Order.Rollout; r != nil && r.Component == name && !r.Status.Final() {
-			next = fmt.Sprintf("to go on without it: starling rollout skip %s; else %s", w.ID, unableNext)
+			next = fmt.Sprintf("to go on without it: starling rollout skip %s; else %s", w.ID, missingComponentHint)
 		}
 		explainAs(x, "no_component", next, "%s has no component %s", w.ID, name)
 		return
@@ -216,7 +218,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	to := model.ReleaseByRef(name, t.Release).String()
-	gate := sn.gateWords(w, name)
+	gate := sn.describeGate(w, name)
 	wait := "starling watch"
 	because := ""
 	if rep.Reason != "" {
@@ -224,13 +226,13 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 	switch phase := rep.Phase; {
 	case unhealthy(rep):
-		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
+		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
 	case strings.HasPrefix(rep.Reason, component.CrashLoopPrefix):
-		explainAs(x, "ill", illNext(v.Order, name, running(rep)), "%s runs %s, and %s", w.ID, rep.Running, rep.Reason)
+		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s, and %s", w.ID, rep.Running, rep.Reason)
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s runs %s and is to go back: %s", w.ID, rep.Running, gate+because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", printed(name), "%s failed with %s and runs %s%s", w.ID, rep.Release, rep.Running, because)
+		explainAs(x, "failed", logsHint(name), "%s failed with %s and runs %s%s", w.ID, rep.Release, rep.Running, because)
 	case strings.HasPrefix(rep.Reason, install.ByHand):
 		explainAs(x, "stopped", "whoever stopped it starts it when that is safe; until then the robot keeps its release, and a trial waits", "%s runs nothing: %s is %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
@@ -242,12 +244,12 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "trial", wait, "%s runs %s on trial", w.ID, rep.Release)
 	case gate != "" && t.Cause != rollout.Stay:
 		explainAs(x, "gate_closed", "it counts as busy, not as failed; its application opens the lock: starling lock show", "%s does not switch to %s: %s", w.ID, to, gate)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, noRoom):
-		explainAs(x, "deferred", makeRoom, "%s is deferred%s", w.ID, because)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, reports.NoRoom):
+		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedWaits):
-		explainAs(x, "deferred", needNext, "%s %s", w.ID, rep.Reason)
+		explainAs(x, "deferred", dependencyHint, "%s %s", w.ID, rep.Reason)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
-		explainAs(x, "deferred", unableNext, "%s can never run %s: it %s", w.ID, to, rep.Reason)
+		explainAs(x, "deferred", missingComponentHint, "%s can never run %s: it %s", w.ID, to, rep.Reason)
 	case rep.Result == member.Deferred.String():
 		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
@@ -258,14 +260,14 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
 	case phase == member.Fetching.String():
 		explainAs(x, "fetching", wait, "%s fetches %s: %d.%d %%", w.ID, rep.Release, rep.Progress/10, rep.Progress%10)
-	case phase == member.Armed.String() && len(sn.unready(v, w)) > 0:
-		others := sn.unready(v, w)
+	case phase == member.Armed.String() && len(sn.unreadyPeers(v, w)) > 0:
+		others := sn.unreadyPeers(v, w)
 		explainAs(x, "gathering", fmt.Sprintf("nothing: they switch when it is ready, or its time is over; to go on without: starling rollout skip %s", others[0]),
 			"%s is ready for %s, and switches together with others: %s not ready yet", w.ID, rep.Release, strings.Join(others, ", "))
 	case phase == member.Armed.String():
 		explainAs(x, "armed", wait, "%s is waiting for permission to switch to %s%s", w.ID, rep.Release, because)
 	case t.Cause == rollout.Stay:
-		explainAs(x, "stays", "nothing", "%s runs %s%s%s", w.ID, rep.Running, stays(v.Order, name, running(rep), t.Reason), because)
+		explainAs(x, "stays", "nothing", "%s runs %s%s%s", w.ID, rep.Running, stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
 		explainAs(x, "batch_not_open", wait, "%s has %s at phase %s: %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
 	default:
@@ -273,8 +275,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 }
 
-// stays says why a robot keeps what it runs, without saying again that it runs it.
-func stays(o *order.Order, component string, runs manifest.Digest, reason string) string {
+// stayReason returns the end of a sentence that explains why a robot keeps its current release.
+func stayReason(o *order.Order, component string, runs manifest.Digest, reason string) string {
 	c, r := o.Component(component), o.Rollout
 	switch {
 	case o.Quarantined(runs):
@@ -286,8 +288,8 @@ func stays(o *order.Order, component string, runs manifest.Digest, reason string
 	return ": " + reason
 }
 
-// componentOf is the component worth explaining: that of the rollout, else the
-// first that the robot reports.
+// componentOf returns the component to explain: that of the rollout, or otherwise the first one
+// that the robot reports.
 func (sn *Snapshot) componentOf(v *verified.View, w *model.NodeView) string {
 	switch {
 	case v.Order.Rollout != nil:
@@ -298,8 +300,8 @@ func (sn *Snapshot) componentOf(v *verified.View, w *model.NodeView) string {
 	return manifest.DefaultComponent
 }
 
-// noVariant says that the release a robot should run is not made for it, as far as
-// the release is here.
+// noVariant returns an explanation if the robot's target release has no variant for it. It returns
+// "" otherwise, and if this node does not have the release document.
 func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Target) string {
 	rel := sn.Release(t.Release.Digest)
 	if t.Cause == rollout.Stay || rel == nil || rel.For(w.Labels) != nil {
@@ -312,8 +314,9 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 	return fmt.Sprintf("no variant of %s %s (%s) matches %s, labelled %v: it keeps what it runs", component, rel.Version, strings.Join(has, ", "), w.ID, w.Labels)
 }
 
-// gateWords says who holds a robot, if its gate is closed; in full only here.
-func (sn *Snapshot) gateWords(w *model.NodeView, component string) string {
+// describeGate describes a robot's closed update lock, or returns "" if the lock is open. Details
+// are known only for this robot.
+func (sn *Snapshot) describeGate(w *model.NodeView, component string) string {
 	if !w.Self {
 		if w.Held {
 			return "its application holds the update lock closed"
@@ -330,8 +333,9 @@ func (sn *Snapshot) gateWords(w *model.NodeView, component string) string {
 	return ""
 }
 
-// unready are the robots that w waits for to switch together with them, as far as this node has heard.
-func (sn *Snapshot) unready(v *verified.View, w *model.NodeView) []string {
+// unreadyPeers returns the robots that must switch together with w and have not reported that they
+// are ready.
+func (sn *Snapshot) unreadyPeers(v *verified.View, w *model.NodeView) []string {
 	r := plans.OpenRollout(v)
 	if r == nil || !r.Open.Has(int(w.Index)) {
 		return nil
@@ -350,7 +354,8 @@ func (sn *Snapshot) unready(v *verified.View, w *model.NodeView) []string {
 	return model.MemberNames(v, out)
 }
 
-// refOf is all that is known here of a release.
+// refOf returns the full reference of a release, or only its digest if this node does not have the
+// release document.
 func (sn *Snapshot) refOf(d manifest.Digest) manifest.Ref {
 	if rel := sn.Release(d); rel != nil {
 		return rel.Ref()

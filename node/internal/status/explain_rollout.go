@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// rolloutDetails are sentences about the rollout beyond the order: what a voter
-// knows of its gate, how far its soak is, and what each robot in its way waits for.
+// rolloutDetails returns sentences that add to the order's summary of the rollout: a voter's view
+// of the stage gate, the soak progress, and what each blocking robot is waiting for.
 func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	out := sn.voterDetails(v)
 	if v.Order == nil || v.Order.Rollout == nil || v.Roster == nil {
@@ -25,19 +25,19 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	r := v.Order.Rollout
 	p := sn.Plans[r.Plan]
 	if p != nil && !r.Status.Final() && r.Status != order.RollingOff {
-		if line := sn.soakWords(v, r, p); line != "" {
+		if line := sn.soakProgress(v, r, p); line != "" {
 			out = append(out, line)
 		}
 	}
 	if t := sn.PlanLimits; t != nil {
 		out = append(out, t.Text)
 	}
-	out = sayBeside(out, sn.concurrent(v))
+	out = appendConcurrent(out, sn.concurrent(v))
 	of := r.Opened
-	if missing, known := sn.missing(v, r); known {
+	if missing, known := sn.pendingRobots(v, r); known {
 		of = missing
 	}
-	way := sn.inTheWay(v, r, p, sn.Nodes().Nodes, of)
+	way := sn.explainBlockers(v, r, p, sn.Nodes().Nodes, of)
 	for _, x := range way[:min(len(way), model.MaxNamed)] {
 		out = append(out, x.Text)
 	}
@@ -47,9 +47,9 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	return out
 }
 
-// sayBeside adds the rollouts that are open beside the one that out is about, unless a voter has: it
-// knows all of them.
-func sayBeside(out []string, beside []model.RolloutView) []string {
+// appendConcurrent appends a line for each concurrent rollout. It does nothing if out already has
+// such lines from the voter's state, which covers all rollouts.
+func appendConcurrent(out []string, beside []model.RolloutView) []string {
 	const begins = "beside it, "
 	if slices.ContainsFunc(out, func(line string) bool { return strings.HasPrefix(line, begins) }) {
 		return out
@@ -60,25 +60,27 @@ func sayBeside(out []string, beside []model.RolloutView) []string {
 	return out
 }
 
-// voterDetails are sentences that only a voter can say; none from others.
+// voterDetails returns the details from the replicated state. The result is empty unless this node
+// is a voter.
 func (sn *Snapshot) voterDetails(v *verified.View) []string {
 	out := []string{}
 	if sn.State == nil || v.Order == nil || v.Order.Rollout == nil {
 		return out
 	}
 	for i, line := range sn.State.ExplainState() {
-		if i > 0 { // the first is Explain's
+		if i > 0 { // the first line repeats rollout.Explain
 			out = append(out, model.WithMemberNames(v, line))
 		}
 	}
 	return out
 }
 
-// soakWords says how long the robots that have switched are well, of what the open
-// stage asks for, by their newest reports here; "" if nobody is to be waited for.
+// soakProgress compares the healthy time in the updated robots' latest reports with the soak time
+// of the current stage. It returns "" if the stage has no soak time or no robot has committed the
+// release. An example:
 //
 //	watched in canary: 1 of 2 robots that run it are well for 1m0s (r04 for 34s); 94s of 10m0s together
-func (sn *Snapshot) soakWords(v *verified.View, r *order.Rollout, p *rollout.Plan) string {
+func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.Plan) string {
 	g := plans.GateOf(p, r.Stage)
 	if g == nil || (g.SoakSeconds == 0 && g.ExposureSeconds == 0) {
 		return ""
@@ -92,7 +94,7 @@ func (sn *Snapshot) soakWords(v *verified.View, r *order.Rollout, p *rollout.Pla
 	for _, i := range r.Opened.All() {
 		m := v.Roster.At(member.Index(i))
 		h, _, ok := sn.Health.Newest(member.Index(i), r.Component)
-		if m == nil || m.Labels["role"] == "hil" || !ok || !runsIt(&h, r) {
+		if m == nil || m.Labels["role"] == "hil" || !ok || !hasCommitted(&h, r) {
 			continue
 		}
 		run, sum = append(run, robot{string(m.ID), h.Healthy}), sum+uint64(h.Healthy)
@@ -125,16 +127,16 @@ func (sn *Snapshot) soakWords(v *verified.View, r *order.Rollout, p *rollout.Pla
 	return text
 }
 
-// runsIt reports whether a robot says that it has committed the rollout's release.
-func runsIt(h *member.Report, r *order.Rollout) bool {
+// hasCommitted reports whether a robot's report shows the rollout's release as committed.
+func hasCommitted(h *member.Report, r *order.Rollout) bool {
 	return h.Running == r.Release.Digest && h.Phase != member.Trial && h.Phase != member.Reverting
 }
 
-// inTheWay says of each robot of a set that does not run the release, or is not well with it, what
-// it waits for, or how it failed.
-func (sn *Snapshot) inTheWay(v *verified.View, r *order.Rollout, p *rollout.Plan, all []model.NodeView, of member.Set) []model.Explanation {
+// explainBlockers returns an explanation for each robot in the set that has not reached its target
+// release or reports a problem with it.
+func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollout.Plan, all []model.NodeView, of member.Set) []model.Explanation {
 	if v.Halted || v.Alarm != "" {
-		return nil // then that is the reason
+		return nil // the freeze or the alarm is the reason for all robots
 	}
 	var out []model.Explanation
 	for i := range all {
@@ -146,29 +148,30 @@ func (sn *Snapshot) inTheWay(v *verified.View, r *order.Rollout, p *rollout.Plan
 		x.SeenBy = v.ID
 		sn.explainNode(v, w, &x)
 		switch {
-		case x.Code == "stays" && !troubled(w, r.Component):
+		case x.Code == "stays" && !reportsProblem(w, r.Component):
 			continue
-		case r.Open.Has(int(w.Index)) && r.Status == order.Running && keepsWaiting(&x):
-			x.Text += patience(p, w)
+		case r.Open.Has(int(w.Index)) && r.Status == order.Running && stallsBatch(&x):
+			x.Text += describeBatchTimeout(p, w)
 		}
 		out = append(out, x)
 	}
 	return out
 }
 
-// keepsWaiting reports whether a batch waits for a node that brings nothing by itself.
-func keepsWaiting(x *model.Explanation) bool {
+// stallsBatch reports whether x describes a robot that cannot make progress, so that its batch
+// waits for a timeout.
+func stallsBatch(x *model.Explanation) bool {
 	return x.Code == "off" || x.Code == "out_of_reach" || x.Code == "no_component"
 }
 
-// troubled reports whether a robot that is where it should be says that something is wrong.
-func troubled(w *model.NodeView, component string) bool {
+// reportsProblem reports whether a robot's report for the component names a problem.
+func reportsProblem(w *model.NodeView, component string) bool {
 	rep := model.ReportOf(w, component)
 	return rep != nil && rep.Reason != ""
 }
 
-// patience says what a batch does about a robot that is not there.
-func patience(p *rollout.Plan, w *model.NodeView) string {
+// describeBatchTimeout describes how long the batch waits for a robot that makes no progress.
+func describeBatchTimeout(p *rollout.Plan, w *model.NodeView) string {
 	if p == nil {
 		return "; its batch waits for it"
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// How far a soak is, from the robots' own words.
+// Soak progress is computed from the robots' reports.
 func TestSoakIsCountedFromReports(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1, 2))
 	n := snapshotOf(v)
@@ -24,44 +24,44 @@ func TestSoakIsCountedFromReports(t *testing.T) {
 		sequence++
 		n.Health.Merge(&member.Health{Format: 1, Robot: i, Sequence: sequence, Component: "app", Release: r.Release.Digest, Running: r.Release.Digest, Phase: phase, Healthy: healthy}, nil)
 	}
-	require.Empty(t, n.soakWords(v, r, p), "nobody has switched")
+	require.Empty(t, n.soakProgress(v, r, p), "nobody has switched")
 	say(1, member.Trial, 5)
-	require.Empty(t, n.soakWords(v, r, p), "a trial is no soak")
+	require.Empty(t, n.soakProgress(v, r, p), "a trial is no soak")
 	say(1, member.Committed, 34)
 	say(2, member.Committed, 70)
-	require.Equal(t, "watched in canary: 1 of 2 robots that run it are well for 1m0s (r01 for 34s); 1m44s of 10m0s together", n.soakWords(v, r, p))
+	require.Equal(t, "watched in canary: 1 of 2 robots that run it are well for 1m0s (r01 for 34s); 1m44s of 10m0s together", n.soakProgress(v, r, p))
 	say(1, member.Committed, 61)
 	p.CanaryGate.ExposureSeconds = 0
-	require.Equal(t, "watched in canary: 2 of 2 robots that run it are well for 1m0s", n.soakWords(v, r, p))
+	require.Equal(t, "watched in canary: 2 of 2 robots that run it are well for 1m0s", n.soakProgress(v, r, p))
 	v.Roster.Members[2].Labels["role"] = "hil"
-	require.Equal(t, "watched in canary: 1 of 1 robots that run it are well for 1m0s", n.soakWords(v, r, p), "the bench does not count")
-	require.Empty(t, n.soakWords(v, &order.Rollout{Stage: order.Sim}, p))
+	require.Equal(t, "watched in canary: 1 of 1 robots that run it are well for 1m0s", n.soakProgress(v, r, p), "the bench does not count")
+	require.Empty(t, n.soakProgress(v, &order.Rollout{Stage: order.Sim}, p))
 }
 
 func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
 	p, away := rollout.DefaultPlan(), &model.NodeView{Index: 2}
 	p.Component, p.Release.Digest = "app", manifest.Sum([]byte("1.1"))
-	require.Equal(t, "; its batch waits up to 2h0m0s for it, and then goes on without", patience(&p, away))
+	require.Equal(t, "; its batch waits up to 2h0m0s for it, and then goes on without", describeBatchTimeout(&p, away))
 	p.Choice.Last = p.Choice.Last.With(2)
-	require.Contains(t, patience(&p, away), "up to 5m0s", "it was off when the plan was made")
+	require.Contains(t, describeBatchTimeout(&p, away), "up to 5m0s", "it was off when the plan was made")
 	away.Reports = []model.ReportView{{Component: "app", Release: &model.ReleaseName{Digest: p.Release.Digest}}}
-	require.Contains(t, patience(&p, away), "up to 2h0m0s", "and has been back since")
-	require.NotEmpty(t, patience(nil, away))
+	require.Contains(t, describeBatchTimeout(&p, away), "up to 2h0m0s", "and has been back since")
+	require.NotEmpty(t, describeBatchTimeout(nil, away))
 }
 
 func TestWhatIsOpenBesideIsSaidOnce(t *testing.T) {
 	beside := []model.RolloutView{{Text: "rollout 10 of arm 2.0 is in canary"}}
-	require.Equal(t, []string{"beside it, rollout 10 of arm 2.0 is in canary"}, sayBeside(nil, beside))
+	require.Equal(t, []string{"beside it, rollout 10 of arm 2.0 is in canary"}, appendConcurrent(nil, beside))
 	voters := []string{"waits: canary: r05", "beside it, rollout 10 of arm 2.0 is in canary"}
-	require.Equal(t, voters, sayBeside(voters, beside))
+	require.Equal(t, voters, appendConcurrent(voters, beside))
 }
 
 func TestWhatStaysIsSaidOnce(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1))
 	active, rolling := v.Order.Components[0].Active.Digest, v.Order.Rollout.Release.Digest
-	require.Equal(t, ", which is active", stays(v.Order, "app", active, "runs what is active"))
-	require.Equal(t, ", which is rolling out", stays(v.Order, "app", rolling, "runs the release that is rolling out"))
+	require.Equal(t, ", which is active", stayReason(v.Order, "app", active, "runs what is active"))
+	require.Equal(t, ", which is rolling out", stayReason(v.Order, "app", rolling, "runs the release that is rolling out"))
 	v.Order.Quarantine = append(v.Order.Quarantine, active)
-	require.Equal(t, ": waiting for the operator", stays(v.Order, "app", active, "waiting for the operator"))
-	require.Equal(t, ": the swarm has no component nav", stays(v.Order, "nav", active, "the swarm has no component nav"))
+	require.Equal(t, ": waiting for the operator", stayReason(v.Order, "app", active, "waiting for the operator"))
+	require.Equal(t, ": the swarm has no component nav", stayReason(v.Order, "nav", active, "the swarm has no component nav"))
 }

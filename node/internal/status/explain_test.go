@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Why a robot does or does not move, the strongest reason first.
+// The explanation of a robot gives the most important reason that applies.
 func TestExplainNode(t *testing.T) {
 	old, new := clustertest.Ref("1.0.0", 1), clustertest.Ref("1.1.0", 2)
 	runs := func(phase, result, reason string, progress uint16) []model.ReportView {
@@ -73,7 +73,8 @@ func TestExplainNode(t *testing.T) {
 	}
 }
 
-// A robot with two components waits for its turn with one of them while orders show the other's rollout.
+// A robot with two components waits for its batch in one rollout, while the order shows the rollout
+// of the other component.
 func TestExplainNamesEveryComponent(t *testing.T) {
 	v := clustertest.View(2, func(o *order.Order) {
 		clustertest.InStage(order.Running, order.Canary, "", 2)(o)
@@ -99,20 +100,20 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 
 func TestNextIsSaidForEveryStatus(t *testing.T) {
 	for s := order.Running; s <= order.Superseded; s++ {
-		require.NotEmpty(t, nextOf(&order.Rollout{ID: 4, Status: s, Stage: order.Wave}), s.String())
+		require.NotEmpty(t, rolloutHint(&order.Rollout{ID: 4, Status: s, Stage: order.Wave}), s.String())
 	}
-	require.Contains(t, nextOf(&order.Rollout{Status: order.Running, Stage: order.Sim}), "report sign --stage sim")
+	require.Contains(t, rolloutHint(&order.Rollout{Status: order.Running, Stage: order.Sim}), "report sign --stage sim")
 	o := &order.Order{Components: []order.Component{{Name: "app", Active: clustertest.Ref("1.1.0", 2), Previous: clustertest.Ref("1.0.0", 1)}}, Rollout: &order.Rollout{Component: "app", Status: order.Reverted}}
-	require.Equal(t, "; to take back 1.1.0 as well: starling rollback --to 1.0.0", further(o))
+	require.Equal(t, "; to take back 1.1.0 as well: starling rollback --to 1.0.0", furtherRollbackHint(o))
 	o.Components[0].Previous = manifest.Ref{}
-	require.Empty(t, further(o))
+	require.Empty(t, furtherRollbackHint(o))
 }
 
 func TestWhoMissedARolloutForSomeIsToldApart(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Finished, order.Done, "", 1, 2))
 	missing := member.Set(nil).With(2)
-	require.Equal(t, "they follow by themselves when they can", followWords(v, v.Order.Rollout, missing, nil))
-	require.Contains(t, followWords(v, v.Order.Rollout, missing, member.Set(nil).With(1).With(2)), "to bring it to them: starling rollout start app/1.1.0 --only r02")
+	require.Equal(t, "they follow by themselves when they can", catchUpHint(v, v.Order.Rollout, missing, nil))
+	require.Contains(t, catchUpHint(v, v.Order.Rollout, missing, member.Set(nil).With(1).With(2)), "to bring it to them: starling rollout start app/1.1.0 --only r02")
 }
 
 func TestCountsSayWhoWasHeard(t *testing.T) {

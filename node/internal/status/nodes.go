@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Nodes is every member of the roster as seen from here; empty before joining.
+// Nodes lists all members of the roster. The list is empty until the node has joined.
 func (sn *Snapshot) Nodes() *model.Nodes {
 	out := &model.Nodes{Schema: model.NodesSchema, Time: sn.Now.UTC(), Nodes: []model.NodeView{}}
 	v := sn.View
@@ -30,7 +30,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	reports := map[member.Index][]member.Report{}
 	for _, r := range sn.Health.All() {
 		if r.Component == model.LevelComponent {
-			continue // of no component
+			continue // carries only the feature level
 		}
 		if r.Component == manifest.AgentComponent {
 			agents = append(agents, r)
@@ -38,7 +38,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 			reports[r.Robot] = append(reports[r.Robot], r)
 		}
 	}
-	for _, r := range agents { // last: who looks at a robot's first report means its own software
+	for _, r := range agents { // last, because callers expect the robot's own software in the first report
 		reports[r.Robot] = append(reports[r.Robot], r)
 	}
 	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
@@ -55,7 +55,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	return out
 }
 
-// NodeByID is one member of Nodes, or ErrNoMember.
+// NodeByID returns the entry of Nodes for one member, or model.ErrNoMember.
 func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
 	for _, w := range sn.Nodes().Nodes {
 		if w.ID == id {
@@ -100,7 +100,7 @@ func addReport(w *model.NodeView, r model.ReportView) {
 	w.Held, w.Leaving = w.Held || r.Held, w.Leaving || r.Leaving
 }
 
-// running is the digest of what the member said it runs, zero if nothing.
+// running returns the digest of the running release in a report, or zero if there is none.
 func running(r *model.ReportView) manifest.Digest {
 	if r == nil || r.Running == nil {
 		return manifest.Digest{}

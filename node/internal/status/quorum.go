@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// Quorum is who votes, and who of them is there.
+// Quorum lists the voters and their reachability. View must not be nil.
 func (sn *Snapshot) Quorum() model.Quorum {
 	v, there := sn.View, sn.Members
 	q := model.Quorum{Voters: []model.Voter{}}
@@ -44,7 +44,7 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	q.OK = q.Alive >= q.Need
 	q.Term = sn.Term
 	switch {
-	case sn.finds(&q):
+	case sn.stillDiscovering(&q):
 		q.Text = fmt.Sprintf("%d of %d deciding robots are heard so far, for this node has just started", q.Alive, len(q.Voters))
 	case !q.OK:
 		q.Text = fmt.Sprintf("%d of %d deciding robots must be on, and %d are within reach of here: switch on %d of %s", q.Need, len(q.Voters), q.Alive, q.Need-q.Alive, strings.Join(off, ", "))
@@ -56,14 +56,14 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	return q
 }
 
-// finds reports whether this node has just started and may still hear enough voters: that it
-// has not yet says nothing of them.
-func (sn *Snapshot) finds(q *model.Quorum) bool {
+// stillDiscovering reports whether the quorum may be missing only because this node has just
+// started and has not contacted all voters yet.
+func (sn *Snapshot) stillDiscovering(q *model.Quorum) bool {
 	may := q.Alive
 	for _, w := range q.Voters {
 		if !w.Alive && w.State == "unheard" {
 			may++
 		}
 	}
-	return !q.OK && may >= q.Need && sn.Now.Sub(sn.Started) < findingTime
+	return !q.OK && may >= q.Need && sn.Now.Sub(sn.Started) < discoveryGrace
 }

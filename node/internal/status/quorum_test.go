@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Who asks a robot in its first seconds must not read that the others are off, or that it was
-// revoked: it has only not heard them yet.
+// In its first seconds, a node has not contacted the other members yet. It must not report that
+// they are offline or that it was revoked.
 func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 	voters := []order.Voter{{Member: 1}, {Member: 2}, {Member: 3}, {Member: 4}}
 	v := &verified.View{Self: 5, Electorate: &order.Electorate{Version: 1, Voters: voters}}
@@ -35,28 +35,28 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 		"nobody yet":   {time.Second, nil, true, "0 of 4 deciding robots are heard so far, for this node has just started"},
 		"one so far":   {time.Second, heard(gossip.Alive), true, "1 of 4 deciding robots are heard so far"},
 		"two are dead": {time.Second, heard(gossip.Dead, gossip.Dead), false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
-		"long enough":  {findingTime, nil, false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
+		"long enough":  {discoveryGrace, nil, false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
 		"all there":    {time.Second, heard(gossip.Alive, gossip.Alive, gossip.Alive), false, "3 of 4 deciding robots are on"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := snapshotOf(v)
 			n.Started, n.Members = n.Now.Add(-c.on), c.there
 			q := n.Quorum()
-			require.Equal(t, c.finds, n.finds(&q))
+			require.Equal(t, c.finds, n.stillDiscovering(&q))
 			require.Contains(t, q.Text, c.text)
 		})
 	}
-	require.Contains(t, noVotersNext(model.EnoughRobots), "keep the robots switched on")
-	require.Contains(t, noVotersNext("2 have joined"), "starling invite")
+	require.Contains(t, noVotersHint(model.EnoughRobots), "keep the robots switched on")
+	require.Contains(t, noVotersHint("2 have joined"), "starling invite")
 }
 
-// A robot whose cable is out is not told that it may have been revoked.
+// A robot without a network connection does not suggest that it was revoked.
 func TestACutCableComesBeforeAQuorum(t *testing.T) {
 	alone := &model.Status{Members: model.MemberCounts{Alive: 1}}
-	require.Contains(t, noQuorumNext(alone, []model.Warning{{Code: "no_network"}}), "connect this machine first")
-	require.Contains(t, noQuorumNext(alone, nil), "--anew")
+	require.Contains(t, noQuorumHint(alone, []model.Warning{{Code: "no_network"}}), "connect this machine first")
+	require.Contains(t, noQuorumHint(alone, nil), "--anew")
 	alone.Self.Operator = true
-	require.Contains(t, noQuorumNext(alone, nil), "this one was revoked", "a laptop that is found again after starling restore")
+	require.Contains(t, noQuorumHint(alone, nil), "this one was revoked", "a laptop that is found again after starling restore")
 }
 
 func TestADroughtBeginsWithEachLossOfTheLead(t *testing.T) {
@@ -76,14 +76,14 @@ func TestADroughtBeginsWithEachLossOfTheLead(t *testing.T) {
 	}
 }
 
-// Voters that are online and cannot reach each other, as behind an access point that isolates its
-// clients, are named with the remedy.
+// If voters are online but cannot reach each other, as behind an access point with client
+// isolation, the warning names them and the remedy.
 func TestVotersWithoutALeaderAreAWarning(t *testing.T) {
 	s := &model.Status{Quorum: model.Quorum{OK: true, Voters: []model.Voter{{ID: "r01", Alive: true}, {ID: "r02"}, {ID: "r03", Alive: true}}}}
 	var got warned
-	warnLeaderless(&Machine{Leaderless: leaderlessFor - time.Second}, s, got.warn)
+	warnLeaderless(&Machine{Leaderless: leaderlessWarnAfter - time.Second}, s, got.warn)
 	require.Empty(t, got, "an election takes a moment")
-	warnLeaderless(&Machine{Leaderless: leaderlessFor, Address: join.Address{Control: 7948}}, s, got.warn)
+	warnLeaderless(&Machine{Leaderless: leaderlessWarnAfter, Address: join.Address{Control: 7948}}, s, got.warn)
 	require.Len(t, got, 1)
 	require.Regexp(t, `^no_leader: .*r01, r03 are on.*client isolation off.*port 7948`, got[0])
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Releases lists the releases that the trust metadata names.
+// Releases lists the releases in the trust metadata.
 func (sn *Snapshot) Releases() *model.Releases {
 	out := &model.Releases{Schema: model.ReleasesSchema, Time: sn.Now.UTC(), Releases: []model.ReleaseView{}}
 	v := sn.View
@@ -46,8 +46,8 @@ func (sn *Snapshot) Releases() *model.Releases {
 	return out
 }
 
-// Rollouts lists the rollout of the order and those that the history of this node
-// has: the older ones as they were last seen from here.
+// Rollouts lists the current rollouts and the past rollouts in Events. A past rollout has the last
+// state that this node observed.
 func (sn *Snapshot) Rollouts() *model.Rollouts {
 	out := &model.Rollouts{Schema: model.RolloutsSchema, Time: sn.Now.UTC(), Rollouts: []model.RolloutView{}}
 	v := sn.View
@@ -68,7 +68,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	for i := len(events) - 1; i >= 0; i-- {
 		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
 			r := pastRollout(e)
-			ended(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
+			inferOutcome(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
 			out.Rollouts = append(out.Rollouts, r)
 		}
 	}
@@ -76,7 +76,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	return out
 }
 
-// Rollout is one of Rollouts with its history, or ErrNoRollout.
+// Rollout returns one entry of Rollouts together with its events, or model.ErrNoRollout.
 func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	all := sn.Rollouts()
 	i := slices.IndexFunc(all.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
@@ -95,11 +95,9 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	return out, nil
 }
 
-// Components roll out beside each other, and an order shows one rollout. What a node remembers of the
-// others it has from earlier orders.
-
-// concurrent are the rollouts that go on while the order shows another, as far as this node has heard of
-// them, by ID.
+// concurrent returns the other rollouts in progress, sorted by ID. Components roll out
+// concurrently, but an order shows only one rollout, so the node knows the others from earlier
+// orders.
 func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
 	out := []model.RolloutView{}
 	for _, w := range sn.Concurrent {
@@ -108,15 +106,15 @@ func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
 	return out
 }
 
-// ended fills in what became of a rollout that orders show no more, as far as the newest tells: its
-// release is active, or blocked, or a later one of its component took its place, or it goes on beside
-// the one that is shown.
-func ended(e *model.RolloutView, v *verified.View, later bool) {
+// inferOutcome updates a rollout from the history with the outcome that the newest order implies.
+// The rollout was interrupted, completed, rolled back or superseded, or it is still running
+// concurrently. later reports whether the component has a later rollout.
+func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 	if e.Final || v == nil || v.Order == nil {
 		return
 	}
 	if v.Order.Level < rollout.ChoiceLevel {
-		e.Final = true // another one was started since
+		e.Final = true // at this level, a later rollout implies that this one has ended
 		return
 	}
 	o, d := v.Order, e.Release.Digest
@@ -125,7 +123,7 @@ func ended(e *model.RolloutView, v *verified.View, later bool) {
 		e.Text = fmt.Sprintf("rollout %d of %s %s ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
 	}
 	switch c := o.Component(e.Component); {
-	case cutShort(e, v.Genesis):
+	case interruptedByBootstrap(e, v.Genesis):
 		is(order.Superseded, "ended when the swarm started anew")
 	case c != nil && c.Active.Digest == d:
 		is(order.Finished, rollout.FinishedWords)
@@ -139,8 +137,8 @@ func ended(e *model.RolloutView, v *verified.View, later bool) {
 	}
 }
 
-// cutShort reports whether a rollout is of a generation before g, and had come to no end in it.
-func cutShort(e *model.RolloutView, g *order.Genesis) bool {
+// interruptedByBootstrap reports whether a rollout was still unfinished when generation g started.
+func interruptedByBootstrap(e *model.RolloutView, g *order.Genesis) bool {
 	if g == nil || e.ID >= g.Order.Rollouts || g.Order.Quarantined(e.Release.Digest) {
 		return false
 	}
@@ -148,21 +146,21 @@ func cutShort(e *model.RolloutView, g *order.Genesis) bool {
 	return c == nil || c.Active.Digest != e.Release.Digest
 }
 
-// pastRollout is what an event of the history tells of a rollout that is past.
+// pastRollout reconstructs a rollout from its last event in the history.
 func pastRollout(e model.Event) model.RolloutView {
 	d, err := manifest.ParseDigest(e.Digest)
 	if err != nil {
-		d = manifest.Digest{} // the history was written by hand
+		d = manifest.Digest{} // the history file was edited
 	}
 	return model.RolloutView{
 		ID: e.Rollout, Component: e.Component, Release: model.ReleaseName{Component: e.Component, Version: e.Release, Digest: d},
-		Status: e.Status, Final: finalWords[e.Status], Stage: e.Stage, Reason: e.Reason, Text: e.Text,
+		Status: e.Status, Final: finalStatuses[e.Status], Stage: e.Stage, Reason: e.Reason, Text: e.Text,
 		Open: []string{}, Opened: []string{},
 	}
 }
 
-// finalWords are the statuses of rollouts that are over.
-var finalWords = func() map[string]bool {
+// finalStatuses maps the name of each rollout status to whether the status is final.
+var finalStatuses = func() map[string]bool {
 	out := map[string]bool{}
 	for s := order.Running; s <= order.Superseded; s++ {
 		out[s.String()] = s.Final()

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// rolloutOf is the rollout of the newest order, or nil.
+// rolloutOf describes the rollout in v's order, or returns nil if there is none.
 func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 	r := v.Order.Rollout
 	if r == nil {
@@ -26,7 +26,7 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
 		Reason: model.WithMemberNames(v, r.Reason), Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
 	}
-	if missing, known := sn.missing(v, r); known {
+	if missing, known := sn.pendingRobots(v, r); known {
 		view.Missing = model.MemberNames(v, missing)
 	}
 	return view
@@ -37,7 +37,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 	if v.Roster == nil {
 		return c
 	}
-	only, _ := sn.onlyOf(v, r)
+	only, _ := sn.participants(v, r)
 	for _, m := range v.Roster.Robots() {
 		c.Robots++
 		h, at, heard := sn.Health.Newest(m.Index, r.Component)
@@ -55,7 +55,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 		switch about := h.Release == r.Release.Digest; {
 		case about && h.Result == member.Failed:
 			c.Failed++
-		case runsIt(&h, r): // also while the robot is busy with another
+		case hasCommitted(&h, r): // even while the robot is installing another release
 			c.Committed++
 		case !about:
 		case h.Result == member.Deferred:
@@ -69,11 +69,11 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 	return c
 }
 
-// missing are the robots that are not where the end of a rollout puts them: after one that
-// finished, those that do not run its release though it has a variant for them; after one that was
-// taken back, those that still do. known is false while the rollout goes on, and where not all
-// robots are heard.
-func (sn *Snapshot) missing(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
+// pendingRobots returns the robots that have not reached the outcome of a rollout. After a
+// completed rollout, these are the robots that have a matching variant but do not run the release.
+// After a rollback, they are the robots that still run it. known is false while the rollout is in
+// progress, and on nodes that do not receive all robots' reports.
+func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
 	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.OperatorNode) {
 		return nil, false
 	}
@@ -85,7 +85,7 @@ func (sn *Snapshot) missing(v *verified.View, r *order.Rollout) (out member.Set,
 	if planted.Is("done-too-soon") {
 		return nil, true
 	}
-	only, known := sn.onlyOf(v, r)
+	only, known := sn.participants(v, r)
 	if !known && finished {
 		return nil, false
 	}
@@ -95,20 +95,20 @@ func (sn *Snapshot) missing(v *verified.View, r *order.Rollout) (out member.Set,
 		}
 		h, _, heard := sn.Health.Newest(m.Index, r.Component)
 		switch {
-		case !heard && sn.Now.Sub(sn.Started) < idleAfter:
-			return nil, false // it may say so in a moment
+		case !heard && sn.Now.Sub(sn.Started) < firstReportGrace:
+			return nil, false // its first report may still arrive
 		case rel.For(m.Labels) == nil:
-		case heard && finished && isPinned(v, &m, r.Component, h.Running): // it is where a person wants it
-		case finished && !(heard && runsIt(&h, r)), !finished && heard && h.Running == r.Release.Digest:
+		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose
+		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && h.Running == r.Release.Digest:
 			out = out.With(int(m.Index))
 		}
 	}
 	return out, true
 }
 
-// onlyOf are the robots that take part in a rollout; empty is all. known is false while the plan is not
-// here.
-func (sn *Snapshot) onlyOf(v *verified.View, r *order.Rollout) (only member.Set, known bool) {
+// participants returns the robots that take part in a rollout; an empty set means all robots. known
+// is false while this node does not have the plan.
+func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only member.Set, known bool) {
 	if v.Order.Level < rollout.ChoiceLevel {
 		return nil, true
 	}
@@ -119,11 +119,11 @@ func (sn *Snapshot) onlyOf(v *verified.View, r *order.Rollout) (only member.Set,
 	return p.Choice.Only, true
 }
 
-// rolloutText says in one sentence where the last rollout stands. It is done when every robot runs
-// the release; before that it has finished its stages.
+// rolloutText describes the state of the last rollout in one sentence. For a rollout that has
+// ended, it also names the pending robots.
 func (sn *Snapshot) rolloutText(v *verified.View) string {
 	o, text := v.Order, model.WithMemberNames(v, rollout.Explain(v.Order))
-	set, known := sn.missing(v, o.Rollout)
+	set, known := sn.pendingRobots(v, o.Rollout)
 	if !known {
 		return text
 	}
@@ -136,15 +136,15 @@ func (sn *Snapshot) rolloutText(v *verified.View) string {
 	case o.Rollout.Status == order.Finished && len(missing) == 0:
 		return strings.Replace(text, rollout.FinishedWords, "is done", 1)
 	case o.Rollout.Status == order.Finished:
-		return fmt.Sprintf("%s; %d of %d robots do not run it yet: %s", text, len(missing), sn.robotsOf(v), names)
+		return fmt.Sprintf("%s; %d of %d robots do not run it yet: %s", text, len(missing), sn.countParticipants(v), names)
 	case len(missing) > 0:
 		return fmt.Sprintf("%s; %d still run %s: %s", text, len(missing), o.Rollout.Release.Version, names)
 	}
 	return text
 }
 
-// robotsOf is how many robots the last rollout is for.
-func (sn *Snapshot) robotsOf(v *verified.View) int {
+// countParticipants returns the number of robots that take part in the last rollout.
+func (sn *Snapshot) countParticipants(v *verified.View) int {
 	c := sn.countRollout(v, v.Order.Rollout)
 	return c.Robots - c.Apart
 }

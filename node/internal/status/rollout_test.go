@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A rollout is done when every robot runs the release that has a variant for it; those that do not
-// are named, and so are those that still run what was taken back.
+// A rollout is complete when every robot with a matching variant runs the release. Pending robots
+// are named, as are robots that still run a rolled-back release.
 func TestDoneMeansOnAllRobots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		docs := verified.NewDocuments(t.TempDir())
@@ -52,14 +52,14 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		}
 		const head = "rollout 4 of app 1.1.0 "
 		says(1, rel.Digest(), member.Committed)
-		stands(head + "is finished") // r02 may say so in a moment
-		time.Sleep(idleAfter)
+		stands(head + "is finished") // r02's first report may still arrive
+		time.Sleep(firstReportGrace)
 		n.Now = time.Now()
 		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
-		staged := saysOf("1.0.0", "1.1.0", "staged", "unknown", "")
+		staged := reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")
 		v.Order.Time, v.Learnt = time.Now().Unix(), time.Now()
 		require.Empty(t, warns(model.NodeView{State: "alive", Held: true, Reports: staged}), "it may have its reasons for a while")
-		time.Sleep(standsAfter)
+		time.Sleep(stallAfter)
 		n.Now = time.Now()
 		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: staged})), "r02 does not switch to 1.1.0: its application holds the update lock closed")
 		require.Empty(t, warns(model.NodeView{State: "left", Reports: staged}), "it comes by itself")
@@ -68,7 +68,7 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		says(2, rel.Digest(), member.Committed)
 		stands(head+"is done", []string{}...)
 
-		other := *rel // it has nothing for r02
+		other := *rel // has no variant for r02
 		other.Version, other.Counter, other.Variants = "1.2.0", 3, []manifest.Variant{rel.Variants[0]}
 		other.Variants[0].Match = map[string]string{"model": "mk1"}
 		_, err = docs.Put(join.ReleaseDocument, other.Encode())
@@ -82,9 +82,9 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		says(1, manifest.Sum([]byte("1.0.0")), member.Reverted)
 		stands(head+"was taken back; 1.0.0 is active; 1 still run 1.1.0: r02", "r02")
 		v.Order.Quarantine = []manifest.Digest{clustertest.Ref("1.1.0", 1).Digest}
-		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")})),
+		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")})),
 			"1 still run 1.1.0: r02: r02 does not switch to 1.0.0: its application holds the update lock closed")
-		n.OperatorNode = false // a robot that does not vote hears only itself
+		n.OperatorNode = false // a non-voter has only its own reports
 		v.Electorate = nil
 		stands(head + "was taken back; 1.0.0 is active")
 	})

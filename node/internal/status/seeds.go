@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Seeds are the images of listed releases that are served from here.
+// Seeds returns the images of listed releases that this node serves.
 func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
 	out := []model.Seed{}
 	if v.Trust == nil {
@@ -42,9 +42,9 @@ func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
 	return out
 }
 
-// runElsewhere are the variants of a release that another robot within reach says it
-// runs: it holds every piece, whatever this node has sent since it was started. False are those of
-// which all that run it have changed the image.
+// runElsewhere has an entry for each variant of a release that another reachable robot runs. The
+// value is true if at least one of those robots has an unmodified image. Such a robot can serve
+// every piece, regardless of how much this node has uploaded since it started.
 func (sn *Snapshot) runElsewhere(v *verified.View, rel *manifest.Release) map[string]bool {
 	out := map[string]bool{}
 	digest := rel.Digest()

@@ -23,7 +23,7 @@ import (
 // A Snapshot is what a node knows of its swarm at one moment. Its lookup functions only read.
 type Snapshot struct {
 	Now     time.Time
-	Started time.Time // of the node
+	Started time.Time // when the node started
 	// View is nil until the node takes part in the swarm. The fields below it are empty then.
 	View         *verified.View
 	OperatorNode bool
@@ -85,7 +85,7 @@ type Machine struct {
 	WriteError  string // why the disk refuses writes
 	ReserveUsed bool
 	ReserveLeft int64
-	SpaceError  error // of store.Admit for one byte
+	SpaceError  error // the result of store.Admit for one byte
 
 	Breaches, FailingSources []measure.Problem
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Status is how the swarm looks from here, now. It may be called at any time.
+// Status computes the node's status from the snapshot and the local state in m.
 func (sn *Snapshot) Status(m *Machine) *model.Status {
 	s := &model.Status{
 		Schema: model.StatusSchema, Time: sn.Now.UTC(), Warnings: []model.Warning{},
@@ -46,10 +46,10 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel
 		for _, c := range o.Components {
 			s.Components = append(s.Components, model.SwarmComponent{Name: c.Name, Active: model.ReleaseByRef(c.Name, c.Active), Previous: model.ReleaseByRef(c.Name, c.Previous), Floor: c.Floor})
-			s.Others = append(s.Others, sn.runOthers(v, &c)...)
+			s.Others = append(s.Others, sn.inactiveReleases(v, &c)...)
 		}
 		for _, d := range o.Quarantine {
-			if d.IsZero() { // there are more
+			if d.IsZero() { // marks a truncated list
 				continue
 			}
 			s.Quarantine = append(s.Quarantine, *model.ReleaseByDigest(v, d))
@@ -86,6 +86,7 @@ func adopted(all []member.Report) (n int) {
 	return n
 }
 
+// CountMembers counts the unrevoked members of the roster by their gossip state.
 func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.MemberCounts {
 	var c model.MemberCounts
 	if v.Roster == nil {
@@ -116,7 +117,8 @@ func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.
 	return c
 }
 
-// summary is one line: "orchard-3: 12 members, 11 alive; 5 of 5 voters …".
+// summary returns the status in one line, such as "orchard-3: 12 members, 11 alive; 5 of 5 voters
+// …".
 func summary(v *verified.View, s *model.Status) string {
 	line := fmt.Sprintf("%s: %d members, %d alive; %s", v.Swarm, s.Members.Total, s.Members.Alive, s.Quorum.Text)
 	if s.Rollout != nil {
@@ -128,9 +130,10 @@ func summary(v *verified.View, s *model.Status) string {
 	return line
 }
 
-// runOthers are the releases of a component that robots run and that are not active, the most frequent
-// first: those of rollouts that only some robots took part in, of pins, and of robots that are behind.
-func (sn *Snapshot) runOthers(v *verified.View, c *order.Component) []model.RunsOn {
+// inactiveReleases counts the robots that run each release of a component other than the active
+// one, most frequent first. Such releases come from rollouts for selected robots, from pins, and
+// from robots that have not caught up.
+func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []model.RunsOn {
 	if v.Roster == nil {
 		return nil
 	}
@@ -150,7 +153,7 @@ func (sn *Snapshot) runOthers(v *verified.View, c *order.Component) []model.Runs
 	return out[:min(len(out), model.MaxNamed)]
 }
 
-// describe fills in why the node has no status of the swarm yet.
+// describe fills in the status of a node that has not joined yet, including the reason.
 func (j *Joining) describe(s *model.Status) {
 	warn := func(code, text, next string) {
 		s.Warnings = append(s.Warnings, model.Warning{Code: code, Text: text, Next: next})

@@ -13,14 +13,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// leaderlessFor is how long enough voters may be there without a leader before that is a
-// warning: an election takes seconds.
-const leaderlessFor = time.Minute
+// leaderlessWarnAfter is how long a quorum may be reachable without a leader before a warning is
+// shown. An election takes only seconds.
+const leaderlessWarnAfter = time.Minute
 
-// A drought is how long no voter has led although enough are there. The zero value is none.
+// A LeaderlessTimer measures how long a reachable quorum has had no leader. The zero value is ready
+// to use.
 type LeaderlessTimer struct{ since atomic.Pointer[time.Time] }
 
-// Observe is how long it has, as far as somebody has looked.
+// Observe records the state of the quorum and returns the time since the first consecutive
+// observation without a leader. It returns 0 if there is a leader or no quorum.
 func (d *LeaderlessTimer) Observe(q *model.Quorum, now time.Time) time.Duration {
 	if !q.OK || q.Leader != "" {
 		d.since.Store(nil)
@@ -34,10 +36,10 @@ func (d *LeaderlessTimer) Observe(q *model.Quorum, now time.Time) time.Duration 
 	return now.Sub(*since)
 }
 
-// warnLeaderless says why voters that are on cannot agree: each is heard, by way of others
-// perhaps, and they do not reach each other.
+// warnLeaderless warns when a quorum is online but elects no leader. Gossip then reaches each
+// voter, possibly indirectly, but the voters cannot connect to each other.
 func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
-	if m.Leaderless < leaderlessFor {
+	if m.Leaderless < leaderlessWarnAfter {
 		return
 	}
 	var on []string
@@ -51,17 +53,16 @@ func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 		"nothing new can start: %s are on and none of them leads, so they do not reach each other", strings.Join(on, ", "))
 }
 
-// findingTime is how long a node that has just started looks for others before it says
-// that it is alone.
-const findingTime = 15 * time.Second
+// discoveryGrace is how long after its start a node shows no warning about unreachable members.
+const discoveryGrace = 15 * time.Second
 
-// warnNetwork says why a node has no way to others, and what to do.
+// warnNetwork warns when the node has no network or cannot reach any other member.
 func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if m.NoNetwork {
 		warn(true, "no_network", "connect it: a cable, or Wi-Fi; what is installed here goes on running", "this machine has no network: no interface has a link and an address")
 		return
 	}
-	if !m.Alone || sn.Now.Sub(sn.Started) < findingTime {
+	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {
 		return
 	}
 	self := m.Address
@@ -81,8 +82,9 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 		"none of the %d other members is heard from here (%s)%s", s.Members.Total-1, self.Host, text)
 }
 
-// warnRevoked says to a machine that was revoked why it finds nobody. It may have got the roster that
-// says so from a member that had not taken it yet, or have made it itself.
+// warnRevoked warns when this machine has been revoked, or when members reject it as if it had
+// been. A revoked node can know the revoking roster if it signed that roster itself, or received it
+// from a member that had not applied it yet.
 func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 	const lost = "; the others hear nothing that is done here, and what it shows of the swarm is old"
 	what := "this machine was revoked"

@@ -15,59 +15,61 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// standsAfter is how long a rollout may show nothing new beyond what its plan has it wait.
-const standsAfter = 10 * time.Minute
+// stallAfter is how long a rollout may make no progress, beyond the waits in its plan, before it
+// counts as stalled.
+const stallAfter = 10 * time.Minute
 
-// warnRollout says of a rollout that does not move what it waits for, since when, and what a
-// person can do. Who does not hear the robots knows only of one that is held.
+// warnRollout warns about a held or stalled rollout, with the cause, the duration and the next
+// step. A node that does not receive the robots' reports warns only about a held rollout.
 func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn warnFunc) {
 	if v.Order == nil || v.Order.Rollout == nil || v.Frozen() {
 		return
 	}
 	if v.Order.Rollout.Status.Final() {
-		sn.warnMissing(v, all, warn)
+		sn.warnPending(v, all, warn)
 		return
 	}
 	r, text := v.Order.Rollout, model.WithMemberNames(v, rollout.Explain(v.Order))
 	if r.Status == order.Held {
-		warn(true, "rollout_held", nextOf(r), "%s", text)
+		warn(true, "rollout_held", rolloutHint(r), "%s", text)
 		return
 	}
 	p := sn.Plans[r.Plan]
 	if p == nil || (!sn.OperatorNode && !v.IsVoter()) {
 		return
 	}
-	still, of := v.Now().Sub(sn.moved(v.Order, p)), r.Open
-	if still < waitOf(r, p)+standsAfter {
-		sn.warnAway(v, r, p, all, warn)
-		warnUnwatched(r, p, all, warn)
+	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open
+	if still < expectedWait(r, p)+stallAfter {
+		sn.warnBatchBlocked(v, r, p, all, warn)
+		warnSoakStalled(r, p, all, warn)
 		return
 	}
 	if of.Count() == 0 {
 		of = r.Opened
 	}
-	way, soak := sn.inTheWay(v, r, p, all().Nodes, of), sn.soakWords(v, r, p)
-	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < waitOf(r, p)+standsAfter {
-		return // after a power cut robots are watched anew
+	way, soak := sn.explainBlockers(v, r, p, all().Nodes, of), sn.soakProgress(v, r, p)
+	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < expectedWait(r, p)+stallAfter {
+		return // the soak time restarts after a power cut
 	}
-	next, why := standsFor(r, way, soak)
+	next, why := stallReason(r, way, soak)
 	warn(next != "", "rollout_stands", next, "%s; nothing has moved for %s%s", text, still.Round(time.Minute), why)
 }
 
-// warnMissing names robots that are on, and that the end of the last rollout has not reached for long:
-// those that are off come by themselves. Who still runs what was taken back is named at once.
-func (sn *Snapshot) warnMissing(v *verified.View, all func() *model.Nodes, warn warnFunc) {
+// warnPending warns about online robots that are still pending long after the last rollout has
+// completed. Offline robots are omitted, because they catch up by themselves. Robots that still run
+// a rolled-back release are reported immediately.
+func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn warnFunc) {
 	r := v.Order.Rollout
-	missing, known := sn.missing(v, r)
+	missing, known := sn.pendingRobots(v, r)
 	if !known || missing.Count() == 0 {
 		return
 	}
-	if r.Status == order.Finished && v.Now().Sub(sn.moved(v.Order, &rollout.Plan{})) < standsAfter {
+	if r.Status == order.Finished && v.Now().Sub(sn.lastProgress(v.Order, &rollout.Plan{})) < stallAfter {
 		return
 	}
 	var why []string
 	next := ""
-	for _, x := range sn.inTheWay(v, r, nil, all().Nodes, missing) {
+	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, missing) {
 		switch x.Code {
 		case "off", "out_of_reach", "fetching", "trial", "reverting", "failed": // failures have a warning of their own
 		default:
@@ -79,25 +81,26 @@ func (sn *Snapshot) warnMissing(v *verified.View, all func() *model.Nodes, warn 
 	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
 }
 
-// warnAway names the robots of the open batch that are off, or lack the component: the others wait for
-// them.
-func (sn *Snapshot) warnAway(v *verified.View, r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, warn warnFunc) {
+// warnBatchBlocked warns about robots in the current batch that are offline or lack the component,
+// because the other robots wait for them.
+func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, warn warnFunc) {
 	if r.Status != order.Running || r.Open.Count() == 0 {
 		return
 	}
 	var why []string
 	next := ""
-	for _, x := range sn.inTheWay(v, r, p, all().Nodes, r.Open) {
-		if keepsWaiting(&x) {
+	for _, x := range sn.explainBlockers(v, r, p, all().Nodes, r.Open) {
+		if stallsBatch(&x) {
 			why, next = append(why, x.Text), x.Next
 		}
 	}
 	warn(len(why) > 0, "rollout_waits", next, "rollout %d of %s %s waits: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
 }
 
-// warnUnwatched names the robots that went out of reach before their watch time was over. The stage waits
-// for them, which nobody should learn when that time has passed. Its words do not change by the second.
-func warnUnwatched(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, warn warnFunc) {
+// warnSoakStalled warns about robots that became unreachable before their soak time was over. The
+// stage waits for them, and the operator should learn that before the soak time would have ended.
+// The text contains no times, so that it stays the same between calls.
+func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, warn warnFunc) {
 	if r.Status != order.Running || r.Open.Count() > 0 || r.Stage != order.Canary && r.Stage != order.Wave {
 		return
 	}
@@ -116,10 +119,10 @@ func warnUnwatched(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, w
 		"the watch time stands still for %s: out of reach, without a goodbye", text.Clip(strings.Join(away, " "), 100))
 }
 
-// standsFor is what a rollout waits for that does not move, and what to do; empty if a robot in
-// its way gets on.
-func standsFor(r *order.Rollout, way []model.Explanation, soak string) (next, why string) {
-	next = nextOf(r)
+// stallReason returns the next step for a stalled rollout and the cause of the stall. Both are
+// empty if a blocking robot is making progress.
+func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, why string) {
+	next = rolloutHint(r)
 	for i, x := range way {
 		switch {
 		case x.Code == "fetching" || x.Code == "trial" || x.Code == "reverting":
@@ -137,19 +140,20 @@ func standsFor(r *order.Rollout, way []model.Explanation, soak string) (next, wh
 	if r.Stage < order.Canary || r.Status != order.Running {
 		return next, why
 	}
-	if r.Open.Count() == 0 { // an open batch would wait as long again
+	if r.Open.Count() == 0 { // resuming would only restart an open batch's timeout
 		next += fmt.Sprintf("; to go on without: starling rollout resume %d", r.ID)
 	}
 	return next + fmt.Sprintf("; to take it back: starling rollout rollback %d", r.ID), why
 }
 
-// moved is when a rollout last showed anything new. An order may be signed again without,
-// and who was off heard of it later.
-func (sn *Snapshot) moved(o *order.Order, p *rollout.Plan) time.Time {
+// lastProgress returns when the rollout last changed. It uses the earlier of the order's time and
+// the last event's time: an order can be signed again without a change, and a node that was offline
+// records the event late.
+func (sn *Snapshot) lastProgress(o *order.Order, p *rollout.Plan) time.Time {
 	at, all := time.Unix(o.Time, 0), sn.Events
 	for i := len(all) - 1; i >= 0; i-- {
 		if e := &all[i]; e.Kind == model.OrderEvent && e.Rollout == o.Rollout.ID {
-			if e.Time.Before(at) && e.Time.Unix() >= p.Created { // else the clock was wrong
+			if e.Time.Before(at) && e.Time.Unix() >= p.Created { // otherwise the clock was wrong
 				at = e.Time
 			}
 			break
@@ -158,8 +162,9 @@ func (sn *Snapshot) moved(o *order.Order, p *rollout.Plan) time.Time {
 	return at
 }
 
-// waitOf is how long the open stage shows nothing new though all is well.
-func waitOf(r *order.Rollout, p *rollout.Plan) time.Duration {
+// expectedWait returns how long the current stage normally shows no progress because of its soak
+// time.
+func expectedWait(r *order.Rollout, p *rollout.Plan) time.Duration {
 	g := plans.GateOf(p, r.Stage)
 	if g == nil || r.Open.Count() > 0 {
 		return 0
@@ -167,44 +172,45 @@ func waitOf(r *order.Rollout, p *rollout.Plan) time.Duration {
 	return time.Duration(max(uint64(g.SoakSeconds), g.ExposureSeconds/uint64(max(r.Opened.Count(), 1)))) * time.Second
 }
 
-// unhealthy reports whether the robot fails with what it runs for good.
+// unhealthy reports whether the robot's running release has failed and is not being rolled back.
 func unhealthy(r *model.ReportView) bool {
 	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String()
 }
 
-// warnIll names the robots that are on and not well with what they run.
-func warnIll(o *order.Order, all []model.NodeView, warn warnFunc) {
+// warnUnhealthy warns about online robots whose running release is unhealthy.
+func warnUnhealthy(o *order.Order, all []model.NodeView, warn warnFunc) {
 	for _, f := range failing(all, unhealthy) {
 		r := f.report
-		warn(true, "ill", illNext(o, r.Component, running(r)), "%s runs %s %s and is not well: %s%s", f.who, r.Component, r.Running, r.Reason, f.others("; nor are "))
+		warn(true, "ill", unhealthyHint(o, r.Component, running(r)), "%s runs %s %s and is not well: %s%s", f.robot, r.Component, r.Running, r.Reason, f.others("; nor are "))
 	}
 }
 
-// warnBehind names the robots that are on and went back from what is active: a rollout that is
-// over tells of none.
-func warnBehind(o *order.Order, all []model.NodeView, warn warnFunc) {
+// warnFailedActive warns about online robots that have rolled back from the active release. A
+// completed rollout does not report these failures.
+func warnFailedActive(o *order.Order, all []model.NodeView, warn warnFunc) {
 	for _, f := range failing(all, func(r *model.ReportView) bool {
 		return r.Release != nil && failedActive(o, r.Component, r.Release.Digest, running(r), r.Result == member.Failed.String())
 	}) {
 		r := f.report
-		warn(true, "failed_active", printed(r.Component), "%s failed with %s %s, which is active, and runs %s: %s%s", f.who, r.Component, r.Release, r.Running, r.Reason, f.others("; so did "))
+		warn(true, "failed_active", logsHint(r.Component), "%s failed with %s %s, which is active, and runs %s: %s%s", f.robot, r.Component, r.Release, r.Running, r.Reason, f.others("; so did "))
 	}
 }
 
-// failedActive reports whether a robot failed with the release that is active, and runs another.
+// failedActive reports whether the active release has failed on a robot that runs another release.
 func failedActive(o *order.Order, component string, release, runs manifest.Digest, failed bool) bool {
 	c := o.Component(component)
 	return failed && c != nil && release == c.Active.Digest && runs != release
 }
 
-// A failure is the first robot that is on and fails with a component, and the names of the others.
+// A failure groups the online robots on which one component fails. It holds the first robot with
+// its report, and the names of the others.
 type failure struct {
-	who    member.ID
+	robot  member.ID
 	report *model.ReportView
 	more   []string
 }
 
-// others names them after some words; empty if there are none.
+// others returns prefix followed by the names of the other robots, or "" if there are none.
 func (f *failure) others(words string) string {
 	if len(f.more) == 0 {
 		return ""
@@ -212,7 +218,7 @@ func (f *failure) others(words string) string {
 	return words + text.Clip(strings.Join(f.more, " "), 100)
 }
 
-// failing are the components with such reports, in the order of the first robot that has one.
+// failing groups the matching reports of online robots by component, in order of first occurrence.
 func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []failure) {
 	for i := range all {
 		w := &all[i]
@@ -231,27 +237,27 @@ func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []fai
 					continue reports
 				}
 			}
-			out = append(out, failure{who: w.ID, report: r})
+			out = append(out, failure{robot: w.ID, report: r})
 		}
 	}
 	return out
 }
 
-// illNext is what a person does about a release that is not well where it runs.
-func illNext(o *order.Order, component string, d manifest.Digest) string {
+// unhealthyHint returns the next step for a release that is unhealthy on a robot.
+func unhealthyHint(o *order.Order, component string, d manifest.Digest) string {
 	r, c := o.Rollout, o.Component(component)
 	switch {
 	case r != nil && r.Release.Digest == d && r.Status == order.Running:
 		return fmt.Sprintf("to take it back: starling rollout rollback %d", r.ID)
 	case r != nil && r.Release.Digest == d && !r.Status.Final():
-		return nextOf(r)
+		return rolloutHint(r)
 	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
 		return "to take it back: starling rollback --to " + c.Previous.Version
 	}
-	return printed(component)
+	return logsHint(component)
 }
 
-// printed is where to look when a component has failed on a robot.
-func printed(component string) string {
+// logsHint describes where to find the output of a component that has failed on a robot.
+func logsHint(component string) string {
 	return "what it printed is in slots/" + component + "/log of its node's directory, or in its journal; then build a better one: starling ship PATH --version V"
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
 )
 
-// warned collects warnings as a person reads them.
+// warned collects warnings as text.
 type warned []string
 
 func (w *warned) warn(on bool, code, next, format string, args ...any) {
@@ -23,21 +24,21 @@ func (w *warned) warn(on bool, code, next, format string, args ...any) {
 	}
 }
 
-// saysOf is what a robot says of a release.
-func saysOf(runs, about string, phase, result, reason string) []model.ReportView {
+// reportsOf returns a robot's report about a release.
+func reportsOf(runs, about string, phase, result, reason string) []model.ReportView {
 	return []model.ReportView{{Component: "app", Running: model.ReleaseByRef("app", clustertest.Ref(runs, 1)), Release: model.ReleaseByRef("app", clustertest.Ref(about, 1)), Phase: phase, Result: result, Reason: reason}}
 }
 
 func TestWhoIsNotWellIsAWarning(t *testing.T) {
-	ill := saysOf("1.1.0", "1.1.0", "committed", "failed", "probe nav: no fix, since Jan 1 00:02 UTC")
+	ill := reportsOf("1.1.0", "1.1.0", "committed", "failed", "probe nav: no fix, since Jan 1 00:02 UTC")
 	all := []model.NodeView{
 		{ID: "r00", State: "dead", Reports: ill},
 		{ID: "r01", State: "alive", Reports: ill},
-		{ID: "r02", State: "alive", Reports: saysOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")},
+		{ID: "r02", State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")},
 		{ID: "r03", State: "suspect", Reports: ill},
 		{ID: "r04", State: "alive", Reports: ill},
 		{ID: "r05", State: "alive", Revoked: true, Reports: ill},
-		{ID: "r06", State: "alive", Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")},
+		{ID: "r06", State: "alive", Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")},
 	}
 	const text = "ill: r01 runs app 1.1.0 and is not well: probe nav: no fix, since Jan 1 00:02 UTC"
 	for name, tt := range map[string]struct {
@@ -50,58 +51,58 @@ func TestWhoIsNotWellIsAWarning(t *testing.T) {
 		"active": {func(o *order.Order) {
 			o.Components[0].Active, o.Components[0].Previous = clustertest.Ref("1.1.0", 1), clustertest.Ref("1.0.0", 1)
 		}, "to take it back: starling rollback --to 1.0.0"},
-		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, printed("app")},
+		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, logsHint("app")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got warned
-			warnIll(clustertest.View(1, tt.change).Order, all, got.warn)
+			warnUnhealthy(clustertest.View(1, tt.change).Order, all, got.warn)
 			require.Equal(t, warned{text + "; nor are r03 r04 → " + tt.next}, got)
 			got = nil
-			warnIll(clustertest.View(1, tt.change).Order, all[:3], got.warn)
+			warnUnhealthy(clustertest.View(1, tt.change).Order, all[:3], got.warn)
 			require.Equal(t, warned{text + " → " + tt.next}, got)
 			got = nil
-			warnIll(clustertest.View(1, tt.change).Order, all[5:], got.warn)
+			warnUnhealthy(clustertest.View(1, tt.change).Order, all[5:], got.warn)
 			require.Empty(t, got)
 		})
 	}
 }
 
-// A robot that went back from the active release, be it to one that is blocked, is a warning though no
-// rollout is on its way.
+// A robot that has rolled back from the active release causes a warning, even if no rollout is in
+// progress and the robot now runs a blocked release.
 func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.0.0", 1) }).Order
-	back := saysOf("1.1.0", "1.0.0", "reverted", "failed", "probe nav: no fix")
+	back := reportsOf("1.1.0", "1.0.0", "reverted", "failed", "probe nav: no fix")
 	all := []model.NodeView{
 		{ID: "r01", State: "dead", Reports: back},
-		{ID: "r02", State: "alive", Reports: saysOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")}, // as it should be
+		{ID: "r02", State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "reverted", "failed", "did not start")}, // runs the active release
 		{ID: "r03", State: "alive", Reports: back},
 		{ID: "r04", State: "alive", Reports: back},
 	}
 	var got warned
-	warnBehind(o, all[:2], got.warn)
+	warnFailedActive(o, all[:2], got.warn)
 	require.Empty(t, got)
-	warnBehind(o, all, got.warn)
-	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + printed("app")}, got)
+	warnFailedActive(o, all, got.warn)
+	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + logsHint("app")}, got)
 }
 
-// Each component that fails has a warning of its own: what is wrong with one says nothing of another.
+// Each failing component gets its own warning, because the causes are independent.
 func TestEachComponentIsWarnedOf(t *testing.T) {
 	both := func(reason string) []model.ReportView {
-		app := saysOf("1.1.0", "1.1.0", "committed", "failed", reason)
-		maps := saysOf("1.1.0", "1.1.0", "committed", "failed", "no map")
+		app := reportsOf("1.1.0", "1.1.0", "committed", "failed", reason)
+		maps := reportsOf("1.1.0", "1.1.0", "committed", "failed", "no map")
 		maps[0].Component = "maps"
 		return append(app, maps...)
 	}
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }).Order
 	var got warned
-	warnIll(o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}}, got.warn)
+	warnUnhealthy(o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}}, got.warn)
 	require.Equal(t, warned{
-		"ill: r01 runs app 1.1.0 and is not well: no fix; nor are r02 → " + printed("app"),
-		"ill: r01 runs maps 1.1.0 and is not well: no map; nor are r02 → " + printed("maps"),
+		"ill: r01 runs app 1.1.0 and is not well: no fix; nor are r02 → " + logsHint("app"),
+		"ill: r01 runs maps 1.1.0 and is not well: no map; nor are r02 → " + logsHint("maps"),
 	}, got)
 }
 
-// A rollout in which nothing moves names what it waits for, since when, and what helps.
+// The warning about a stalled rollout gives the cause, the duration and the next step.
 func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 	const (
 		stands = "rollout_stands: rollout 4 of app 1.1.0 is in wave 0"
@@ -110,24 +111,24 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		back   = "; to take it back: starling rollout rollback 4"
 		verbs  = "; to go on without: starling rollout resume 4" + back
 	)
-	r02 := model.NodeView{ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: saysOf("1.1.0", "1.1.0", "committed", "good", "")}
-	fetching := saysOf("1.0.0", "1.1.0", "fetching", "unknown", "")
+	r02 := model.NodeView{ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")}
+	fetching := reportsOf("1.0.0", "1.1.0", "fetching", "unknown", "")
 	for _, tt := range []struct {
 		name   string
 		status order.Status
 		stage  order.Stage
-		closed bool // the batch is
+		closed bool // no batch is open
 		still  time.Duration
 		r01    model.NodeView
 		want   string
 	}{
-		{"a batch has its time", order.Running, order.Wave, false, 9 * time.Minute, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "staged", "unknown", "")}, ""},
+		{"a batch has its time", order.Running, order.Wave, false, 9 * time.Minute, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, ""},
 		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 is out of reach from op since 40s; its batch waits up to 2h0m0s for it, and then goes on without → switch it on, or bring it within reach; it catches up by itself"},
-		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + unableNext},
+		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + missingComponentHint},
 		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m0s; r01 was switched off 15m0s ago; its batch waits up to 2h0m0s for it, and then goes on without → switch it on; it catches up by itself" + back},
-		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: saysOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h0m0s; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
-		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h0m0s; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
-		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "fetching", "deferred", noRoom+": free 9 MiB more")}, batch + "1h0m0s; r01 is deferred: store: no space: free 9 MiB more → " + makeRoom + back},
+		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h0m0s; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
+		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h0m0s; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
+		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h0m0s; r01 is deferred: store: no space: free 9 MiB more → " + freeSpaceHint + back},
 		{"it fetches", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: fetching}, ""},
 		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, model.NodeView{State: "dead"}, ""},
 		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the watch time stands still for r01: out of reach, without a goodbye → switch it on, or bring it within reach; to take the release back: starling rollout rollback 4"},
@@ -163,7 +164,7 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 	}
 }
 
-// After a power cut nothing has moved for as long as it took, and the robots are watched anew.
+// After a power cut the soak time restarts, so the time without progress is not a stall.
 func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1, 2))
 	v.Order.Rollout.Open = nil
@@ -172,7 +173,7 @@ func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 	n := snapshotOf(v)
 	n.OperatorNode = true
 	n.Plans[v.Order.Rollout.Plan] = &rollout.Plan{WaveGate: rollout.Gate{SoakSeconds: 1800}}
-	runs := saysOf("1.1.0", "1.1.0", "committed", "good", "")
+	runs := reportsOf("1.1.0", "1.1.0", "committed", "good", "")
 	all := &model.Nodes{Nodes: []model.NodeView{{ID: "r01", Index: 1, Role: "robot", State: "alive", Reports: runs}, {ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: runs}}}
 	for i := range member.Index(2) {
 		n.Health.Merge(&member.Health{Robot: i + 1, Component: "app", Sequence: 1, Running: v.Order.Rollout.Release.Digest, Phase: member.Committed, Healthy: 16}, nil)
@@ -188,23 +189,23 @@ func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 	require.Contains(t, fmt.Sprint(warns(time.Minute)), "r01 is out of reach")
 }
 
-// An order that is signed again is no move, nor is hearing of one late.
+// Signing an order again, or receiving it late, does not count as progress.
 func TestWhenARolloutLastMoved(t *testing.T) {
 	n := snapshotOf(nil)
 	o := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1)).Order
 	signed := time.Now().Add(time.Hour).Truncate(time.Second)
 	o.Time = signed.Unix()
 	p := &rollout.Plan{Created: time.Now().Add(-time.Hour).Unix()}
-	require.Equal(t, signed, n.moved(o, p), "nothing was heard of it")
+	require.Equal(t, signed, n.lastProgress(o, p), "nothing was heard of it")
 	moved := time.Now()
 	n.Events = []model.Event{
 		{Time: moved, Kind: model.OrderEvent, Rollout: 4},
 		{Time: moved.Add(time.Second), Kind: model.OrderEvent, Rollout: 3},
 		{Time: moved.Add(time.Second), Kind: "phase", Rollout: 4},
 	}
-	require.Equal(t, moved, n.moved(o, p))
+	require.Equal(t, moved, n.lastProgress(o, p))
 	o.Time = moved.Add(-time.Minute).Unix()
-	require.Equal(t, o.Time, n.moved(o, p).Unix(), "this node was off")
+	require.Equal(t, o.Time, n.lastProgress(o, p).Unix(), "this node was off")
 	o.Time, p.Created = signed.Unix(), signed.Unix()
-	require.Equal(t, signed, n.moved(o, p), "the clock was wrong")
+	require.Equal(t, signed, n.lastProgress(o, p), "the clock was wrong")
 }

@@ -23,23 +23,23 @@ import (
 type warnFunc func(on bool, code, next, format string, args ...any)
 
 const (
-	// trustSoon is how long before its expiry trust metadata is a warning, and ownerSoon so
-	// for the part that only the owner's key renews.
-	trustSoon = 14 * 24 * time.Hour
-	ownerSoon = 60 * 24 * time.Hour
-	// clockSlack is by how much honest clocks differ.
-	clockSlack = 10 * time.Minute
-	// idleAfter is how long a robot that is on has time to say what it runs.
-	idleAfter = time.Minute
+	// trustExpiryWarning is how long before the trust metadata expires a warning is shown.
+	// ownerExpiryWarning is the same for the part that only the owner's key can renew.
+	trustExpiryWarning = 14 * 24 * time.Hour
+	ownerExpiryWarning = 60 * 24 * time.Hour
+	// maxClockSkew is the tolerated difference between correct clocks.
+	maxClockSkew = 10 * time.Minute
+	// firstReportGrace is how long an online robot may take to send its first report.
+	firstReportGrace = time.Minute
 
-	// thaw is what ends a halt, and switchOn is what a swarm without a quorum needs.
-	thaw     = "when it is safe: starling freeze --clear"
-	switchOn = "switch on a deciding robot that is off, or bring it within reach"
-	// startAnew is how a swarm goes on whose voters cannot.
-	startAnew = "on the operator's laptop: starling recover"
+	// unfreezeHint and quorumHint are the next steps for a freeze and for a missing quorum.
+	unfreezeHint = "when it is safe: starling freeze --clear"
+	quorumHint   = "switch on a deciding robot that is off, or bring it within reach"
+	// recoverHint is the next step when the voters cannot continue.
+	recoverHint = "on the operator's laptop: starling recover"
 )
 
-// warnings are what a person should look at, worst first.
+// warnings returns all warnings, the most severe first.
 func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []model.Warning {
 	out := append([]model.Warning{}, m.Warnings...)
 	warn := func(on bool, code, next, format string, args ...any) {
@@ -48,24 +48,24 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 		}
 	}
 	sn.warnRevoked(v, m, warn)
-	warn(v.Halted, "halted", thaw, component.FrozenPrefix+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
-	warn(v.Alarm != "", "alarm", startAnew, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
+	warn(v.Halted, "halted", unfreezeHint, component.FrozenPrefix+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
+	warn(v.Alarm != "", "alarm", recoverHint, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
 	warn(len(m.DisplacedPorts) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
 		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(m.DisplacedPorts, " and "))
 	warn(v.Me() != nil && m.InvalidOperatorKey, "operator_key", "starling key ls says why, and what to type",
 		"this node's operator's key does not count in the swarm: it can let nobody in, and publish nothing")
 	sn.warnNetwork(m, s, warn)
 	warnLeaderless(m, s, warn)
-	warn(v.Order == nil, "no_voters", noVotersNext(s.Quorum.Text), "%s", s.Quorum.Text)
-	warn(v.Order != nil && !s.Quorum.OK && !sn.finds(&s.Quorum), "no_quorum", noQuorumNext(s, out), "nothing new can start: %s", s.Quorum.Text)
+	warn(v.Order == nil, "no_voters", noVotersHint(s.Quorum.Text), "%s", s.Quorum.Text)
+	warn(v.Order != nil && !s.Quorum.OK && !sn.stillDiscovering(&s.Quorum), "no_quorum", noQuorumHint(s, out), "nothing new can start: %s", s.Quorum.Text)
 	sn.warnRollout(v, sn.Nodes, warn)
 	if v.Order != nil && slices.ContainsFunc(sn.Health.All(), func(r member.Report) bool { return r.Result == member.Failed && r.Running == r.Release }) {
-		warnIll(v.Order, sn.Nodes().Nodes, warn)
+		warnUnhealthy(v.Order, sn.Nodes().Nodes, warn)
 	}
 	if v.Order != nil && slices.ContainsFunc(sn.Health.All(), func(r member.Report) bool {
 		return failedActive(v.Order, r.Component, r.Health.Release, r.Running, r.Result == member.Failed)
 	}) {
-		warnBehind(v.Order, sn.Nodes().Nodes, warn)
+		warnFailedActive(v.Order, sn.Nodes().Nodes, warn)
 	}
 	warn(v.Order != nil && v.Order.Level > sn.Level, "too_old", "update starling on this machine", "the swarm is at feature level %d, this build reads up to %d", levelOf(v), sn.Level)
 	if l := s.FeatureLevel; l != nil {
@@ -80,15 +80,15 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 	sn.warnDates(v, warn)
 	sn.warnIdle(v, warn)
 	sn.warnDisk(m, warn)
-	sn.warnRoom(v, warn)
+	sn.warnNoSpace(v, warn)
 	sn.warnImages(v, warn)
-	sn.warnEnding(v, warn)
+	sn.warnCrashLoops(v, warn)
 	sn.warnEvents(warn)
 	warnMetrics(m, warn)
 	return out
 }
 
-// warnDates looks at what ages, and on an operator's node at the clock that dates it.
+// warnDates warns about expiring trust metadata and, on an operator's node, about a wrong clock.
 func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	if v.Trust == nil {
 		return
@@ -96,29 +96,29 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	const renew = "on the operator's laptop: starling key renew"
 	left, owners := v.Trust.Expires().Sub(v.Now()), v.Trust.OwnerExpires().Sub(v.Now())
 	warn(left <= 0, "trust_expired", renew, "the trust metadata has expired: releases go out as ever, but robots cannot tell whether it is the newest")
-	warn(left > 0 && (left < trustSoon || owners < ownerSoon), "trust_expires", renew, "the trust metadata expires in %d days, the owner's part in %d", int(left/(24*time.Hour)), int(owners/(24*time.Hour)))
+	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %d days, the owner's part in %d", int(left/(24*time.Hour)), int(owners/(24*time.Hour)))
 	if err := v.CheckClock(); sn.OperatorNode && err != nil {
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+sn.Now.Format(time.DateOnly),
 			"%s: it writes no invite, and does not start the swarm", strings.TrimPrefix(err.Error(), "node: "))
 	}
-	if now := sn.Now; sn.OperatorNode && v.TimeFloor().Sub(now) > clockSlack {
+	if now := sn.Now; sn.OperatorNode && v.TimeFloor().Sub(now) > maxClockSkew {
 		today := now.Format(time.DateOnly)
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+today,
 			"this machine's clock says %s, and the swarm goes by %s", today, v.TimeFloor().Format(time.DateOnly))
 	}
 }
 
-// noVotersNext is what to do before the first generation, of which text says what it waits for.
-func noVotersNext(text string) string {
+// noVotersHint returns the next step before the swarm is bootstrapped. text is Quorum.Text.
+func noVotersHint(text string) string {
 	if strings.HasPrefix(text, model.EnoughRobots) {
 		return "keep the robots switched on and within range of the operator's laptop; to start without waiting: starling begin"
 	}
 	return "switch on robots that are off, or let more in: starling invite, then on each starling join FILE; for a smaller swarm: starling begin"
 }
 
-// noQuorumNext is what to do while too few voters are reachable from here. worse are the
-// warnings that come before it.
-func noQuorumNext(s *model.Status, worse []model.Warning) string {
+// noQuorumHint returns the next step when too few voters are reachable. worse holds the more severe
+// warnings, which may name the real cause.
+func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_network" }) {
 		return "connect this machine first: the others may be on"
 	}
@@ -128,12 +128,12 @@ func noQuorumNext(s *model.Status, worse []model.Warning) string {
 	if s.Members.Alive <= 1 && !s.Self.Operator {
 		return "bring this machine within reach of the others; if others see each other and not it, it was revoked: " + model.RejoinHint(false)
 	}
-	next := switchOn
+	next := quorumHint
 	if s.Members.Alive <= 1 {
 		next = "bring this laptop within reach of the robots; if a restored one has its place, this one was revoked: go on with that"
 	}
 	if s.Order != nil {
-		next += "; if too many are gone for good, " + startAnew
+		next += "; if too many are gone for good, " + recoverHint
 	}
 	return next
 }
@@ -145,7 +145,8 @@ func levelOf(v *verified.View) uint {
 	return v.Order.Level
 }
 
-// warnIdle names robots on which nothing is installed, as far as is known here.
+// warnIdle warns when this robot has no components. On an operator's node, it also warns about
+// online robots that report no component.
 func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	me := v.Me()
 	if me == nil || v.Roster == nil {
@@ -162,7 +163,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	}
 	var silent []string
 	for _, g := range sn.Members {
-		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > idleAfter && !says[g.Index] {
+		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > firstReportGrace && !says[g.Index] {
 			silent = append(silent, string(m.ID))
 		}
 	}
@@ -170,17 +171,15 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	warn(len(silent) > 0, "runs_nothing", "on that robot: sudo starling status says why", "these robots are on and do not say what they run: %s", text.Clip(strings.Join(silent, " "), 100))
 }
 
-// diskRefuses begins the reason in reports of a robot whose disk takes nothing.
-const diskRefuses = reports.DiskRefuses
-
-// warnDisk looks at the reserve, and at what the disk has refused, here and elsewhere.
+// warnDisk warns about write errors and low disk space on this machine. On an operator's node, it
+// also warns about write errors on robots.
 func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	why := m.WriteError
 	warn(why != "", "disk_refuses", "make room there, or if it is read-only: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd, and replace a card that turns so again",
 		"the disk of %s takes nothing: %s; what is installed runs, and nothing new can be", m.Dir, why)
 	if sn.OperatorNode {
 		for _, r := range sn.Health.All() {
-			warn(strings.HasPrefix(r.Health.Reason, diskRefuses), "disk_refuses", "look at the disk of that robot; what is installed there runs, and nothing new can be",
+			warn(strings.HasPrefix(r.Health.Reason, reports.DiskRefuses), "disk_refuses", "look at the disk of that robot; what is installed there runs, and nothing new can be",
 				"%s says that %s", sn.View.NameOf(r.Robot), r.Health.Reason)
 		}
 	}
@@ -190,45 +189,45 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	err := m.SpaceError
 	var full *store.SpaceError
 	if errors.As(err, &full) {
-		warn(true, "disk_reserve", "make room on the disk of "+m.Dir+", or keep less in reserve: "+keepLess, "%d MiB are free and %d are kept in reserve: no release can be fetched", full.Free>>20, full.Reserve>>20)
+		warn(true, "disk_reserve", "make room on the disk of "+m.Dir+", or keep less in reserve: "+reduceReserveHint, "%d MiB are free and %d are kept in reserve: no release can be fetched", full.Free>>20, full.Reserve>>20)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		warn(true, "disk", "look at the disk of "+m.Dir, "the free space is not known: %v", err)
 	}
 }
 
 const (
-	// noRoom begins the reason in reports of a robot that has no room for a release.
-	noRoom = reports.NoRoom
-	// keepLess is how a robot with a small disk takes releases.
-	keepLess = "a smaller reserve: in its configuration, and then: sudo systemctl restart starlingd"
-	makeRoom = "make room on its disk, or keep less in reserve: " + keepLess + "; it fetches again by itself"
+	// reduceReserveHint and freeSpaceHint are the next steps for a robot with too little disk
+	// space.
+	reduceReserveHint = "a smaller reserve: in its configuration, and then: sudo systemctl restart starlingd"
+	freeSpaceHint     = "make room on its disk, or keep less in reserve: " + reduceReserveHint + "; it fetches again by itself"
 )
 
-// warnRoom names at the operator's the robots that get no release for want of room.
-func (sn *Snapshot) warnRoom(v *verified.View, warn warnFunc) {
-	full, why := sn.whoSays(v, noRoom, func(h *member.Health) bool { return h.Result == member.Deferred })
-	warn(full != "", "robot_full", makeRoom, "no room for a release on %s%s", full, why)
+// warnNoSpace warns, on an operator's node, about robots that lack the disk space for a release.
+func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
+	full, why := sn.robotsReporting(v, reports.NoRoom, func(h *member.Health) bool { return h.Result == member.Deferred })
+	warn(full != "", "robot_full", freeSpaceHint, "no room for a release on %s%s", full, why)
 }
 
-// warnEnding names at the operator's the robots whose programs do not keep running.
-func (sn *Snapshot) warnEnding(v *verified.View, warn warnFunc) {
-	ending, why := sn.whoSays(v, component.CrashLoopPrefix, func(*member.Health) bool { return true })
+// warnCrashLoops warns, on an operator's node, about robots whose programs exit repeatedly.
+func (sn *Snapshot) warnCrashLoops(v *verified.View, warn warnFunc) {
+	ending, why := sn.robotsReporting(v, component.CrashLoopPrefix, func(*member.Health) bool { return true })
 	warn(ending != "", "keeps_ending", "what to do about each: starling rollout explain ROBOT", "a program ends again and again on %s: %s", ending, why)
 }
 
-// warnImages names at the operator's the robots that cannot hand on what they run.
+// warnImages warns, on an operator's node, about programs that add or modify files in their
+// release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
-	keeps, which := sn.whoSays(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
+	keeps, which := sn.robotsReporting(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
 	warn(keeps != "", "image_added", "have the program write to $STARLING_DATA, which all releases share",
 		"a program keeps files in its release's folder on %s (%s): they are lost with another release", keeps, which)
-	changed, what := sn.whoSays(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
+	changed, what := sn.robotsReporting(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
 	warn(changed != "", "image_changed", "have the program write to $STARLING_DATA; until another release runs keep a machine on that has this one whole, such as this laptop",
 		"a program has changed files of its own release on %s (%s): others cannot fetch them from there", changed, what)
 }
 
-// whoSays names, on an operator's node, the robots whose reason begins with some words, and how the
-// first of them goes on.
-func (sn *Snapshot) whoSays(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
+// robotsReporting returns the names of the robots with a matching report whose reason starts with
+// prefix, and the rest of the first such reason. Both are empty unless this is an operator's node.
+func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
 	if !sn.OperatorNode || v.Roster == nil {
 		return "", ""
 	}
@@ -246,8 +245,8 @@ func (sn *Snapshot) whoSays(v *verified.View, begin string, counts func(*member.
 	return text.Clip(strings.Join(names, " "), 100), rest
 }
 
-// warnEvents turns what happened lately into warnings: one for each kind and
-// member, with the newest text.
+// warnEvents turns recent events into warnings. It adds one warning per kind and member, with the
+// newest text.
 func (sn *Snapshot) warnEvents(warn warnFunc) {
 	next := map[string]string{
 		"peer-fault":     "look at that machine's node and its log, or: starling node revoke NAME",
@@ -265,13 +264,13 @@ func (sn *Snapshot) warnEvents(warn warnFunc) {
 	for i := len(all) - 1; i >= 0 && sn.Now.Sub(all[i].Time) < model.RecentEvents; i-- {
 		e := all[i]
 		if e.Kind == "joined" {
-			seen["not-let-in"+e.Member] = true // it came back with another invite
+			seen["not-let-in"+e.Member] = true // the robot has since joined with another invite
 		}
 		if next[e.Kind] == "" || seen[e.Kind+e.Member] {
 			continue
 		}
-		if e.Kind == "voting-ended" && sn.State != nil && sn.Now.Sub(e.Time) > leaderlessFor {
-			continue // it votes again
+		if e.Kind == "voting-ended" && sn.State != nil && sn.Now.Sub(e.Time) > leaderlessWarnAfter {
+			continue // the replica is running again
 		}
 		seen[e.Kind+e.Member] = true
 		code := strings.ReplaceAll(e.Kind, "-", "_")
@@ -282,8 +281,8 @@ func (sn *Snapshot) warnEvents(warn warnFunc) {
 	}
 }
 
-// equivocations are the newest words on members that signed twice and are still in the
-// roster, also those that were noted before a restart.
+// equivocations returns the newest event for each current member that has signed two conflicting
+// orders. It includes events from before a restart.
 func (sn *Snapshot) equivocations(v *verified.View) []model.Event {
 	var out []model.Event
 	all := sn.Events
@@ -296,8 +295,8 @@ func (sn *Snapshot) equivocations(v *verified.View) []model.Event {
 	return out
 }
 
-// stillAccused reports whether the member that has the name in an accusation is the one that had it
-// then, and no computer that has replaced it. Older builds have not written the key down.
+// stillAccused reports whether the member named in e is still the same computer, and not a
+// replacement with the same name. Events from older builds do not contain the member's key.
 func stillAccused(r *member.Roster, e model.Event) bool {
 	m := r.ByID(member.ID(e.Member))
 	switch {
@@ -310,9 +309,10 @@ func stillAccused(r *member.Roster, e model.Event) bool {
 }
 
 const (
-	// needNext is what a person does about the former, unableNext about the latter.
-	needNext   = "nothing if the swarm runs that already: the robot follows by itself; else roll it out: starling ship PATH --component NAME --version V"
-	unableNext = "add the component to the robot's robot.yaml, or build the release with variants that leave such robots out"
+	// dependencyHint is the next step for a robot that waits for a newer release of another
+	// component. missingComponentHint is the next step for a robot that lacks a component.
+	dependencyHint       = "nothing if the swarm runs that already: the robot follows by itself; else roll it out: starling ship PATH --component NAME --version V"
+	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that leave such robots out"
 )
 
 // warnMetrics warns about breached thresholds and failing metric sources on this machine.

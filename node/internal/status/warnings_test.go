@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/text"
 )
 
-// A disk that was read-only for a moment is no warning for an hour.
+// A disk that was read-only only briefly does not cause a warning for a whole hour.
 func TestAVoterThatVotesAgainIsNoWarning(t *testing.T) {
 	n := snapshotOf(nil)
 	warns := func() (got warned) {
@@ -49,7 +49,7 @@ func TestAUsedReserveIsAWarning(t *testing.T) {
 	require.Equal(t, warned{"disk_full: the disk was full: 5 KiB are left for the node's own records → make room on the disk of /data"}, got)
 }
 
-// A robot whose disk has no room for a release is named at the operator's, with what to do.
+// The operator's node names robots that lack the disk space for a release, and gives the next step.
 func TestARobotWithoutRoomIsAWarning(t *testing.T) {
 	full := text.Clip((&store.SpaceError{Need: 300 << 20, Free: 24 << 20, Reserve: 64 << 20}).Error(), member.MaxReason)
 	n := snapshotOf(nil)
@@ -58,14 +58,14 @@ func TestARobotWithoutRoomIsAWarning(t *testing.T) {
 		n.Health.Merge(&member.Health{Robot: i, Component: "app", Sequence: sequence, Result: result, Reason: reason}, nil)
 	}
 	warns := func() (got warned) {
-		n.warnRoom(clustertest.View(2, nil), got.warn)
+		n.warnNoSpace(clustertest.View(2, nil), got.warn)
 		return got
 	}
 	says(1, 1, member.Deferred, "its gate is closed")
 	require.Empty(t, warns())
 	says(1, 2, member.Deferred, full)
 	says(2, 1, member.Deferred, full)
-	require.Equal(t, warned{"robot_full: no room for a release on r01 r02: free 340 MiB more; 64 MiB stay in reserve → " + makeRoom}, warns())
+	require.Equal(t, warned{"robot_full: no room for a release on r01 r02: free 340 MiB more; 64 MiB stay in reserve → " + freeSpaceHint}, warns())
 	says(1, 3, member.Good, "")
 	says(2, 2, member.Good, "")
 	require.Empty(t, warns())
