@@ -3,7 +3,6 @@ package async
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -12,10 +11,6 @@ import (
 // HedgeWidth is the largest number of concurrent requests that Hedge makes. The responses are small,
 // so a few extra requests cost less than waiting for an unreachable member.
 const HedgeWidth = 3
-
-// Jitter returns a random duration within ±50% of d, so that robots that started together do not
-// act at the same time.
-func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
 // Hedge sends the same request to the members in turn and returns the first successful response. It
 // starts the next request when one fails, or when the delay after has passed without a response. At

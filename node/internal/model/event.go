@@ -2,11 +2,17 @@ package model
 
 import (
 	"fmt"
-	"slices"
 	"time"
+)
 
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/text"
+// OrderEvent is the Kind of events about the swarm's decisions.
+const OrderEvent = "order"
+
+const (
+	// SignedTwiceEvent is the Kind of the event about a voter that signed two different orders.
+	SignedTwiceEvent = "signed-twice"
+	// RecentEvents is how long an event is shown as a warning.
+	RecentEvents = time.Hour
 )
 
 // An Event is an entry in a node's history, for display and for the audit. Numbers increase by one,
@@ -29,9 +35,6 @@ type Event struct {
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status
 }
 
-// OrderEvent is the Kind of events about the swarm's decisions.
-const OrderEvent = "order"
-
 // DescribeBootstrap describes the start of a generation, avoiding that internal term.
 func DescribeBootstrap(generation uint32) string {
 	if generation == 1 {
@@ -39,22 +42,3 @@ func DescribeBootstrap(generation uint32) string {
 	}
 	return fmt.Sprintf("the swarm starts anew (start %d)", generation)
 }
-
-// RosterEntry returns the member with the given name, even if it is revoked, or nil.
-func RosterEntry(r *member.Roster, id member.ID) *member.Member {
-	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.ID == id }); i >= 0 {
-		return &r.Members[i]
-	}
-	return nil
-}
-
-// FormerName returns the name that the roster entry of a replaced computer gets. The result is
-// short enough for the number that is appended from the second replacement on.
-func FormerName(id member.ID) string { return text.Clip(string(id), 23) + ".old" }
-
-const (
-	// SignedTwiceEvent is the Kind of the event about a voter that signed two different orders.
-	SignedTwiceEvent = "signed-twice"
-	// RecentEvents is how long an event is shown as a warning.
-	RecentEvents = time.Hour
-)

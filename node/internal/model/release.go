@@ -1,16 +1,22 @@
 package model
 
 import (
-	"runtime"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
+
+// A ReleaseName identifies a release.
+type ReleaseName struct {
+	Component string          `json:"component,omitempty"`
+	Version   string          `json:"version,omitempty"` // empty if the trust metadata does not list it
+	Counter   uint64          `json:"counter,omitempty"`
+	Digest    manifest.Digest `json:"digest"`
+}
 
 // ReleaseByDigest looks up a release in the trust metadata. For an unlisted release, the result has
 // only the digest. For a zero digest it returns nil.
@@ -66,42 +72,32 @@ func (r *ReleaseName) Ref() manifest.Ref {
 	return manifest.Ref{Version: r.Version, Counter: r.Counter, Digest: r.Digest}
 }
 
-// A ReleaseName identifies a release.
-type ReleaseName struct {
-	Component string          `json:"component,omitempty"`
-	Version   string          `json:"version,omitempty"` // empty if the trust metadata does not list it
-	Counter   uint64          `json:"counter,omitempty"`
-	Digest    manifest.Digest `json:"digest"`
+// Releases lists the signed releases that this node knows.
+type Releases struct {
+	Schema   string        `json:"schema"`
+	Time     time.Time     `json:"time"`
+	Trust    TrustView     `json:"trust"`
+	Releases []ReleaseView `json:"releases"` // sorted by component, then by counter
 }
 
-// WithMemberNames replaces the member indexes in a message of package rollout with names.
-func WithMemberNames(v *verified.View, sentence string) string {
-	if v.Roster == nil {
-		return sentence
-	}
-	return rollout.Named(sentence, v.Roster)
+// A TrustView describes this node's trust metadata, and whether the swarm has the same version.
+type TrustView struct {
+	Root      uint64    `json:"root"`
+	Targets   uint64    `json:"targets"`
+	Digest    string    `json:"digest"`
+	Expires   time.Time `json:"expires"`
+	Expired   bool      `json:"expired"`
+	Published bool      `json:"published"` // the voters have this version too
 }
 
-// MemberNames returns the names of the members in s.
-func MemberNames(v *verified.View, s member.Set) []string {
-	if v.Roster == nil || s.Count() == 0 {
-		return []string{}
-	}
-	return v.Roster.Names(s)
-}
-
-// MaxNamed is the maximum number of robots that one message lists by name.
-const MaxNamed = 8
-
-// Platform returns this machine's platform, such as "linux/arm64".
-func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
-
-// LabelsWithPlatform returns a copy of m's labels. The platform label defaults to this machine's
-// platform.
-func LabelsWithPlatform(m *member.Member) map[string]string {
-	out := map[string]string{member.PlatformLabel: Platform()}
-	for k, v := range m.Labels {
-		out[k] = v
-	}
-	return out
+// A ReleaseView describes one release and its state in the swarm.
+type ReleaseView struct {
+	ReleaseName
+	Active      bool     `json:"active"`
+	Previous    bool     `json:"previous"`
+	Rolling     bool     `json:"rolling"` // a rollout of the release is in progress
+	Quarantined bool     `json:"quarantined"`
+	Variants    []string `json:"variants"` // empty if this node lacks the release document
+	Notes       string   `json:"notes,omitempty"`
+	Held        []string `json:"held"` // variants whose image this node serves
 }

@@ -49,36 +49,6 @@ type RolloutCounts struct {
 	Deferred      int       `json:"deferred"`
 }
 
-// Releases lists the signed releases that this node knows.
-type Releases struct {
-	Schema   string        `json:"schema"`
-	Time     time.Time     `json:"time"`
-	Trust    TrustView     `json:"trust"`
-	Releases []ReleaseView `json:"releases"` // sorted by component, then by counter
-}
-
-// A TrustView describes this node's trust metadata, and whether the swarm has the same version.
-type TrustView struct {
-	Root      uint64    `json:"root"`
-	Targets   uint64    `json:"targets"`
-	Digest    string    `json:"digest"`
-	Expires   time.Time `json:"expires"`
-	Expired   bool      `json:"expired"`
-	Published bool      `json:"published"` // the voters have this version too
-}
-
-// A ReleaseView describes one release and its state in the swarm.
-type ReleaseView struct {
-	ReleaseName
-	Active      bool     `json:"active"`
-	Previous    bool     `json:"previous"`
-	Rolling     bool     `json:"rolling"` // a rollout of the release is in progress
-	Quarantined bool     `json:"quarantined"`
-	Variants    []string `json:"variants"` // empty if this node lacks the release document
-	Notes       string   `json:"notes,omitempty"`
-	Held        []string `json:"held"` // variants whose image this node serves
-}
-
 // Rollouts lists the rollouts that this node knows, newest first.
 type Rollouts struct {
 	Schema   string        `json:"schema"`

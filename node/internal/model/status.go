@@ -10,32 +10,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A LevelView explains why the swarm's feature level is lower than the highest level that this
-// build supports.
-type LevelView struct {
-	Next uint `json:"next"` // the next feature level
-	// WaitsFor lists the first members that block the next level, as this node sees them. More is
-	// the number of further such members.
-	WaitsFor []LevelWait `json:"waits_for"`
-	More     int         `json:"more"`
-	Text     string      `json:"text"`
-	// Brings describes the features of the next level. It is empty if this build has no
-	// description.
-	Brings string `json:"brings,omitempty"`
-	// Asks reports that the level is raised only at an operator's request. LeftBehind lists the
-	// members that such a request does not wait for, because they have been offline for a month.
-	Asks       bool        `json:"asks,omitempty"`
-	LeftBehind []member.ID `json:"left_behind,omitempty"`
-}
-
-// A LevelWait is a member that is not yet known to support the next feature level.
-type LevelWait struct {
-	ID member.ID `json:"id"`
-	// Reads is the highest level that the member advertises, or 0 if it is unreachable. For a voter
-	// it may already be the next level; its signed confirmation is then still missing.
-	Reads uint `json:"reads"`
-}
-
 // Status is the state of a swarm as one node sees it. Ages are in seconds before Time.
 type Status struct {
 	Schema string    `json:"schema"`
@@ -114,6 +88,32 @@ type OrderView struct {
 	// newer roster, derived from it, that the voters have not accepted yet. A further roster change
 	// must name it as the roster to replace.
 	RosterBefore *manifest.Digest `json:"roster_before,omitempty"`
+}
+
+// A LevelView explains why the swarm's feature level is lower than the highest level that this
+// build supports.
+type LevelView struct {
+	Next uint `json:"next"` // the next feature level
+	// WaitsFor lists the first members that block the next level, as this node sees them. More is
+	// the number of further such members.
+	WaitsFor []LevelWait `json:"waits_for"`
+	More     int         `json:"more"`
+	Text     string      `json:"text"`
+	// Brings describes the features of the next level. It is empty if this build has no
+	// description.
+	Brings string `json:"brings,omitempty"`
+	// Asks reports that the level is raised only at an operator's request. LeftBehind lists the
+	// members that such a request does not wait for, because they have been offline for a month.
+	Asks       bool        `json:"asks,omitempty"`
+	LeftBehind []member.ID `json:"left_behind,omitempty"`
+}
+
+// A LevelWait is a member that is not yet known to support the next feature level.
+type LevelWait struct {
+	ID member.ID `json:"id"`
+	// Reads is the highest level that the member advertises, or 0 if it is unreachable. For a voter
+	// it may already be the next level; its signed confirmation is then still missing.
+	Reads uint `json:"reads"`
 }
 
 // Quorum lists the voters, and reports whether this node can reach enough of them.

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -75,49 +74,6 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 		}
 		explainAs(x, r.Status.String(), next, "%s", text)
 	}
-}
-
-// catchUpHint explains how pending robots get the release of a completed rollout. Robots follow the
-// active release by themselves, but a rollout for selected robots does not change the active
-// release.
-func catchUpHint(v *verified.View, r *order.Rollout, missing, only member.Set) string {
-	if len(only) == 0 {
-		return "they follow by themselves when they can"
-	}
-	return fmt.Sprintf("they keep what they run, for it was for some robots only; to bring it to them: starling rollout start %s/%s --only %s",
-		r.Component, r.Release.Version, strings.Join(model.MemberNames(v, missing), ","))
-}
-
-// rolloutHint returns the recommended next step for a rollout.
-func rolloutHint(r *order.Rollout) string {
-	id := strconv.FormatUint(r.ID, 10)
-	switch r.Status {
-	case order.Running:
-		switch r.Stage {
-		case order.Sim:
-			return "netsim rehearse -o sim.report, and starling report submit sim.report; or with another simulator: starling report sign --stage sim --by TOOL " + r.Release.Version
-		case order.HIL:
-			return "starling bench run " + r.Component + "/" + r.Release.Version + "; or with another bench: starling report sign --stage bench --by BENCH " + r.Release.Version
-		}
-		return "starling watch"
-	case order.Held:
-		return "to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id
-	case order.RollingOff:
-		return "wait: robots go back one after the other; starling watch"
-	case order.Finished:
-		return "nothing; to take it back: starling rollout rollback " + id
-	}
-	return "build a better one under a new version: starling ship PATH --version V"
-}
-
-// furtherRollbackHint suggests a second rollback after a rollout was rolled back, because the
-// earlier release may have the same fault.
-func furtherRollbackHint(o *order.Order) string {
-	c := o.Component(o.Rollout.Component)
-	if o.Rollout.Status != order.Reverted || c == nil || c.Previous.IsZero() {
-		return ""
-	}
-	return fmt.Sprintf("; to take back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
 }
 
 // explainNode fills in x with the most important reason that applies to the member.

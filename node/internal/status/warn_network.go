@@ -13,6 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
+// discoveryGrace is how long after its start a node shows no warning about unreachable members.
+const discoveryGrace = 15 * time.Second
+
 // leaderlessWarnAfter is how long a quorum may be reachable without a leader before a warning is
 // shown. An election takes only seconds.
 const leaderlessWarnAfter = time.Minute
@@ -52,9 +55,6 @@ func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 	warn(true, "no_leader", "have the access point pass packets between its clients (client isolation off), and firewalls port "+strconv.Itoa(int(self.Control))+" (TCP)",
 		"nothing new can start: %s are on and none of them leads, so they do not reach each other", strings.Join(on, ", "))
 }
-
-// discoveryGrace is how long after its start a node shows no warning about unreachable members.
-const discoveryGrace = 15 * time.Second
 
 // warnNetwork warns when the node has no network or cannot reach any other member.
 func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {

@@ -5,10 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/text"
@@ -170,94 +168,4 @@ func expectedWait(r *order.Rollout, p *rollout.Plan) time.Duration {
 		return 0
 	}
 	return time.Duration(max(uint64(g.SoakSeconds), g.ExposureSeconds/uint64(max(r.Opened.Count(), 1)))) * time.Second
-}
-
-// unhealthy reports whether the robot's running release has failed and is not being rolled back.
-func unhealthy(r *model.ReportView) bool {
-	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String()
-}
-
-// warnUnhealthy warns about online robots whose running release is unhealthy.
-func warnUnhealthy(o *order.Order, all []model.NodeView, warn warnFunc) {
-	for _, f := range failing(all, unhealthy) {
-		r := f.report
-		warn(true, "ill", unhealthyHint(o, r.Component, running(r)), "%s runs %s %s and is not well: %s%s", f.robot, r.Component, r.Running, r.Reason, f.others("; nor are "))
-	}
-}
-
-// warnFailedActive warns about online robots that have rolled back from the active release. A
-// completed rollout does not report these failures.
-func warnFailedActive(o *order.Order, all []model.NodeView, warn warnFunc) {
-	for _, f := range failing(all, func(r *model.ReportView) bool {
-		return r.Release != nil && failedActive(o, r.Component, r.Release.Digest, running(r), r.Result == member.Failed.String())
-	}) {
-		r := f.report
-		warn(true, "failed_active", logsHint(r.Component), "%s failed with %s %s, which is active, and runs %s: %s%s", f.robot, r.Component, r.Release, r.Running, r.Reason, f.others("; so did "))
-	}
-}
-
-// failedActive reports whether the active release has failed on a robot that runs another release.
-func failedActive(o *order.Order, component string, release, runs manifest.Digest, failed bool) bool {
-	c := o.Component(component)
-	return failed && c != nil && release == c.Active.Digest && runs != release
-}
-
-// A failure groups the online robots on which one component fails. It holds the first robot with
-// its report, and the names of the others.
-type failure struct {
-	robot  member.ID
-	report *model.ReportView
-	more   []string
-}
-
-// others returns prefix followed by the names of the other robots, or "" if there are none.
-func (f *failure) others(words string) string {
-	if len(f.more) == 0 {
-		return ""
-	}
-	return words + text.Clip(strings.Join(f.more, " "), 100)
-}
-
-// failing groups the matching reports of online robots by component, in order of first occurrence.
-func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []failure) {
-	for i := range all {
-		w := &all[i]
-		if w.Revoked || (w.State != "alive" && w.State != "suspect") {
-			continue
-		}
-	reports:
-		for j := range w.Reports {
-			r := &w.Reports[j]
-			if !such(r) {
-				continue
-			}
-			for k := range out {
-				if out[k].report.Component == r.Component {
-					out[k].more = append(out[k].more, string(w.ID))
-					continue reports
-				}
-			}
-			out = append(out, failure{robot: w.ID, report: r})
-		}
-	}
-	return out
-}
-
-// unhealthyHint returns the next step for a release that is unhealthy on a robot.
-func unhealthyHint(o *order.Order, component string, d manifest.Digest) string {
-	r, c := o.Rollout, o.Component(component)
-	switch {
-	case r != nil && r.Release.Digest == d && r.Status == order.Running:
-		return fmt.Sprintf("to take it back: starling rollout rollback %d", r.ID)
-	case r != nil && r.Release.Digest == d && !r.Status.Final():
-		return rolloutHint(r)
-	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
-		return "to take it back: starling rollback --to " + c.Previous.Version
-	}
-	return logsHint(component)
-}
-
-// logsHint describes where to find the output of a component that has failed on a robot.
-func logsHint(component string) string {
-	return "what it printed is in slots/" + component + "/log of its node's directory, or in its journal; then build a better one: starling ship PATH --version V"
 }

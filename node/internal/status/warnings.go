@@ -31,12 +31,6 @@ const (
 	maxClockSkew = 10 * time.Minute
 	// firstReportGrace is how long an online robot may take to send its first report.
 	firstReportGrace = time.Minute
-
-	// unfreezeHint and quorumHint are the next steps for a freeze and for a missing quorum.
-	unfreezeHint = "when it is safe: starling freeze --clear"
-	quorumHint   = "switch on a deciding robot that is off, or bring it within reach"
-	// recoverHint is the next step when the voters cannot continue.
-	recoverHint = "on the operator's laptop: starling recover"
 )
 
 // warnings returns all warnings, the most severe first.
@@ -108,36 +102,6 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	}
 }
 
-// noVotersHint returns the next step before the swarm is bootstrapped. text is Quorum.Text.
-func noVotersHint(text string) string {
-	if strings.HasPrefix(text, model.EnoughRobots) {
-		return "keep the robots switched on and within range of the operator's laptop; to start without waiting: starling begin"
-	}
-	return "switch on robots that are off, or let more in: starling invite, then on each starling join FILE; for a smaller swarm: starling begin"
-}
-
-// noQuorumHint returns the next step when too few voters are reachable. worse holds the more severe
-// warnings, which may name the real cause.
-func noQuorumHint(s *model.Status, worse []model.Warning) string {
-	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_network" }) {
-		return "connect this machine first: the others may be on"
-	}
-	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "turned_away" || w.Code == "revoked" }) {
-		return "they may well be on: this machine is turned away"
-	}
-	if s.Members.Alive <= 1 && !s.Self.Operator {
-		return "bring this machine within reach of the others; if others see each other and not it, it was revoked: " + model.RejoinHint(false)
-	}
-	next := quorumHint
-	if s.Members.Alive <= 1 {
-		next = "bring this laptop within reach of the robots; if a restored one has its place, this one was revoked: go on with that"
-	}
-	if s.Order != nil {
-		next += "; if too many are gone for good, " + recoverHint
-	}
-	return next
-}
-
 func levelOf(v *verified.View) uint {
 	if v.Order == nil {
 		return 0
@@ -194,13 +158,6 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 		warn(true, "disk", "look at the disk of "+m.Dir, "the free space is not known: %v", err)
 	}
 }
-
-const (
-	// reduceReserveHint and freeSpaceHint are the next steps for a robot with too little disk
-	// space.
-	reduceReserveHint = "a smaller reserve: in its configuration, and then: sudo systemctl restart starlingd"
-	freeSpaceHint     = "make room on its disk, or keep less in reserve: " + reduceReserveHint + "; it fetches again by itself"
-)
 
 // warnNoSpace warns, on an operator's node, about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
@@ -307,13 +264,6 @@ func stillAccused(r *member.Roster, e model.Event) bool {
 	}
 	return model.RosterEntry(r, member.ID(model.FormerName(m.ID))) == nil
 }
-
-const (
-	// dependencyHint is the next step for a robot that waits for a newer release of another
-	// component. missingComponentHint is the next step for a robot that lacks a component.
-	dependencyHint       = "nothing if the swarm runs that already: the robot follows by itself; else roll it out: starling ship PATH --component NAME --version V"
-	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that leave such robots out"
-)
 
 // warnMetrics warns about breached thresholds and failing metric sources on this machine.
 func warnMetrics(m *Machine, warn warnFunc) {

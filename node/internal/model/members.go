@@ -1,0 +1,55 @@
+package model
+
+import (
+	"runtime"
+	"slices"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// MaxNamed is the maximum number of robots that one message lists by name.
+const MaxNamed = 8
+
+// WithMemberNames replaces the member indexes in a message of package rollout with names.
+func WithMemberNames(v *verified.View, sentence string) string {
+	if v.Roster == nil {
+		return sentence
+	}
+	return rollout.Named(sentence, v.Roster)
+}
+
+// MemberNames returns the names of the members in s.
+func MemberNames(v *verified.View, s member.Set) []string {
+	if v.Roster == nil || s.Count() == 0 {
+		return []string{}
+	}
+	return v.Roster.Names(s)
+}
+
+// Platform returns this machine's platform, such as "linux/arm64".
+func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
+
+// LabelsWithPlatform returns a copy of m's labels. The platform label defaults to this machine's
+// platform.
+func LabelsWithPlatform(m *member.Member) map[string]string {
+	out := map[string]string{member.PlatformLabel: Platform()}
+	for k, v := range m.Labels {
+		out[k] = v
+	}
+	return out
+}
+
+// RosterEntry returns the member with the given name, even if it is revoked, or nil.
+func RosterEntry(r *member.Roster, id member.ID) *member.Member {
+	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.ID == id }); i >= 0 {
+		return &r.Members[i]
+	}
+	return nil
+}
+
+// FormerName returns the name that the roster entry of a replaced computer gets. The result is
+// short enough for the number that is appended from the second replacement on.
+func FormerName(id member.ID) string { return text.Clip(string(id), 23) + ".old" }
