@@ -19,6 +19,10 @@ const (
 	NeedWaits, NeedNever = "waits for ", "has no "
 )
 
+// Unheard is the State of a member with which this node has had no contact since it started. The
+// other states are the names of the gossip.State values.
+const Unheard = "unheard"
+
 // Nodes lists all members of the roster as one node sees them.
 type Nodes struct {
 	Schema string     `json:"schema"`

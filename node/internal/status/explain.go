@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/component"
@@ -78,17 +79,16 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 
 // explainNode fills in x with the most important reason that applies to the member.
 func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Explanation) {
-	reach := w.State == "alive" || w.State == "suspect"
 	switch {
 	case w.Revoked:
 		explainAs(x, "revoked", "nothing", "%s is revoked: nobody talks to it", w.ID)
 	case w.Role != member.Robot.String():
 		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, describeRole(w.Role))
-	case w.State == "left":
+	case w.State == gossip.Left.String():
 		explainAs(x, "off", "switch it on; it catches up by itself", "%s was switched off %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
 		explainAs(x, "off", "switch it on again; it catches up by itself", "%s is being switched off", w.ID)
-	case !reach:
+	case !isOnline(w):
 		sn.explainUnreachable(w, x)
 	case v.Alarm != "":
 		explainAs(x, "alarm", recoverHint, "updates are suspended on %s: %s", w.ID, v.Alarm)
@@ -139,7 +139,7 @@ func describeRole(role string) string {
 
 func (sn *Snapshot) explainUnreachable(w *model.NodeView, x *model.Explanation) {
 	since := ""
-	if w.State != "unheard" {
+	if w.State != model.Unheard {
 		since = " since " + seconds(w.SinceSeconds)
 	}
 	explainAs(x, "out_of_reach", "switch it on, or bring it within reach; it catches up by itself", "%s is out of reach from %s%s", w.ID, x.SeenBy, since)

@@ -68,7 +68,7 @@ func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
 func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
 	w := model.NodeView{
 		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: m.Labels, Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
-		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: "unheard", Reports: []model.ReportView{},
+		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: model.Unheard, Reports: []model.ReportView{},
 	}
 	if w.Labels == nil {
 		w.Labels = map[string]string{}
@@ -106,4 +106,9 @@ func running(r *model.ReportView) manifest.Digest {
 		return manifest.Digest{}
 	}
 	return r.Running.Digest
+}
+
+// isOnline reports whether gossip considers the member alive or merely suspect.
+func isOnline(w *model.NodeView) bool {
+	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
 }

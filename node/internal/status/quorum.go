@@ -22,7 +22,7 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	var off []string
 	for _, seat := range v.Electorate.Voters {
 		g, heard := there[seat.Member]
-		w := model.Voter{ID: member.ID(v.NameOf(seat.Member)), Index: seat.Member, Self: seat.Member == v.Self, Leader: known && seat.Member == leader, State: "unheard"}
+		w := model.Voter{ID: member.ID(v.NameOf(seat.Member)), Index: seat.Member, Self: seat.Member == v.Self, Leader: known && seat.Member == leader, State: model.Unheard}
 		if heard {
 			w.State = g.State.String()
 		}
@@ -61,7 +61,7 @@ func (sn *Snapshot) Quorum() model.Quorum {
 func (sn *Snapshot) stillDiscovering(q *model.Quorum) bool {
 	may := q.Alive
 	for _, w := range q.Voters {
-		if !w.Alive && w.State == "unheard" {
+		if !w.Alive && w.State == model.Unheard {
 			may++
 		}
 	}

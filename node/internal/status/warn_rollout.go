@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/text"
@@ -106,7 +107,7 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 	var away []string
 	for _, w := range all().Nodes {
 		rep := model.ReportOf(&w, r.Component)
-		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.State != "dead" || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
+		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.State != gossip.Dead.String() || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
 			continue
 		}
 		if rep.HealthySeconds < g.SoakSeconds || r.Opened.Count() == 1 && uint64(rep.HealthySeconds) < g.ExposureSeconds {
