@@ -39,7 +39,7 @@ func (s *swarm) freeze(counter uint64, halted bool) error {
 
 // rotateStolen does the same as "starling key rotate operator --stolen".
 func (s *swarm) rotateStolen() {
-	s.operator = NewKey(s.t)
+	s.operator = newKey(s.t)
 	v := s.op.cluster.View()
 	b, err := trust.RotateRoot(v.Trust.Bundle(), trust.RootChange{Operator: []envelope.Key{envelope.KeyOf(s.operator)}}, s.signers(), time.Now())
 	require.NoError(s.t, err)
@@ -65,7 +65,7 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	roster := new(*v.Roster)
 	roster.Epoch, roster.GossipKey, roster.GossipProof = math.MaxUint64, math.MaxUint32, manifest.Sum(key)
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), roster).Sign(s.operator)
-	g := v.NextGenesis([]order.Voter{{Member: 77, Key: envelope.KeyOf(NewKey(t)), Server: "nobody"}}, "mine")
+	g := v.NextGenesis([]order.Voter{{Member: 77, Key: envelope.KeyOf(newKey(t)), Server: "nobody"}}, "mine")
 	o := &g.Order
 	o.Generation, o.Rollouts, o.Level, o.Time = math.MaxUint32, math.MaxUint64, 99, time.Now().AddDate(100, 0, 0).Unix()
 	o.Roster, o.Components = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}, slices.Clone(o.Components)

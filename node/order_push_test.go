@@ -42,7 +42,7 @@ func TestPushedOrdersAndDocumentsAreVerified(t *testing.T) {
 		_, err := robot.cluster.Docs.Get(join.PlanDocument, plan.Digest())
 		return err
 	}
-	forged := s.plan(manifest.Ref{}, listed.Ref).Seal().Sign(NewKey(t)).Encode()
+	forged := s.plan(manifest.Ref{}, listed.Ref).Seal().Sign(newKey(t)).Encode()
 	signed := plan.Sign(s.operator).Encode()
 
 	require.ErrorContains(t, push(other.cluster.Key(), metadata.OrderPush{Release: release, Plan: signed}), "only voters and operators")
@@ -74,5 +74,5 @@ func TestRedialRetriesOnlyWhileTheLinkIsDown(t *testing.T) {
 	require.Equal(t, 1, attempts(other.cluster.Key(), false, p2p.ErrUnreachable), "the request is out of date")
 	require.Equal(t, 1, attempts(other.cluster.Key(), true, p2p.ErrRefused))
 	require.Equal(t, 1, attempts(other.cluster.Key(), true, fmt.Errorf("%w: %w", p2p.ErrUnreachable, syscall.ECONNREFUSED)))
-	require.Equal(t, 1, attempts(envelope.KeyOf(NewKey(t)), true, p2p.ErrUnreachable), "gossip does not know the peer")
+	require.Equal(t, 1, attempts(envelope.KeyOf(newKey(t)), true, p2p.ErrUnreachable), "gossip does not know the peer")
 }

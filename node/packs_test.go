@@ -96,7 +96,7 @@ func packOf(t *testing.T, data []byte) bundle.Held {
 	require.NoError(t, os.WriteFile(in, data, 0o600))
 	_, err := bundle.Build(t.Context(), bundle.Spec{
 		Component: "app", Version: "0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: in, Driver: "dirslot"}},
-	}, NewKey(t), star, nil)
+	}, newKey(t), star, nil)
 	require.NoError(t, err)
 	b, err := bundle.Open(star)
 	require.NoError(t, err)
@@ -177,7 +177,7 @@ func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
 		{name: "no notice", packs: []bundle.Carried{{Image: img}}, not: 1},
 		{name: "unsigned", packs: []bundle.Carried{{Notice: unsigned.Encode(), Image: img}}, not: 1},
 		{name: "signed by the owner, who plans nothing", packs: []bundle.Carried{{Notice: sealed(root, s.owner, same), Image: img}}, not: 1},
-		{name: "signed by a stranger", packs: []bundle.Carried{{Notice: sealed(root, NewKey(t), same), Image: img}}, not: 1},
+		{name: "signed by a stranger", packs: []bundle.Carried{{Notice: sealed(root, newKey(t), same), Image: img}}, not: 1},
 		{name: "signed for other swarms", packs: []bundle.Carried{{Notice: sealed(manifest.Sum(nil), s.operator, same), Image: img}}, not: 1},
 		{name: "of another release", packs: []bundle.Carried{{Notice: otherNotice, Image: otherImg}}, not: 1},
 		{name: "of another release by its bytes", packs: []bundle.Carried{{Notice: notice, Image: otherImg}}, not: 1},

@@ -42,7 +42,7 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 	l, _ := v.Trust.Release("app", "1.0.0")
 	rel, err := s.op.cluster.Docs.Get("release", l.Ref.Digest)
 	require.NoError(t, err)
-	thief := NewKey(t)
+	thief := newKey(t)
 	unlisted := &manifest.Release{Format: 1, Component: "app", Version: "6.6.6", Counter: 66, Variants: []manifest.Variant{
 		{Name: "all", Manifest: manifest.Sum([]byte("m")), ManifestBytes: 1, Bytes: 1, Driver: "dirslot"},
 	}}

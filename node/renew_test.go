@@ -28,7 +28,7 @@ func TestAGenerationIsRenewed(t *testing.T) {
 	require.NoError(t, err)
 	voters := s.op.cluster.ReadyView().Electorate.Voters
 
-	other := envelope.KeyOf(NewKey(t))
+	other := envelope.KeyOf(newKey(t))
 	for _, m := range s.robots { // another operator's node has requested a renewal first
 		require.True(t, m.Node.voter.Renewal.Promise(1, other, time.Now()))
 	}

@@ -19,7 +19,7 @@ import (
 
 // backedUp returns a bootstrapped swarm, and the spare node from its operator's backup.
 func backedUp(t *testing.T) (*swarm, *Heir) {
-	s, key := newSwarmFor(t, 2*time.Minute, 4), NewKey(t)
+	s, key := newSwarmFor(t, 2*time.Minute, 4), newKey(t)
 	s.wait("the swarm decides", s.rosterDecided)
 	require.NoError(t, s.op.admin.Do(s.ctx, func(ctx context.Context, v *verified.View) error {
 		next, err := WithOperator(v.Roster, v.RosterRef.Digest, envelope.KeyOf(key), true)

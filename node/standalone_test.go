@@ -52,7 +52,7 @@ func newLoneRobot(t *testing.T) *loneRobot {
 	require.NoError(t, halt.Create(filepath.Join(dir, "halt"), "orchard-3"))
 	require.NoError(t, statedir.Save(filepath.Join(dir, "membership"), statedir.Membership{
 		Format: 1, Swarm: "orchard-3", Root: manifest.Sum([]byte("root")), Index: 3, ID: "r03",
-		Operator: envelope.KeyOf(NewKey(t)), Addrs: []string{"192.0.2.1:7947"},
+		Operator: envelope.KeyOf(newKey(t)), Addrs: []string{"192.0.2.1:7947"},
 	}))
 	d, err := install.NewDirSlot(install.DirSlotConfig{Root: filepath.Join(dir, "slots"), Component: "app", Grace: time.Second})
 	require.NoError(t, err)

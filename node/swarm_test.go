@@ -63,7 +63,7 @@ type testNode struct {
 	err  error
 }
 
-func NewKey(t *testing.T) ed25519.PrivateKey {
+func newKey(t *testing.T) ed25519.PrivateKey {
 	_, k, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
 	return k
@@ -131,7 +131,7 @@ func (s *swarm) begin(limit time.Duration, robots int, releases ...string) {
 	t := s.t
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
-	s.ctx, s.dir, s.owner, s.operator = ctx, t.TempDir(), NewKey(t), NewKey(t)
+	s.ctx, s.dir, s.owner, s.operator = ctx, t.TempDir(), newKey(t), newKey(t)
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(s.owner)}, 1, []envelope.Key{envelope.KeyOf(s.operator)}, s.signers(), time.Now())
 	require.NoError(t, err)
 	var stars []string
