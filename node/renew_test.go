@@ -1,12 +1,17 @@
 package node
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
 // After a renewal, the voters are unchanged, rollouts work, and the next member to join gets the
@@ -53,4 +58,30 @@ func TestAGenerationIsRenewed(t *testing.T) {
 		require.EqualValues(t, 2, m.cluster.ReadyView().Order.Generation)
 		require.Empty(t, m.cluster.ReadyView().Alarm)
 	}
+}
+
+func TestStatusAsksForARenewalWhenRevokedMembersFillTheRoster(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 0)
+	require.NoError(t, s.op.Begin(s.ctx, 1))
+	warns := func() bool {
+		return slices.ContainsFunc(s.op.Status().Warnings, func(w Warning) bool { return w.Code == "renew" })
+	}
+	require.False(t, warns())
+
+	require.NoError(t, s.op.admin.Do(s.ctx, func(ctx context.Context, v *verified.View) error {
+		next := *v.Roster
+		next.Members = slices.Clone(next.Members)
+		for i := len(next.Members); i < member.MaxMembers-10; i++ {
+			next.Members = append(next.Members, member.Member{
+				Index: member.Index(i), ID: member.ID(fmt.Sprint("r", i)), Key: envelope.KeyOf(newKey(t)), JoinedAt: 1, Revoked: true,
+			})
+		}
+		return s.op.admin.SignRoster(ctx, v, &next)
+	}))
+	require.True(t, warns())
+
+	s.wait("the node leads", func() bool { return s.op.Status().Self.Leader })
+	require.NoError(t, s.op.Renew(s.ctx))
+	require.False(t, warns())
 }

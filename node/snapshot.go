@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/admin"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/status"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -84,7 +85,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 		m.Leaderless, m.FeatureLevel = n.leaderless.Observe(&q, s.Now), n.voter.FeatureLevel(v)
 		m.RosterPending = c.Docs.DescendsFrom(v.Roster, v.RosterRef, v.Order.Roster)
 	}
-	m.InvalidOperatorKey = c.OperatorNode && !n.admin.KeyIsValid(v)
+	m.InvalidOperatorKey, m.RenewalDue = c.OperatorNode && !n.admin.KeyIsValid(v), admin.RenewalReason(v)
 	m.WriteError, m.SpaceError = n.history.WriteErrorText(), store.Admit(n.cfg.Dir, 1, n.cfg.ReserveBytes)
 	m.ReserveLeft, m.ReserveUsed = n.reserve.Used()
 	m.Breaches, m.FailingSources = n.metrics.Board.Problems(s.Now)

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus"
@@ -25,11 +26,14 @@ func RenewalReason(v *verified.View) string {
 	case v.Order == nil || v.Roster == nil:
 	case changes >= manyChanges:
 		return fmt.Sprintf("other robots have become deciding robots %d times since the swarm's last start: after %d times none can take the place of one that is gone", changes, consensus.MaxChain)
-	case slotsLeft(v.Roster) <= fewSlots:
+	case slotsLeft(v.Roster) <= fewSlots && slices.ContainsFunc(v.Roster.Members, reclaimable):
 		return fmt.Sprintf("there are places for %d more machines: those that were revoked keep theirs until the swarm is started anew", slotsLeft(v.Roster))
 	}
 	return ""
 }
+
+// reclaimable reports whether a renewal would free the roster slot of m.
+func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) }
 
 // Renew starts the next generation with the current voters. That is needed because one generation
 // allows only consensus.MaxChain changes of voters. Renew also frees the roster slots of revoked

@@ -192,6 +192,8 @@ func TestRenewSoon(t *testing.T) {
 	for i := range v.Roster.Members {
 		v.Roster.Members[i].JoinedAt = 1
 	}
+	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
+	v.Roster.Members[3].Revoked = true
 	require.Contains(t, RenewalReason(v), "places for 64 more machines")
 	v.Roster.Members[7] = member.Member{Revoked: true}
 	require.Empty(t, RenewalReason(v), "a free one")

@@ -81,6 +81,7 @@ type Machine struct {
 	FeatureLevel       *model.LevelView
 	RosterPending      bool // the roster here derives from the order's, and is not decided yet
 	InvalidOperatorKey bool
+	RenewalDue         string // why the swarm needs a new generation soon, or empty
 
 	WriteError  string // why the disk refuses writes
 	ReserveUsed bool

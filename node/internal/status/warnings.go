@@ -72,6 +72,7 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 		warn(true, "clone", "make a new member of one of them. Here: starling invite --text; there, with the line that it prints: sudo starling join LINE --service --anew", "two machines run as %s, at %s and %s: a cloned card?", v.NameOf(c.Index), c.HostA, c.HostB)
 	}
 	sn.warnDates(v, warn)
+	warn(m.RenewalDue != "", "renew", "on the operator's laptop: starling begin --renew", "%s", m.RenewalDue)
 	sn.warnIdle(v, warn)
 	sn.warnDisk(m, warn)
 	sn.warnNoSpace(v, warn)
