@@ -1395,14 +1395,14 @@ components:
           description: start the next generation with the current voters
     CheckedImage:
       type: object
-      description: A CheckedImage is one image that was read.
+      description: A CheckedImage is the result of verifying one image.
       required: [image, place, releases, chunks, damaged, missing, text]
       properties:
         image:
           type: string
         place:
           type: string
-          description: '"images", or a slot: "app/a"'
+          description: '"images", or a slot such as "app/a"'
         releases:
           type: array
           items:
@@ -1411,10 +1411,10 @@ components:
           type: integer
         damaged:
           type: integer
-          description: chunks that are not what the manifest says
+          description: chunks that do not match the manifest
         missing:
           type: integer
-          description: chunks that were known not to be here
+          description: chunks that were already known to be missing
         text:
           type: string
     CollectRequest:
@@ -1426,7 +1426,7 @@ components:
           type: boolean
     Collected:
       type: object
-      description: A Collected is what was removed, or with `dry_run` would be.
+      description: A Collected lists the images that were removed or, with `dry_run`, would be removed.
       required: [schema, dry_run, removed, bytes, text]
       properties:
         schema:
@@ -1445,7 +1445,7 @@ components:
           type: string
     ComponentView:
       type: object
-      description: ComponentView is one component of this robot.
+      description: A ComponentView is the state of one component on this robot.
       required: [name, phase, slot, progress_permille, result, healthy_seconds, crashes, probe_failures, attempts_left, gate]
       properties:
         name:
@@ -1454,7 +1454,7 @@ components:
           type: string
         release:
           $ref: '#/components/schemas/ReleaseName'
-          description: on its way or on trial, else the committed one
+          description: the release being installed or on trial, otherwise the committed release
         running:
           $ref: '#/components/schemas/ReleaseName'
         committed:
@@ -1469,7 +1469,7 @@ components:
           type: string
         stopped:
           type: string
-          description: '`stopped` is why the payload does not run though it may: somebody has stopped it by hand, or this robot cannot start it.'
+          description: '`stopped` is the reason why the program is not running: it was stopped manually, or this robot cannot start it.'
         healthy_seconds:
           type: integer
           format: int64
@@ -1484,15 +1484,15 @@ components:
           format: int64
         last_exit:
           type: string
-          description: '`last_exit` is how the payload last ended by itself since the node was started, with the last line it wrote; `log` is where all that it prints goes: a file, or the command that shows it.'
+          description: '`last_exit` describes the program''s last unrequested exit since the node started, and includes its last line of output. `log` is the path of the program''s log file, or the command that shows its output.'
         log:
           type: string
-          description: '`last_exit` is how the payload last ended by itself since the node was started, with the last line it wrote; `log` is where all that it prints goes: a file, or the command that shows it.'
+          description: '`last_exit` describes the program''s last unrequested exit since the node started, and includes its last line of output. `log` is the path of the program''s log file, or the command that shows its output.'
         gate:
           $ref: '#/components/schemas/GateView'
     ConditionView:
       type: object
-      description: A ConditionView is how one condition stands. `left_seconds` is how long the application's word counts, 0 if there is none.
+      description: A ConditionView is the state of one condition. `said` is true if the application has reported a value that has not expired. `left_seconds` is how long that value remains valid, or 0 if there is none.
       required: [name, needed, holds, said, left_seconds]
       properties:
         name:
@@ -1507,7 +1507,7 @@ components:
           type: number
     Conditions:
       type: object
-      description: Conditions is what this robot's fetching depends on.
+      description: Conditions is the state of the conditions under which this robot downloads images.
       required: [schema, hold, text, conditions]
       properties:
         schema:
@@ -1515,17 +1515,17 @@ components:
           const: starling.conditions/v1
         hold:
           type: boolean
-          description: '`hold` says that images may be fetched now; else `text` says what is missing.'
+          description: '`hold` is true if images may be downloaded now. Otherwise `text` explains what is missing.'
         text:
           type: string
-          description: '`hold` says that images may be fetched now; else `text` says what is missing.'
+          description: '`hold` is true if images may be downloaded now. Otherwise `text` explains what is missing.'
         conditions:
           type: array
           items:
             $ref: '#/components/schemas/ConditionView'
     ConditionsRequest:
       type: object
-      description: A ConditionsRequest is the application's word on this robot's state.
+      description: A ConditionsRequest is the application's report of this robot's state. `words` maps each condition to whether it holds.
       additionalProperties: false
       properties:
         words:
@@ -1534,7 +1534,7 @@ components:
             type: boolean
         seconds:
           type: number
-          description: how long it counts, at most a day
+          description: how long the values are valid, at most a day
     CongestionControl:
       type: object
       description: CongestionControl describes the TCP congestion control of this machine's newest connection.
@@ -1548,10 +1548,10 @@ components:
           description: '`in_use` is the name of the algorithm. It is absent before the first connection.'
         reason:
           type: string
-          description: '`reason` tells why the configured algorithm, which is BBR for "auto", is not in use: "denied" by the kernel, "missing" from the kernel or not loaded, "unsupported" on systems other than Linux, or "failed" for another cause. It is absent if the algorithm is in use.'
+          description: '`reason` explains why the configured algorithm, which is BBR for "auto", is not in use: "denied" by the kernel, "missing" from the kernel or not loaded, "unsupported" on systems other than Linux, or "failed" for another cause. It is absent if the algorithm is in use.'
     Course:
       type: object
-      description: A Course is the way of a rollout from its first stage to its last, as a deciding robot has it.
+      description: A Course describes all stages of a rollout, as reported by the voter in `told_by`.
       required: [schema, time, told_by, rollout, stages, in_use, metrics]
       properties:
         schema:
@@ -1569,34 +1569,34 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/CourseStage'
-          description: '`stages` are in their order, without those that it leaves out.'
+          description: '`stages` lists the stages in order. Skipped stages are omitted.'
         in_use:
           type: boolean
-          description: '`in_use` says that robots count as watched only while they work.'
+          description: '`in_use` is true if soak time counts only while a robot is in use.'
         metrics:
           type: array
           items:
             $ref: '#/components/schemas/CourseMetric'
-          description: '`metrics` are those that the plan watches.'
+          description: '`metrics` lists the metrics that the plan monitors.'
     CourseMetric:
       type: object
-      description: A CourseMetric is a metric that a plan watches.
+      description: A CourseMetric is a metric that a plan monitors.
       required: [name, limit_permille, holds]
       properties:
         name:
           type: string
         limit_permille:
           type: integer
-          description: by how much it may rise or, if negative, fall
+          description: the allowed increase or, if negative, decrease
         finding:
           type: string
-          description: '`finding` is what the newest comparison has found, as a sentence; empty before the first. `holds` says that this holds the rollout.'
+          description: '`finding` describes the result of the newest comparison, and is empty before the first. `holds` is true if that result holds the rollout.'
         holds:
           type: boolean
-          description: '`finding` is what the newest comparison has found, as a sentence; empty before the first. `holds` says that this holds the rollout.'
+          description: '`finding` describes the result of the newest comparison, and is empty before the first. `holds` is true if that result holds the rollout.'
     CourseStage:
       type: object
-      description: A CourseStage is who switches in one stage, and what its gate asks for.
+      description: A CourseStage lists the robots that update in one stage, and the requirements of its gate.
       required: [stage, robots, may_fail, soak_seconds, exposure_seconds]
       properties:
         stage:
@@ -1608,20 +1608,20 @@ components:
           type: array
           items:
             type: string
-          description: '`robots` switch in it; in the stage soak they are all that are watched.'
+          description: '`robots` lists the robots that update in this stage. In the soak stage it lists all monitored robots.'
         may_fail:
           type: integer
         soak_seconds:
           type: integer
           format: int64
-          description: Each must be well for `soak_seconds`, and all together for `exposure_seconds`.
+          description: Each robot must be healthy for `soak_seconds`, and their healthy times must add up to `exposure_seconds`.
         exposure_seconds:
           type: integer
           format: int64
-          description: Each must be well for `soak_seconds`, and all together for `exposure_seconds`.
+          description: Each robot must be healthy for `soak_seconds`, and their healthy times must add up to `exposure_seconds`.
     Event:
       type: object
-      description: An Event is something that happened on this node, for people and for the audit. Numbers rise by one, so that whoever watches sees a gap.
+      description: An Event is an entry in a node's history, for display and for the audit. Numbers increase by one, so a client can detect missed events.
       required: [number, time, kind, text]
       properties:
         number:
@@ -1639,25 +1639,25 @@ components:
           type: string
         component:
           type: string
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         release:
           type: string
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         digest:
           type: string
         phase:
           type: string
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         rollout:
           type: integer
           format: int64
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         status:
           type: string
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         stage:
           type: string
-          description: '`component`, `release` and `phase` are set for kind phase; `rollout`, `status` and `stage` for kind order when it is about a rollout.'
+          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         reason:
           type: string
           description: why the rollout has this status
@@ -1706,7 +1706,7 @@ components:
           description: '`offset` and `bytes` select the piece. A request for the offset at the end frees the archive on the machine.'
     Explanation:
       type: object
-      description: An Explanation says in one sentence why things stand as they do, and what to do.
+      description: An Explanation gives the reason for the state of a rollout or a node, and the recommended next step.
       required: [schema, time, seen_by, code, text, details, next]
       properties:
         schema:
@@ -1719,13 +1719,13 @@ components:
           type: string
         node:
           type: string
-          description: 'empty: the rollout'
+          description: empty if the explanation is about the rollout
         rollout:
           type: integer
           format: int64
         code:
           type: string
-          description: '`code` is a word for tools: "running", "held", "halted", "no_quorum", and of a node "gate_closed", "fetching", "out_of_reach", "no_variant", …'
+          description: '`code` is the machine-readable reason. For a rollout it is "running", "held", "halted", "no_quorum", …; for a node it is "gate_closed", "fetching", "out_of_reach", "no_variant", …'
         text:
           type: string
         details:
@@ -1736,7 +1736,7 @@ components:
           type: string
     Facts:
       type: object
-      description: 'Facts are what robots say of their systems: see MetricsView.'
+      description: Facts holds the system information that each robot reports. See MetricsView.
       required: [schema, robots]
       properties:
         schema:
@@ -1763,7 +1763,7 @@ components:
           description: the last missing event number; 0 if unknown
     GateRequest:
       type: object
-      description: A GateRequest is an application's word on its gate.
+      description: A GateRequest is an application's request to change its update lock.
       additionalProperties: false
       properties:
         component:
@@ -1775,12 +1775,12 @@ components:
           type: string
         seconds:
           type: number
-          description: how long a permit or hold counts
+          description: how long a permit or hold is valid
         reason:
           type: string
     GateView:
       type: object
-      description: GateView is how a component's interlock stands.
+      description: A GateView is the state of a component's update lock.
       required: [mode, open, leases]
       properties:
         schema:
@@ -1801,7 +1801,7 @@ components:
             $ref: '#/components/schemas/LeaseView'
     Halting:
       type: object
-      description: A Halting is what giving out a halt token did.
+      description: A Halting is the result of distributing a freeze token.
       required: [schema, halted, counter, told, unheard]
       properties:
         schema:
@@ -1816,17 +1816,17 @@ components:
           type: array
           items:
             type: string
-          description: members that have it now
+          description: members that have received the token
         unheard:
           type: array
           items:
             type: string
-          description: members that did not answer; others pass it on
+          description: members that did not respond; other members forward it
         apart:
           type: array
           items:
             type: string
-          description: '`apart` are those of `told` whose freeze service has answered; only daemon.Halt asks these.'
+          description: '`apart` lists the members in `told` whose separate freeze service has responded. Only daemon.Halt contacts these services.'
     Health:
       type: object
       description: Health reports whether the node's goroutines are responsive.
@@ -1909,21 +1909,21 @@ components:
           description: '`profile` is the timer profile of the operator''s node: "lan", "mesh", "narrow" or "local". All members of a swarm must use the same profile. Empty means unknown.'
     InviteRequest:
       type: object
-      description: InviteRequest says what an invite shall be.
+      description: An InviteRequest holds the settings of a new invite.
       additionalProperties: false
       properties:
         labels:
           type: object
           additionalProperties:
             type: string
-          description: '`labels` are what the robots will have.'
+          description: '`labels` are assigned to the robots that join with the invite.'
         uses:
           type: integer
-          description: '`uses` is how many robots may use it; 0 is one.'
+          description: '`uses` is how many robots may use the invite. Zero means one.'
         seconds:
           type: integer
           format: int64
-          description: '`seconds` is how long it counts; 0 is DefaultInviteLife.'
+          description: '`seconds` is how long the invite is valid. Zero means DefaultInviteLife.'
         role:
           type: string
           description: '`role` is "robot" (or empty) or "base".'
@@ -1933,7 +1933,7 @@ components:
           type: array
           items:
             type: string
-          description: '`addresses` are host:port of this node''s bulk listener, as robots reach it; empty is what the node knows of itself.'
+          description: '`addresses` are the host:port addresses at which robots reach this node''s bulk listener. If it is empty, the node detects its own addresses.'
     LabelsRequest:
       type: object
       description: A LabelsRequest changes labels of a member.
@@ -1946,7 +1946,7 @@ components:
           description: an empty value removes the label
     LeaseView:
       type: object
-      description: LeaseView is one application's word on a gate.
+      description: A LeaseView is one application's lease on an update lock.
       required: [owner, left_seconds]
       properties:
         owner:
@@ -1964,43 +1964,43 @@ components:
           type: integer
     LevelView:
       type: object
-      description: LevelView says why the swarm's feature level is below what this build reads.
+      description: A LevelView explains why the swarm's feature level is lower than the highest level that this build supports.
       required: [next, waits_for, more, text]
       properties:
         next:
           type: integer
-          description: the level that comes next
+          description: the next feature level
         waits_for:
           type: array
           items:
             $ref: '#/components/schemas/LevelWait'
-          description: '`waits_for` are the first of the members that keep it from coming, as seen from here, and `more` is how many there are beside them.'
+          description: '`waits_for` lists the first members that block the next level, as this node sees them. `more` is the number of further such members.'
         more:
           type: integer
-          description: '`waits_for` are the first of the members that keep it from coming, as seen from here, and `more` is how many there are beside them.'
+          description: '`waits_for` lists the first members that block the next level, as this node sees them. `more` is the number of further such members.'
         text:
           type: string
         brings:
           type: string
-          description: '`brings` is what the next level is for, empty if this build has no word for it.'
+          description: '`brings` describes the features of the next level. It is empty if this build has no description.'
         asks:
           type: boolean
-          description: '`asks` is that the level comes on the operator''s word only, and `left_behind` whom it does not wait for then: all members that were not heard of for a month.'
+          description: '`asks` reports that the level is raised only at an operator''s request. `left_behind` lists the members that such a request does not wait for, because they have been offline for a month.'
         left_behind:
           type: array
           items:
             type: string
-          description: '`asks` is that the level comes on the operator''s word only, and `left_behind` whom it does not wait for then: all members that were not heard of for a month.'
+          description: '`asks` reports that the level is raised only at an operator''s request. `left_behind` lists the members that such a request does not wait for, because they have been offline for a month.'
     LevelWait:
       type: object
-      description: LevelWait is one member of whom it is not known yet that it reads the next level.
+      description: A LevelWait is a member that is not yet known to support the next feature level.
       required: [id, reads]
       properties:
         id:
           type: string
         reads:
           type: integer
-          description: '`reads` is the newest level that it says it reads, 0 if it is not heard. Of a voter it may be the next one: then its signed word is to come.'
+          description: '`reads` is the highest level that the member advertises, or 0 if it is unreachable. For a voter it may already be the next level; its signed confirmation is then still missing.'
     Link:
       type: object
       description: A Link is one member's measurement of its link to a peer. Unknown values are absent.
@@ -2027,7 +2027,7 @@ components:
           description: '`down` is the throughput of recent image transfers from the peer, in bytes per second.'
     LinkRate:
       type: object
-      description: 'A LinkRate is what was measured of a member''s link: what it took, and what it sent. 0 is not measured.'
+      description: 'A LinkRate holds the measured rates of the link to one member: `up` to the member, and `down` from it. 0 means not measured.'
       required: [member, up, down]
       properties:
         member:
@@ -2147,7 +2147,7 @@ components:
           description: '`page_bytes` is the approximate limit for the text in the response; zero means the maximum. Use a smaller value on slow links.'
     MemberCounts:
       type: object
-      description: MemberCounts counts the unrevoked members of the roster by what gossip says of them here. `unheard` were never heard in this run.
+      description: MemberCounts counts the unrevoked members of the roster by their gossip state on this node. `unheard` counts the members with which this node has had no contact since it started.
       required: [total, robots, alive, suspect, dead, left, unheard]
       properties:
         total:
@@ -2166,13 +2166,13 @@ components:
           type: integer
     MetricDay:
       type: object
-      description: MetricDay is the last 24 hours of a metric, to seven digits.
+      description: MetricDay summarises the last 24 hours of a metric, to seven significant digits.
       required: [count, min, median, max, hours]
       properties:
         count:
           type: integer
           format: int64
-          description: of values
+          description: the number of values
         min:
           type: number
         median:
@@ -2183,10 +2183,10 @@ components:
           type: array
           items:
             type: [number, "null"]
-          description: '`hours` has the median of each, oldest first; none where there was no value.'
+          description: '`hours` holds the median of each hour, oldest first. An hour without values is none.'
     MetricTrouble:
       type: object
-      description: MetricTrouble is a threshold that is breached, or a source that fails. `name` stays the same while it lasts.
+      description: MetricTrouble is a breached threshold or a failing source. `name` stays the same while the problem lasts.
       required: [name, words, since]
       properties:
         name:
@@ -2198,7 +2198,7 @@ components:
           format: date-time
     MetricView:
       type: object
-      description: 'MetricView is one metric: its newest value, however old that is.'
+      description: MetricView holds the newest value of one metric, regardless of its age.
       required: [name, value, age_seconds]
       properties:
         name:
@@ -2210,7 +2210,7 @@ components:
           format: int64
         day:
           $ref: '#/components/schemas/MetricDay'
-          description: if it was asked for, and has values
+          description: present if it was requested and there are values
     MetricsRequest:
       type: object
       description: MetricsRequest is the body of POST /v1/metrics. A null value is ignored, not read as zero.
@@ -2222,7 +2222,7 @@ components:
             type: [number, "null"]
     MetricsView:
       type: object
-      description: MetricsView is how a machine fares, as it says itself. Times are by the clock of who has asked. What a daemon measures by itself is called cpu_percent, memory_percent, disk_percent, disk_free_bytes, temperature_celsius, battery_percent and program_restarts; a machine that cannot tell one lacks it.
+      description: MetricsView holds the metrics that a machine reports about itself. Times use the requester's clock. The daemon's built-in metrics are cpu_percent, memory_percent, disk_percent, disk_free_bytes, temperature_celsius, battery_percent and program_restarts. A metric is absent if the machine cannot measure it.
       required: [schema, node, time, metrics, facts, breached, failing]
       properties:
         schema:
@@ -2237,22 +2237,22 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/MetricView'
-          description: by name
+          description: sorted by name
         facts:
           type: object
           additionalProperties:
             type: string
-          description: '`facts` are what changes seldom: "system", "kernel", "drivers", "firmware", "hardware".'
+          description: '`facts` holds system information that rarely changes: "system", "kernel", "drivers", "firmware", "hardware".'
         breached:
           type: array
           items:
             $ref: '#/components/schemas/MetricTrouble'
-          description: '`breached` are the thresholds that are breached now, `failing` the sources that give no values.'
+          description: '`breached` lists the thresholds that are currently breached, and `failing` the sources that produce no values.'
         failing:
           type: array
           items:
             $ref: '#/components/schemas/MetricTrouble'
-          description: '`breached` are the thresholds that are breached now, `failing` the sources that give no values.'
+          description: '`breached` lists the thresholds that are currently breached, and `failing` the sources that produce no values.'
     NodeDocument:
       type: object
       description: A NodeDocument is the response that describes one member.
@@ -2295,7 +2295,7 @@ components:
           type: boolean
         held:
           type: boolean
-          description: its gate is closed
+          description: its update lock is closed
         halted:
           type: boolean
         leaving:
@@ -2306,10 +2306,10 @@ components:
             $ref: '#/components/schemas/ReportView'
         goodbye:
           type: boolean
-          description: '`goodbye` says of a member that is off that it said so before, to this node or to another.'
+          description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
     NodeView:
       type: object
-      description: 'A NodeView is one member. `state` is gossip''s word, and "unheard" for one that was not heard in this run. Voters and operators hear every robot''s reports, others only their own: then `reports` is empty.'
+      description: A NodeView describes one member. `state` is its gossip state, or "unheard" if this node has had no contact with it since starting. Voters and operators' nodes receive the reports of all robots. On other nodes, `reports` is empty for every other member.
       required: [id, index, role, labels, self, revoked, no_vote, voter, leader, state, since_seconds, too_old, held, halted, leaving, reports]
       properties:
         id:
@@ -2346,7 +2346,7 @@ components:
           type: boolean
         held:
           type: boolean
-          description: its gate is closed
+          description: its update lock is closed
         halted:
           type: boolean
         leaving:
@@ -2357,10 +2357,10 @@ components:
             $ref: '#/components/schemas/ReportView'
         goodbye:
           type: boolean
-          description: '`goodbye` says of a member that is off that it said so before, to this node or to another.'
+          description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
     Nodes:
       type: object
-      description: Nodes is every member of the roster, as seen from one node.
+      description: Nodes lists all members of the roster as one node sees them.
       required: [schema, time, seen_by, nodes]
       properties:
         schema:
@@ -2375,10 +2375,10 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/NodeView'
-          description: by index
+          description: sorted by index
     OrderView:
       type: object
-      description: OrderView is the newest order that the node has verified.
+      description: An OrderView describes the newest order (the state signed by the voters) that the node has verified.
       required: [generation, index, digest, level, build_level, time, age_seconds]
       properties:
         generation:
@@ -2394,17 +2394,17 @@ components:
           description: the swarm's feature level
         build_level:
           type: integer
-          description: the newest that this build reads
+          description: the highest level that this build supports
         time:
           type: string
           format: date-time
-          description: by the leader's clock
+          description: according to the leader's clock
         age_seconds:
           type: integer
           format: int64
         roster_before:
           type: string
-          description: '`roster_before` is the roster that the order names, while the one here was made from it and the swarm has not decided on that: what a further one is to replace.'
+          description: '`roster_before` is the digest of the order''s roster. It is present only while this node has a newer roster, derived from it, that the voters have not accepted yet. A further roster change must name it as the roster to replace.'
     Outcome:
       type: object
       description: An Outcome is the response to a request that returns no other data.
@@ -2420,7 +2420,7 @@ components:
           description: '`published` is true if the voters have received the trust metadata.'
     OwnLink:
       type: object
-      description: An OwnLink is the way to another member.
+      description: An OwnLink describes the link to another member.
       required: [member, round_trip_us, up, down]
       properties:
         member:
@@ -2428,18 +2428,18 @@ components:
         round_trip_us:
           type: integer
           format: int64
-          description: 0 is not known
+          description: 0 if unknown
         up:
           type: integer
           format: int64
-          description: '`up` and `down` are bytes of images per second, to it and from it, in the last seconds.'
+          description: '`up` and `down` are the image transfer rates to and from that member over the last few seconds, in bytes per second.'
         down:
           type: integer
           format: int64
-          description: '`up` and `down` are bytes of images per second, to it and from it, in the last seconds.'
+          description: '`up` and `down` are the image transfer rates to and from that member over the last few seconds, in bytes per second.'
     OwnProbe:
       type: object
-      description: An OwnProbe is how a probe went last.
+      description: An OwnProbe is the latest result of a health probe.
       required: [name, result, age_seconds]
       properties:
         name:
@@ -2449,7 +2449,7 @@ components:
           description: '"passes", "fails" or "not run"'
         text:
           type: string
-          description: why it fails; only for who may have its logs
+          description: why it fails; sent only to requesters that may read the logs
         age_seconds:
           type: integer
           format: int64
@@ -2462,19 +2462,19 @@ components:
           type: string
         running:
           type: string
-          description: version; empty is none
+          description: the running version, or empty if there is none
         phase:
           type: string
         lock:
           type: string
-          description: '`lock` is why its update lock is closed; empty is open.'
+          description: '`lock` explains why the update lock is closed. It is empty if the lock is open.'
         probes:
           type: array
           items:
             $ref: '#/components/schemas/OwnProbe'
     OwnView:
       type: object
-      description: 'An OwnView is what only a member itself knows: whom it hears, which pieces it has, how its probes go.'
+      description: 'An OwnView holds the details that only a member itself knows: its links, the pieces that it has, and its probe results.'
       required: [schema, node, time, links, hears, pieces, programs, free_bytes, disk_bytes, metrics]
       properties:
         schema:
@@ -2485,38 +2485,38 @@ components:
         time:
           type: string
           format: date-time
-          description: when the answer came, by the clock of who asked
+          description: when the response arrived, by the requester's clock
         links:
           type: array
           items:
             $ref: '#/components/schemas/OwnLink'
-          description: '`links` are members that have answered it lately: those that it trades pieces with, then the nearest.'
+          description: '`links` lists peers that have recently responded to the member: first those with which it exchanges pieces, then the nearest.'
         hears:
           type: integer
-          description: '`hears` is how many other members it takes to be alive.'
+          description: '`hears` is the number of other members that the member considers alive.'
         pieces:
           type: array
           items:
             $ref: '#/components/schemas/PiecesView'
-          description: '`pieces` are those of the images that it fetches or has fetched last, one for a component.'
+          description: '`pieces` shows the current or most recent image download of each component.'
         programs:
           type: array
           items:
             $ref: '#/components/schemas/OwnProgram'
-          description: '`programs` are its components.'
+          description: '`programs` lists the member''s components.'
         free_bytes:
           type: integer
           format: int64
-          description: '`free_bytes` of `disk_bytes` are free where its state lies; both are 0 if it cannot tell.'
+          description: '`free_bytes` and `disk_bytes` are the free and total space of the disk with the state directory. Both are 0 if unknown.'
         disk_bytes:
           type: integer
           format: int64
-          description: '`free_bytes` of `disk_bytes` are free where its state lies; both are 0 if it cannot tell.'
+          description: '`free_bytes` and `disk_bytes` are the free and total space of the disk with the state directory. Both are 0 if unknown.'
         metrics:
           type: array
           items:
             $ref: '#/components/schemas/MetricView'
-          description: '`metrics` are the newest values, by name.'
+          description: '`metrics` holds the newest values, sorted by name.'
     PackRequest:
       type: object
       description: PackRequest identifies two releases by their digests.
@@ -2531,7 +2531,7 @@ components:
           description: '`beside` builds the packs in the background, so that the response arrives within a second.'
     PackView:
       type: object
-      description: A PackView says what robots of one variant save.
+      description: A PackView shows how much a delta pack saves the robots of one variant.
       required: [variant, image_bytes, missing_bytes, wire_bytes, fetch_bytes, text]
       properties:
         variant:
@@ -2542,20 +2542,20 @@ components:
         missing_bytes:
           type: integer
           format: int64
-          description: of the image, which the older one does not have
+          description: bytes of the image that the older image does not contain
         wire_bytes:
           type: integer
           format: int64
-          description: what those take on the wire as chunks
+          description: the transfer size of the missing bytes as chunks
         fetch_bytes:
           type: integer
           format: int64
-          description: 'what a robot fetches instead: the pack, and chunks that are not in it'
+          description: the transfer size with the pack, including chunks that it does not cover
         text:
           type: string
     Packs:
       type: object
-      description: Packs are the packs from one release to another, by the variants of the newer one.
+      description: Packs lists the delta packs from one release to another, by variant of the newer release.
       required: [schema, from, to, packs]
       properties:
         schema:
@@ -2571,15 +2571,15 @@ components:
             $ref: '#/components/schemas/PackView'
         making:
           type: boolean
-          description: '`making` says that they are still being made, and will be served then.'
+          description: '`making` is true if the packs are still being built. They are served when they are ready.'
     PeerFaults:
       type: object
-      description: A PeerFaults counts what one peer did wrong since the node was started.
+      description: PeerFaults counts one peer's faults of one kind since the node started.
       required: [member, kind, count, last, text, out]
       properties:
         member:
           type: string
-          description: '`member` is its name, or the address of a stranger.'
+          description: '`member` is the peer''s name, or its address if it is not a member.'
         kind:
           type: string
           description: '"wrong-bytes", "protocol", "false-have", "stalled", "flood"'
@@ -2591,13 +2591,13 @@ components:
           format: date-time
         text:
           type: string
-          description: of the last
+          description: describes the last fault
         out:
           type: boolean
-          description: '`out` says that this node leaves it out, for some minutes after `last`.'
+          description: '`out` reports that this node excludes the peer, which it does for some minutes after `last`.'
     PiecesView:
       type: object
-      description: A PiecesView is which parts of an image a member has, verified.
+      description: A PiecesView shows which parts of an image a member has downloaded and verified.
       required: [component, version, pieces, parts]
       properties:
         component:
@@ -2606,13 +2606,13 @@ components:
           type: string
         pieces:
           type: integer
-          description: of the whole image
+          description: the number of pieces in the whole image
         parts:
           type: string
-          description: '`parts` has one digit for each of equal stretches of the pieces: 0 is none of them, 9 is all. While a pack is fetched, its verified pieces count for those that it will make, up to 8.'
+          description: '`parts` divides the pieces into equal ranges and has one digit per range, from 0 (no pieces) to 9 (all pieces). During the download of a delta pack, its verified pieces count towards the pieces that it will produce, up to the digit 8.'
     PlanTransfer:
       type: object
-      description: A PlanTransfer is what the plan of the open rollout asks of transfers. Rates are in bytes per second, 0 is no limit.
+      description: A PlanTransfer holds the transfer limits in the current rollout's plan. Rates are in bytes per second, and 0 means no limit.
       required: [rollout, release, max_up, max_down, max_peer, only_when, text]
       properties:
         rollout:
@@ -2620,7 +2620,7 @@ components:
           format: int64
         release:
           type: string
-          description: version
+          description: version of the release
         max_up:
           type: integer
           format: int64
@@ -2636,7 +2636,7 @@ components:
             type: string
         text:
           type: string
-          description: the same, as one sentence
+          description: the limits as one sentence
     Problem:
       type: object
       description: A Problem is an error with a suggested next step. It is the body of every error response.
@@ -2655,18 +2655,18 @@ components:
           description: suggested next step; may be empty
     ProgramRequest:
       type: object
-      description: A ProgramRequest is a person's word on a component's program. A program that is a systemd unit can be stopped and started with systemctl as well.
+      description: A ProgramRequest stops or starts a component's program. A program that is a systemd unit can also be stopped and started with systemctl.
       additionalProperties: false
       properties:
         component:
           type: string
-          description: empty is the only one
+          description: may be empty if there is only one component
         action:
           type: string
           description: '"stop" or "start"'
     Quorum:
       type: object
-      description: Quorum says who decides, and whether enough of them are there, as seen here.
+      description: Quorum lists the voters, and reports whether this node can reach enough of them.
       required: [ok, need, alive, voters, text]
       properties:
         ok:
@@ -2688,7 +2688,7 @@ components:
             $ref: '#/components/schemas/Voter'
         text:
           type: string
-          description: '`text` is one sentence; if too few are there, it names who must be on.'
+          description: '`text` describes the quorum in one sentence. Without a quorum, it names the unreachable voters.'
     ReachRequest:
       type: object
       description: A ReachRequest holds the address of a member.
@@ -2699,7 +2699,7 @@ components:
           description: a host, or the host:port of its gossip listener
     Reached:
       type: object
-      description: Reached is what came of asking at an address.
+      description: Reached is the result of contacting a member at a given address.
       required: [schema, address, alive, text]
       properties:
         schema:
@@ -2709,12 +2709,12 @@ components:
           type: string
         alive:
           type: integer
-          description: members within reach now, this one included
+          description: the number of reachable members, including this one
         text:
           type: string
     ReleaseName:
       type: object
-      description: A ReleaseName names a release for people and tools.
+      description: A ReleaseName identifies a release.
       required: [digest]
       properties:
         component:
@@ -2729,7 +2729,7 @@ components:
           type: string
     ReleaseView:
       type: object
-      description: A ReleaseView is one release with how the swarm stands to it.
+      description: A ReleaseView describes one release and its state in the swarm.
       required: [digest, active, previous, rolling, quarantined, variants, held]
       properties:
         component:
@@ -2748,24 +2748,24 @@ components:
           type: boolean
         rolling:
           type: boolean
-          description: a rollout of it is under way
+          description: a rollout of the release is in progress
         quarantined:
           type: boolean
         variants:
           type: array
           items:
             type: string
-          description: empty if the release document is not here
+          description: empty if this node lacks the release document
         notes:
           type: string
         held:
           type: array
           items:
             type: string
-          description: variants whose image is served from here
+          description: variants whose image this node serves
     Releases:
       type: object
-      description: Releases are what the owner has signed, as far as this node knows.
+      description: Releases lists the signed releases that this node knows.
       required: [schema, time, trust, releases]
       properties:
         schema:
@@ -2780,10 +2780,10 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReleaseView'
-          description: by component, then counter
+          description: sorted by component, then by counter
     ReplaceRequest:
       type: object
-      description: A ReplaceRequest says what the new computer's invite shall be; both are as in an InviteRequest.
+      description: A ReplaceRequest holds the settings of the new computer's invite. Its fields have the same meaning as in InviteRequest.
       additionalProperties: false
       properties:
         seconds:
@@ -2795,7 +2795,7 @@ components:
             type: string
     Replacement:
       type: object
-      description: A Replacement is what Replace did.
+      description: A Replacement is the result of Replace.
       required: [schema, invite, withdrawn]
       properties:
         schema:
@@ -2807,15 +2807,15 @@ components:
             - type: "null"
         revoked:
           $ref: '#/components/schemas/Revocation'
-          description: '`revoked` is none if the member was revoked before.'
+          description: '`revoked` is none if the member was already revoked.'
         withdrawn:
           type: array
           items:
             type: string
-          description: '`withdrawn` are the ids of earlier invites for this name that nobody has used.'
+          description: '`withdrawn` lists the IDs of earlier, unused invites for this name.'
     ReportView:
       type: object
-      description: A ReportView is what a robot last said of one component.
+      description: A ReportView is a robot's latest health report for one component.
       required: [component, age_seconds, phase, progress_permille, result, healthy_seconds, crashes, probe_failures, order, held, leaving]
       properties:
         component:
@@ -2823,12 +2823,12 @@ components:
         age_seconds:
           type: integer
           format: int64
-          description: since the member last said anything
+          description: time since the latest report
         running:
           $ref: '#/components/schemas/ReleaseName'
         release:
           $ref: '#/components/schemas/ReleaseName'
-          description: what `phase` and `result` are about
+          description: the release that `phase` and `result` refer to
         phase:
           type: string
         progress_permille:
@@ -2846,14 +2846,14 @@ components:
           type: integer
         order:
           type: string
-          description: 'the newest that it has verified: "g1/42"'
+          description: the newest order that the robot has verified, such as "g1/42"
         held:
           type: boolean
         leaving:
           type: boolean
     Revocation:
       type: object
-      description: A Revocation is what a revoke did.
+      description: A Revocation is the result of Revoke.
       required: [schema, node, epoch, was_voter, held, text]
       properties:
         schema:
@@ -2864,19 +2864,19 @@ components:
         epoch:
           type: integer
           format: int64
-          description: of the roster that no longer has it
+          description: epoch of the roster that revokes the member
         was_voter:
           type: boolean
         held:
           type: array
           items:
             $ref: '#/components/schemas/ReportView'
-          description: 'what it was known to have: tell who must know'
+          description: the releases it was known to hold, to assess the exposure
         text:
           type: string
     RobotRoom:
       type: object
-      description: RobotRoom is what one robot says.
+      description: RobotRoom is one robot's report of its disk space for a release.
       required: [id, lack_bytes, reserve_bytes]
       properties:
         id:
@@ -2884,11 +2884,11 @@ components:
         lack_bytes:
           type: integer
           format: int64
-          description: '`lack_bytes` must be freed before the robot can fetch the release; 0 is room enough. `reserve_bytes` is what it keeps free of images.'
+          description: '`lack_bytes` must be freed before the robot can download the release, and is 0 if there is enough space. `reserve_bytes` is the space that images may not use.'
         reserve_bytes:
           type: integer
           format: int64
-          description: '`lack_bytes` must be freed before the robot can fetch the release; 0 is room enough. `reserve_bytes` is what it keeps free of images.'
+          description: '`lack_bytes` must be freed before the robot can download the release, and is 0 if there is enough space. `reserve_bytes` is the space that images may not use.'
     RollbackRequest:
       type: object
       description: A RollbackRequest rolls back a component of this robot.
@@ -2902,17 +2902,17 @@ components:
           description: free text for display
     RolloutCounts:
       type: object
-      description: 'RolloutCounts are robots, as far as `seen_by` knows: it has reports of `heard` of them, the oldest from `oldest_seconds` ago. Voters and operators hear all robots, others only themselves.'
+      description: RolloutCounts counts the robots of a rollout by state, as `seen_by` sees them. `heard` is the number of robots that have reported, and `oldest_seconds` is the age of the oldest of those reports. Voters and operators' nodes receive the reports of all robots; other nodes have only their own.
       required: [seen_by, robots, apart, heard, oldest_seconds, opened, open, committed, switching, fetching, failed, deferred]
       properties:
         seen_by:
           type: string
         robots:
           type: integer
-          description: in the roster
+          description: robots in the roster
         apart:
           type: integer
-          description: 'of these, that the plan leaves out: what follows does not count them'
+          description: robots that the plan excludes; not counted by state
         heard:
           type: integer
         oldest_seconds:
@@ -2920,25 +2920,25 @@ components:
           format: int64
         opened:
           type: integer
-          description: were in a batch; by the order
+          description: robots in the current and earlier batches
         open:
           type: integer
-          description: may switch now; by the order
+          description: robots that may switch now
         committed:
           type: integer
         switching:
           type: integer
-          description: armed, on trial or going back
+          description: armed, on trial or rolling back
         fetching:
           type: integer
-          description: or ready to switch
+          description: downloading, or ready to switch
         failed:
           type: integer
         deferred:
           type: integer
     RolloutDetail:
       type: object
-      description: A RolloutDetail is one rollout with what this node saw of it, oldest first.
+      description: A RolloutDetail is one rollout with the events that this node recorded for it, oldest first.
       required: [schema, id, component, release, status, final, stage, text, open, opened, details, events]
       properties:
         schema:
@@ -2955,7 +2955,7 @@ components:
           $ref: '#/components/schemas/ReleaseName'
         plan:
           type: string
-          description: digest
+          description: digest of the plan
         status:
           type: string
         final:
@@ -2970,7 +2970,7 @@ components:
           type: string
         text:
           type: string
-          description: '`text` is one sentence: where it stands and why.'
+          description: '`text` describes the state and its reason in one sentence.'
         open:
           type: array
           items:
@@ -2980,26 +2980,26 @@ components:
           type: array
           items:
             type: string
-          description: of those that were in a batch so far
+          description: names of the robots in the current and earlier batches
         missing:
           type: array
           items:
             type: string
-          description: '`missing` are the robots that the end of the rollout has not reached yet: they do not run a release that is finished, or still run one that was taken back. It is absent where that is not known: before the end, and on robots that do not hear all others.'
+          description: '`missing` lists the robots that are still pending after the rollout has ended. They do not run the completed release yet, or still run the rolled-back release. It is absent when unknown: before the rollout ends, and on nodes that do not receive all robots'' reports.'
         counts:
           $ref: '#/components/schemas/RolloutCounts'
         details:
           type: array
           items:
             type: string
-          description: what a voter knows beyond the order
+          description: further sentences about its progress; most complete on a voter
         events:
           type: array
           items:
             $ref: '#/components/schemas/Event'
     RolloutView:
       type: object
-      description: RolloutView is one rollout. Of one that is over, only what the history of this node has may be known; then `counts` is none.
+      description: A RolloutView describes one rollout. For a past rollout that is known only from the node's history, `counts` is absent.
       required: [id, component, release, status, final, stage, text, open, opened]
       properties:
         id:
@@ -3013,7 +3013,7 @@ components:
           $ref: '#/components/schemas/ReleaseName'
         plan:
           type: string
-          description: digest
+          description: digest of the plan
         status:
           type: string
         final:
@@ -3028,7 +3028,7 @@ components:
           type: string
         text:
           type: string
-          description: '`text` is one sentence: where it stands and why.'
+          description: '`text` describes the state and its reason in one sentence.'
         open:
           type: array
           items:
@@ -3038,17 +3038,17 @@ components:
           type: array
           items:
             type: string
-          description: of those that were in a batch so far
+          description: names of the robots in the current and earlier batches
         missing:
           type: array
           items:
             type: string
-          description: '`missing` are the robots that the end of the rollout has not reached yet: they do not run a release that is finished, or still run one that was taken back. It is absent where that is not known: before the end, and on robots that do not hear all others.'
+          description: '`missing` lists the robots that are still pending after the rollout has ended. They do not run the completed release yet, or still run the rolled-back release. It is absent when unknown: before the rollout ends, and on nodes that do not receive all robots'' reports.'
         counts:
           $ref: '#/components/schemas/RolloutCounts'
     Rollouts:
       type: object
-      description: Rollouts are those that this node knows of, the newest first.
+      description: Rollouts lists the rollouts that this node knows, newest first.
       required: [schema, time, seen_by, started, rollouts]
       properties:
         schema:
@@ -3062,14 +3062,14 @@ components:
         started:
           type: integer
           format: int64
-          description: how many there ever were, by the order, and one for each new start of the swarm
+          description: total number of rollouts, plus one for each re-bootstrap of the swarm
         rollouts:
           type: array
           items:
             $ref: '#/components/schemas/RolloutView'
     Room:
       type: object
-      description: Room is which robots have room for a release, as they say themselves.
+      description: Room shows which robots report enough disk space for a release.
       required: [schema, component, version, robots]
       properties:
         schema:
@@ -3083,10 +3083,10 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/RobotRoom'
-          description: that have answered, in the roster's order
+          description: the robots that responded, in roster order
     RunsOn:
       type: object
-      description: RunsOn is how many robots run a release of a component.
+      description: RunsOn counts the robots that run one release of a component.
       required: [component, release, robots]
       properties:
         component:
@@ -3097,7 +3097,7 @@ components:
           type: integer
     Seed:
       type: object
-      description: 'A Seed is an image that this node serves. What was sent before `since` is not counted: the figures are kept in memory, and start anew with the node.'
+      description: A Seed is an image that this node serves. The upload counters are kept in memory and are reset when the node restarts.
       required: [release, variant, image, bytes, sent_bytes, sent_ratio, since, takers, safe_to_leave]
       properties:
         release:
@@ -3106,7 +3106,7 @@ components:
           type: string
         image:
           type: string
-          description: of its manifest
+          description: digest of the image's manifest
         bytes:
           type: integer
           format: int64
@@ -3115,14 +3115,14 @@ components:
           format: int64
         sent_ratio:
           type: number
-          description: how often the image has left this node
+          description: '`sent_bytes` divided by `bytes`'
         since:
           type: string
           format: date-time
-          description: '`sent_bytes` and `sent_ratio` count from here'
+          description: start of the period that `sent_bytes` and `sent_ratio` cover
         takers:
           type: integer
-          description: members that fetch from here now
+          description: members that are currently downloading from this node
         safe_to_leave:
           type: boolean
     Self:
@@ -3146,17 +3146,17 @@ components:
           type: string
         address:
           type: string
-          description: where others reach it; empty without a network
+          description: where other members reach this node; empty without a network
         operator:
           type: boolean
-          description: this node signs rosters and lets robots in
+          description: this node signs rosters and admits robots
         voter:
           type: boolean
         leader:
           type: boolean
     Status:
       type: object
-      description: Status is how a swarm looks from one node, for people and tools. Ages are in seconds before `time`.
+      description: Status is the state of a swarm as one node sees it. Ages are in seconds before `time`.
       required: [schema, time, warnings, summary, joined, swarm, trust_root, self, halted, quorum, members, components, quarantine, here, seeds, transfer, last_event]
       properties:
         schema:
@@ -3169,16 +3169,16 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Warning'
-          description: '`warnings` come first: what a person should do something about.'
+          description: '`warnings` lists the problems that need a person''s attention.'
         summary:
           type: string
-          description: '`summary` is one line for people.'
+          description: '`summary` describes the status in one line.'
         joined:
           type: boolean
-          description: '`joined` is false until the node takes part; then `text` says what it waits for, and what follows is empty.'
+          description: '`joined` is false until the node takes part in the swarm. Until then, `text` explains what the node is waiting for, and the fields that describe the swarm are empty.'
         text:
           type: string
-          description: '`joined` is false until the node takes part; then `text` says what it waits for, and what follows is empty.'
+          description: '`joined` is false until the node takes part in the swarm. Until then, `text` explains what the node is waiting for, and the fields that describe the swarm are empty.'
         swarm:
           type: string
         trust_root:
@@ -3187,10 +3187,10 @@ components:
           $ref: '#/components/schemas/Self'
         order:
           $ref: '#/components/schemas/OrderView'
-          description: none before the first generation
+          description: absent until the swarm is bootstrapped
         feature_level:
           $ref: '#/components/schemas/LevelView'
-          description: '`feature_level` is none unless the swarm''s level is below what this build reads.'
+          description: '`feature_level` is present only if this build supports a higher level than the swarm uses.'
         halted:
           type: boolean
         halt_reason:
@@ -3211,20 +3211,20 @@ components:
             $ref: '#/components/schemas/ReleaseName'
         rollout:
           $ref: '#/components/schemas/RolloutView'
-          description: the last one that was started
+          description: the most recently started rollout
         beside:
           type: array
           items:
             $ref: '#/components/schemas/RolloutView'
-          description: '`beside` are the rollouts of other components that go on meanwhile, as far as this node has heard.'
+          description: '`beside` lists the concurrent rollouts of other components that this node knows.'
         others:
           type: array
           items:
             $ref: '#/components/schemas/RunsOn'
-          description: '`others` are releases that robots run though they are not active, as far as this node hears robots.'
+          description: '`others` lists the releases that robots run although they are not active, according to the reports that this node has received.'
         adopted:
           type: integer
-          description: robots that run the program they had before Starling
+          description: robots that still run their program from before Starling
         here:
           type: array
           items:
@@ -3234,20 +3234,20 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Seed'
-          description: images served from here
+          description: images that this node serves
         transfer:
           $ref: '#/components/schemas/Transfer'
-          description: how images use this machine's links
+          description: limits and rates of image transfers
         last_event:
           type: integer
           format: int64
-          description: number of the newest event of this node
+          description: number of this node's newest event
         prometheus:
           type: string
-          description: '`prometheus` is the URL at which this node is scraped, if it can be.'
+          description: '`prometheus` is the URL of this node''s `prometheus` endpoint, if it has one.'
     StoreCheck:
       type: object
-      description: A StoreCheck is what reading all images of this node has found.
+      description: A StoreCheck is the result of verifying all images of this node.
       required: [schema, ok, bytes, images, text]
       properties:
         schema:
@@ -3258,7 +3258,7 @@ components:
         bytes:
           type: integer
           format: int64
-          description: read
+          description: the number of bytes read
         images:
           type: array
           items:
@@ -3267,7 +3267,7 @@ components:
           type: string
     StoreView:
       type: object
-      description: A StoreView is what images this node keeps beside its slots, oldest first.
+      description: A StoreView lists the images that this node stores outside its slots, oldest first.
       required: [schema, free_bytes, disk_bytes, images]
       properties:
         schema:
@@ -3276,7 +3276,7 @@ components:
         free_bytes:
           type: integer
           format: int64
-          description: on the disk of the node's directory
+          description: on the disk of the node's state directory
         disk_bytes:
           type: integer
           format: int64
@@ -3286,7 +3286,7 @@ components:
             $ref: '#/components/schemas/StoredImage'
     StoredImage:
       type: object
-      description: A StoredImage is one of them.
+      description: A StoredImage is an image or delta pack that a node stores outside its slots.
       required: [image, releases, pack, bytes, since, served]
       properties:
         image:
@@ -3295,13 +3295,13 @@ components:
           type: array
           items:
             type: string
-          description: '"app 1.2 mk1" for each variant that it is, or the two of a pack'
+          description: 'such as "app 1.2 mk1": each variant with this image, or the two releases of a pack'
         pack:
           type: boolean
         bytes:
           type: integer
           format: int64
-          description: on the disk
+          description: size on disk
         since:
           type: string
           format: date-time
@@ -3309,10 +3309,10 @@ components:
           type: boolean
         needed:
           type: string
-          description: '`needed` says who needs it; empty is nobody: then it may be collected.'
+          description: '`needed` explains why the image is needed. If it is empty, the image may be garbage collected.'
     SwarmComponent:
       type: object
-      description: A SwarmComponent is what the swarm has decided for one component.
+      description: A SwarmComponent holds the releases that the swarm has selected for one component.
       required: [name, floor]
       properties:
         name:
@@ -3326,7 +3326,7 @@ components:
           format: int64
     Transfer:
       type: object
-      description: 'Transfer is how images use this machine''s links. Rates are in bytes per second; a limit of 0 is none. The limits are those in force: the configuration''s, or the open plan''s where that is lower. `only_when` is the configuration''s.'
+      description: Transfer describes the limits and rates of this machine's image transfers. Rates are in bytes per second, and a limit of 0 means no limit. Each limit is the lower of the configured limit and the limit in the current rollout's plan. `only_when` lists the configured conditions only.
       required: [profile, max_up, max_down, max_peer, max_control, now, slowed, floored, interfaces, only_when, congestion_control, measured, faults]
       properties:
         profile:
@@ -3344,32 +3344,32 @@ components:
         max_control:
           type: integer
           format: int64
-          description: '`max_control` is what may be sent beside images and documents.'
+          description: '`max_control` limits outgoing traffic other than images and documents.'
         now:
           type: integer
           format: int64
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
+          description: '`now` is the current upload limit. `slowed` reports that it is reduced because queues on the link are growing. `floored` reports that it is reduced because the robot is conserving its resources.'
         slowed:
           type: boolean
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
+          description: '`now` is the current upload limit. `slowed` reports that it is reduced because queues on the link are growing. `floored` reports that it is reduced because the robot is conserving its resources.'
         floored:
           type: boolean
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
+          description: '`now` is the current upload limit. `slowed` reports that it is reduced because queues on the link are growing. `floored` reports that it is reduced because the robot is conserving its resources.'
         interfaces:
           type: array
           items:
             type: string
-          description: 'none: all'
+          description: empty means all interfaces
         only_when:
           type: array
           items:
             type: string
         plan:
           $ref: '#/components/schemas/PlanTransfer'
-          description: '`plan` is what the plan of the open rollout asks for beside the configuration, absent if that is nothing, or the plan is not here.'
+          description: '`plan` holds the additional limits from the current rollout''s plan. It is absent if the plan sets none, or if this node does not have the plan.'
         waits:
           type: string
-          description: why nothing is fetched now
+          description: why downloads are paused
         congestion_control:
           $ref: '#/components/schemas/CongestionControl'
           description: '`congestion_control` is the TCP congestion control in use.'
@@ -3377,14 +3377,14 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/LinkRate'
-          description: '`measured` are links in use since the node was started, as they were seen here.'
+          description: '`measured` lists the rates that this node has measured on its links since it started.'
         faults:
           type: array
           items:
             $ref: '#/components/schemas/PeerFaults'
     TrustView:
       type: object
-      description: TrustView says which trust metadata this node has, and which the swarm has.
+      description: A TrustView describes this node's trust metadata, and whether the swarm has the same version.
       required: [root, targets, digest, expires, expired, published]
       properties:
         root:
@@ -3402,10 +3402,10 @@ components:
           type: boolean
         published:
           type: boolean
-          description: the voters have it too
+          description: the voters have this version too
     Voter:
       type: object
-      description: A Voter is one seat.
+      description: A Voter describes one voting member.
       required: [id, index, alive, state, leader, self]
       properties:
         id:
@@ -3422,7 +3422,7 @@ components:
           type: boolean
     Warning:
       type: object
-      description: A Warning is something that a person should look at.
+      description: A Warning is a problem that needs a person's attention.
       required: [code, text, next]
       properties:
         code:
@@ -3433,10 +3433,10 @@ components:
           description: one sentence
         next:
           type: string
-          description: what to do
+          description: the recommended next step
     Work:
       type: object
-      description: A Work is something that this node does for somebody who waits, and that takes as long as an image is large.
+      description: A Work is a running operation that a client waits for, and whose duration depends on the size of an image.
       required: [kind, name, done_bytes, total_bytes]
       properties:
         kind:
@@ -3444,17 +3444,17 @@ components:
           description: '"import", "pack" or "verify"'
         name:
           type: string
-          description: 'the file, or the releases: "1.4.2 to 1.5.0"; empty for verify'
+          description: the file, or the releases, as in "1.4.2 to 1.5.0"; empty for verify
         done_bytes:
           type: integer
           format: int64
         total_bytes:
           type: integer
           format: int64
-          description: 0 is not known yet
+          description: 0 if not yet known
     Works:
       type: object
-      description: Works is what this node is at.
+      description: Works lists the long operations that are running on this node.
       required: [schema, works]
       properties:
         schema:
