@@ -117,7 +117,7 @@ func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 
 // reportFreeze prints the result of a freeze or an unfreeze, or why no robot has received it.
 func reportFreeze(ctx context.Context, c *cli.Env, out *node.Halting, err error) error {
-	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the local node has received it
+	alone := err == nil && len(out.Told) <= 1 // only the local node has received it
 	if alone || err != nil && c.LastClient == nil {
 		w := c.Revocation(ctx)
 		if c.LastClient = nil; w != nil { // keep Execute from checking for revocation again
