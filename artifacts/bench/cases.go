@@ -42,7 +42,6 @@ func init() { // a package-level initializer would cause an initialization cycle
 		{"rollout-4-fast", "whole nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
 		{"large", "whole nodes, 1.6 GiB of noise to 4 robots, then the same with 40 changes", (*bench).large},
 		{"forecast", "rollouts of whole nodes, each beside netsim's prediction", (*bench).forecasts},
-		{"build", "release build of a tree of 1 GiB, against hashing it", (*bench).building},
 		{"delta", "what a robot fetches that has the version before", (*bench).deltas},
 	}
 	cases = append(cases, badLinkCases()...)

@@ -28,7 +28,7 @@ type setup struct {
 	// network, if not nil, replaces the bridge that would be created for uplink. The swarm takes
 	// ownership of it.
 	network *netnsNetwork
-	// options returns one member's options, which are added to the system's. It may be nil.
+	// options returns one member's options. It may be nil.
 	options func(member int) map[string]string
 }
 
@@ -95,10 +95,7 @@ func (w *swarm) open(ctx context.Context) (err error) {
 func (w *swarm) start(ctx context.Context, i int) error {
 	spec := peer.Spec{
 		Index: i, Seed: i == 0, Dir: filepath.Join(w.dir, fmt.Sprint(i)), Source: w.image.path, Meta: w.image.meta,
-		Listen: "127.0.0.1:0", Options: maps.Clone(w.system.options),
-	}
-	if spec.Options == nil {
-		spec.Options = map[string]string{}
+		Listen: "127.0.0.1:0", Options: map[string]string{},
 	}
 	if w.options != nil {
 		maps.Copy(spec.Options, w.options(i))

@@ -10,11 +10,10 @@ import (
 
 // A system is one tool for distributing a file to a swarm.
 type system struct {
-	name    string
-	pkg     string   // the member's package below peers/, built on demand
-	script  string   // alternatively, a script for /usr/bin/python3
-	needs   []string // commands and, for scripts, modules that must be installed
-	options map[string]string
+	name   string
+	pkg    string   // the member's package below peers/, built on demand
+	script string   // alternatively, a script for /usr/bin/python3
+	needs  []string // commands and, for scripts, modules that must be installed
 	// ownLimit is true if the system can limit its own uplink as accurately as the kernel, so that
 	// rate-limited cases can run without root.
 	ownLimit bool
@@ -24,10 +23,7 @@ var systems = []system{
 	{name: "starling", pkg: "starling", ownLimit: true},
 	{name: "torrent", pkg: "torrent", ownLimit: true},
 	{name: "libtorrent", script: "rasterbar/member.py", needs: []string{"libtorrent"}},
-	{name: "libtorrent-super", script: "rasterbar/member.py", needs: []string{"libtorrent"}, options: map[string]string{"super": "1"}},
-	{name: "aria2", pkg: "command", needs: []string{"aria2c"}, options: map[string]string{"command": "aria2"}},
-	{name: "bitswap", pkg: "bitswap"},
-	{name: "rsync", pkg: "command", needs: []string{"rsync"}, options: map[string]string{"command": "rsync"}},
+	{name: "aria2", pkg: "aria2", needs: []string{"aria2c"}},
 }
 
 func find(name string) (system, error) {

@@ -1,5 +1,5 @@
 """A benchmark member that runs libtorrent (the distribution's python3-libtorrent) with
-TCP only, static peer addresses and no DHT. The option "super" enables super-seeding.
+TCP only, static peer addresses and no DHT.
 Package peer defines the orders and notices."""
 import json
 import os
@@ -55,8 +55,6 @@ def open_session():
     p.flags &= ~(lt.torrent_flags.auto_managed | lt.torrent_flags.paused)
     if spec["Seed"]:
         p.flags |= lt.torrent_flags.seed_mode
-        if (spec["Options"] or {}).get("super"):
-            p.flags |= lt.torrent_flags.super_seeding
     handle = session.add_torrent(p)
     return session, handle, f"{host}:{port}"
 

@@ -9,39 +9,36 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
-
-	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// aria2 distributes the file with BitTorrent. It discovers peers only through a tracker, which runs
-// in the seed's process.
-type aria2 struct{ rpc string }
-
-func (a *aria2) serve(p *program) (string, error) {
+// serve starts the tracker and the seed's aria2c, and returns the tracker's address.
+func (p *program) serve() (string, error) {
 	l, err := net.Listen("tcp", p.spec.Listen)
 	if err != nil {
 		return "", err
 	}
 	t := &tracker{peers: map[string][]byte{}}
 	go func() { _ = http.Serve(l, t) }() // until the process ends
-	if err := a.start(p, filepath.Dir(p.spec.Source), l.Addr().String()); err != nil {
+	if err := p.start(filepath.Dir(p.spec.Source), l.Addr().String()); err != nil {
 		return "", err
 	}
-	return l.Addr().String(), a.complete(context.Background())
+	return l.Addr().String(), p.complete(context.Background())
 }
 
 // fetch uses aria2's completion hook to detect that the file is downloaded and verified. Polling
 // would add to aria2's CPU time.
-func (a *aria2) fetch(ctx context.Context, p *program, seed peer.Address) error {
+func (p *program) fetch(ctx context.Context) error {
 	hook := filepath.Join(p.spec.Dir, "complete")
 	if err := os.WriteFile(hook, []byte("#!/bin/sh\n: > \"$0.yes\"\n"), 0o700); err != nil {
 		return err
 	}
-	if err := a.start(p, p.spec.Dir, seed.Addr, "--on-bt-download-complete="+hook); err != nil {
+	if err := p.start(p.spec.Dir, p.seed.Addr, "--on-bt-download-complete="+hook); err != nil {
 		return err
 	}
 	return until(ctx, func() bool {
@@ -50,8 +47,8 @@ func (a *aria2) fetch(ctx context.Context, p *program, seed peer.Address) error 
 	})
 }
 
-// start starts aria2c.
-func (a *aria2) start(p *program, dir, tracker string, more ...string) error {
+// start starts aria2c, which is killed when this process exits.
+func (p *program) start(dir, tracker string, more ...string) error {
 	host, _, err := net.SplitHostPort(p.spec.Listen)
 	if err != nil {
 		return err
@@ -64,18 +61,24 @@ func (a *aria2) start(p *program, dir, tracker string, more ...string) error {
 	if err != nil {
 		return err
 	}
-	a.rpc = "http://127.0.0.1:" + rpc + "/jsonrpc"
-	_, err = p.run("aria2c", append(more, "--no-conf", "--quiet", "--dir="+dir, "--check-integrity=true", "--allow-overwrite=true", "--file-allocation=none",
+	p.rpc = "http://127.0.0.1:" + rpc + "/jsonrpc"
+	cmd := exec.Command("aria2c", append(more, "--no-conf", "--quiet", "--dir="+dir, "--check-integrity=true", "--allow-overwrite=true", "--file-allocation=none",
 		"--seed-ratio=0.0", "--enable-dht=false", "--enable-dht6=false", "--bt-enable-lpd=false", "--disable-ipv6=true",
 		"--bt-tracker-interval=1", "--bt-tracker=http://"+tracker+"/announce", "--listen-port="+port,
 		"--enable-rpc", "--rpc-listen-port="+rpc, p.spec.Meta+".torrent")...)
-	return err
+	cmd.Dir, cmd.Stderr = p.spec.Dir, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p.cmd = cmd
+	return nil
 }
 
 // complete waits until the seed has checked its file.
-func (a *aria2) complete(ctx context.Context) error {
+func (p *program) complete(ctx context.Context) error {
 	return until(ctx, func() bool {
-		s, err := a.status()
+		s, err := p.status()
 		return err == nil && s.Total > 0 && s.Completed == s.Total
 	})
 }
@@ -92,20 +95,21 @@ func until(ctx context.Context, so func() bool) error {
 	return nil
 }
 
-func (a *aria2) transferred() (sent, received int64) {
-	s, err := a.status()
+// freePort returns an unused port to pass to aria2c.
+func freePort(host string) (string, error) {
+	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
-		return -1, -1
+		return "", err
 	}
-	return int64(s.Uploaded), int64(s.Completed)
+	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port), l.Close()
 }
 
 type status struct{ Total, Completed, Uploaded int }
 
 // status queries aria2 over JSON-RPC, which returns numbers as strings.
-func (a *aria2) status() (s status, err error) {
+func (p *program) status() (s status, err error) {
 	question := `{"jsonrpc":"2.0","id":"1","method":"aria2.tellActive","params":[["totalLength","completedLength","uploadLength","verifiedLength"]]}`
-	answer, err := http.Post(a.rpc, "application/json", bytes.NewReader([]byte(question)))
+	answer, err := http.Post(p.rpc, "application/json", bytes.NewReader([]byte(question)))
 	if err != nil {
 		return s, err
 	}
