@@ -97,3 +97,16 @@ func FormatDuration(d time.Duration) string {
 	}
 	return s
 }
+
+// FormatAge formats seconds in one unit, rounded down: 14s, 3m, 2h or 5d.
+func FormatAge(seconds int64) string {
+	switch {
+	case seconds < 120:
+		return fmt.Sprintf("%ds", seconds)
+	case seconds < 2*3600:
+		return fmt.Sprintf("%dm", seconds/60)
+	case seconds < 48*3600:
+		return fmt.Sprintf("%dh", seconds/3600)
+	}
+	return fmt.Sprintf("%dd", seconds/86400)
+}

@@ -1,6 +1,9 @@
 package human
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Shorten returns the first n names, followed by "and 3 more" if there are others.
 func Shorten(names []string, n int) []string {
@@ -8,4 +11,12 @@ func Shorten(names []string, n int) []string {
 		return names
 	}
 	return append(names[:n:n], fmt.Sprintf("and %d more", len(names)-n))
+}
+
+// JoinFirst joins the first n names with sep, and appends " and 3 more" if there are others.
+func JoinFirst(names []string, n int, sep string) string {
+	if len(names) <= n {
+		return strings.Join(names, sep)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], sep), len(names)-n)
 }

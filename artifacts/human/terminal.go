@@ -20,6 +20,23 @@ func Printable(s string) string {
 	})
 }
 
+// Clip truncates s to at most n bytes, at a rune boundary.
+func Clip(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	for n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	return s[:n]
+}
+
+var lineBreaks = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
+
+// OneLine replaces line breaks and tabs with spaces, applies Printable, and clips the result to n
+// bytes.
+func OneLine(s string, n int) string { return Clip(Printable(lineBreaks.Replace(s)), n) }
+
 // ShellQuote returns s as one word of a POSIX shell command, with quotes only if it needs them.
 // Printable leaves the result unchanged, unless s contains a newline.
 func ShellQuote(s string) string {

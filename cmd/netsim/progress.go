@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -93,7 +94,7 @@ func shortList(list string) string {
 	if len(names) <= few+1 {
 		return list
 	}
-	return fmt.Sprintf("[%s and %d more]", strings.Join(names[:few], " "), len(names)-few)
+	return "[" + human.JoinFirst(names, few, " ") + "]"
 }
 
 // beat updates the status of a single run.

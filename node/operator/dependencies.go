@@ -132,7 +132,7 @@ func restrictToRobots(lacks []unmetNeed, robots []string) (out []unmetNeed) {
 
 // warnings returns messages that name the robots that cannot update, and the remedy.
 func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) {
-	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
+	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return human.JoinFirst(list, 8, " ") }
 	if s.need.Component == rel.Component {
 		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.remedy(v))}
 	}
@@ -172,7 +172,7 @@ func checkNeedsDelivered(v *Operator, p *Draft) error {
 			continue
 		}
 		return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and then this again; or begin with robots that have it: --only", r.ID),
-			"%s %s needs %s, which rollout %d still brings to %s", p.Release.Component, p.Release.Version, DescribeNeed(v.Trust, s.need), r.ID, strings.Join(human.Shorten(s.behind, 8), " "))
+			"%s %s needs %s, which rollout %d still brings to %s", p.Release.Component, p.Release.Version, DescribeNeed(v.Trust, s.need), r.ID, human.JoinFirst(s.behind, 8, " "))
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func checkNeedsSatisfiable(v *Operator, p *Draft) error {
 	}
 	var why []string
 	for _, s := range p.unmet {
-		who := strings.Join(human.Shorten(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8), " ")
+		who := human.JoinFirst(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8, " ")
 		if s.need.Component == p.Release.Component {
 			why = append(why, fmt.Sprintf("there is no component %s on %s", s.need.Component, who))
 			continue

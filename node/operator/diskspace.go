@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -66,7 +65,7 @@ func (p *Draft) diskSpaceWarning(v *Operator) string {
 		next += ", or set a smaller reserve: in the configuration"
 	}
 	return fmt.Sprintf("no room for %s on %s (%s %s): %s; until then %s",
-		p.Release.Version, strings.Join(human.Shorten(full, 8), " "), lacks, human.FormatBytes(lack), next, then)
+		p.Release.Version, human.JoinFirst(full, 8, " "), lacks, human.FormatBytes(lack), next, then)
 }
 
 // includes reports whether the robot with index i takes part in the plan.

@@ -70,7 +70,7 @@ func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []s
 	}
 	heard := ""
 	if len(silent) > 0 {
-		heard = fmt.Sprintf(" that has answered (%s did not)", strings.Join(human.Shorten(silent, 4), " "))
+		heard = fmt.Sprintf(" that has answered (%s did not)", human.JoinFirst(silent, 4, " "))
 	}
 	var rest []string
 	for i, way := range ways {
@@ -79,13 +79,13 @@ func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []s
 			verb, which = "resembles", "it"
 		}
 		if i < maxFactWarnings {
-			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", strings.Join(human.Shorten(robots[way], 8), " "), verb, heard, way, which))
+			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", human.JoinFirst(robots[way], 8, " "), verb, heard, way, which))
 		} else {
 			rest = append(rest, robots[way]...)
 		}
 	}
 	if len(rest) > 0 {
-		out = append(out, fmt.Sprintf("no canary resembles %s either, in other ways: starling metrics %s shows its facts", strings.Join(human.Shorten(rest, 8), " "), rest[0]))
+		out = append(out, fmt.Sprintf("no canary resembles %s either, in other ways: starling metrics %s shows its facts", human.JoinFirst(rest, 8, " "), rest[0]))
 	}
 	return out
 }

@@ -137,7 +137,7 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 	if packages := machine.packages(names); len(packages) > 0 {
 		advice = "robots need them too: sudo apt install " + strings.Join(packages, " ")
 	}
-	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + strings.Join(human.Shorten(names, shownLibraries), " "), Advice: advice})
+	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
 }
 
 // shownLibraries is the maximum number of library names in one warning.

@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -16,7 +15,7 @@ func problem(code api.Code, hint, format string, args ...any) error {
 
 // listRobots formats a set of robots for an error.
 func listRobots(r *member.Roster, set member.Set) string {
-	return strings.Join(human.Shorten(r.Names(set), 8), " ")
+	return human.JoinFirst(r.Names(set), 8, " ")
 }
 
 // ended returns the error for a wait that ended because ctx is done. The message should describe

@@ -76,7 +76,7 @@ func (s Swarm) labelsInUse() string {
 	if len(used) == 0 {
 		return "none"
 	}
-	return strings.Join(human.Shorten(slices.Sorted(maps.Keys(used)), maxListedLabels), " ")
+	return human.JoinFirst(slices.Sorted(maps.Keys(used)), maxListedLabels, " ")
 }
 
 // robot returns the robot with a name, or nil if there is none or it is revoked.

@@ -3,7 +3,6 @@ package operator
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -31,17 +30,17 @@ func (p *Draft) Warnings(v *Operator) []string {
 		out = append(out, w)
 	}
 	if len(p.offline) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.offline, 8), " "), p.describeOfflineWait(v.Roster)))
+		out = append(out, fmt.Sprintf("not within reach now: %s; %s", human.JoinFirst(p.offline, 8, " "), p.describeOfflineWait(v.Roster)))
 	}
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
-		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(human.Shorten(unlike, 8), " ")))
+		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", human.JoinFirst(unlike, 8, " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
 	if pins := v.Roster.Names(v.Swarm().pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(human.Shorten(pins, 8), " ")))
+		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", human.JoinFirst(pins, 8, " ")))
 	}
 	if pins := v.Roster.Names(p.ignoresPins); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(human.Shorten(pins, 8), " ")))
+		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", human.JoinFirst(pins, 8, " ")))
 	}
 	out = append(out, p.metricWarnings()...)
 	return out

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -136,11 +137,7 @@ func (s *history) evidence(e entry) string {
 	}
 	var parts []string
 	for _, result := range slices.Sorted(maps.Keys(robots)) {
-		who := robots[result]
-		if len(who) > maxNamed {
-			who = append(who[:maxNamed], fmt.Sprintf("and %d more", len(who)-maxNamed))
-		}
-		parts = append(parts, strings.Join(who, " ")+" "+result)
+		parts = append(parts, human.JoinFirst(robots[result], maxNamed, " ")+" "+result)
 	}
 	if len(parts) > 0 {
 		text += "; on the signed word of: " + strings.Join(parts, ", ")

@@ -115,19 +115,6 @@ const (
 	Yellow = "33"
 )
 
-// FormatAge formats seconds with one unit, such as 14s, 3m, 2h or 5d.
-func FormatAge(seconds int64) string {
-	switch {
-	case seconds < 120:
-		return fmt.Sprintf("%ds", seconds)
-	case seconds < 2*3600:
-		return fmt.Sprintf("%dm", seconds/60)
-	case seconds < 48*3600:
-		return fmt.Sprintf("%dh", seconds/3600)
-	}
-	return fmt.Sprintf("%dd", seconds/86400)
-}
-
 // FormatPermille formats per mille as a percentage, such as "12.5 %" for 125.
 func FormatPermille(permille int) string {
 	if permille%10 == 0 {
@@ -176,7 +163,7 @@ func FormatCounts(n *node.RolloutCounts) string {
 			text += fmt.Sprintf(", %d %s", w.n, w.name)
 		}
 	}
-	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, FormatAge(n.OldestSeconds))
+	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, human.FormatAge(n.OldestSeconds))
 }
 
 // JoinIDs joins member IDs with spaces.

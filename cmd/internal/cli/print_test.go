@@ -12,7 +12,7 @@ import (
 func TestWordsForNumbers(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
 		{human.FormatBytes(0), "0 B"}, {human.FormatBytes(1023), "1023 B"}, {human.FormatBytes(1 << 10), "1.0 KiB"}, {human.FormatBytes(43_200_000), "41.2 MiB"}, {human.FormatBytes(3 << 30), "3.0 GiB"},
-		{FormatAge(0), "0s"}, {FormatAge(119), "119s"}, {FormatAge(600), "10m"}, {FormatAge(7200), "2h"}, {FormatAge(5 * 86400), "5d"},
+		{human.FormatAge(0), "0s"}, {human.FormatAge(119), "119s"}, {human.FormatAge(600), "10m"}, {human.FormatAge(7200), "2h"}, {human.FormatAge(5 * 86400), "5d"},
 		{human.FormatDuration(0), "0s"}, {human.FormatDuration(2 * time.Hour), "2h"}, {human.FormatDuration(90 * time.Minute), "1h30m"}, {human.FormatDuration(30 * time.Second), "30s"}, {human.FormatDuration(10 * time.Minute), "10m"},
 		{FormatPermille(50), "5 %"}, {FormatPermille(451), "45.1 %"},
 		{human.FormatLabels(map[string]string{"site": "north", "model": "mk1"}), "model=mk1 site=north"},

@@ -157,10 +157,7 @@ func atCommit(version, source string) string {
 }
 
 // Plain returns s as one printable line of at most maxText bytes.
-func Plain(s string) string {
-	s = human.Printable(s)
-	return strings.ToValidUTF8(s[:min(len(s), maxText)], "")
-}
+func Plain(s string) string { return human.Clip(human.Printable(s), maxText) }
 
 // Encode serialises files as a Record. The output does not depend on the order of files.
 func Encode(files []File) ([]byte, error) {

@@ -168,18 +168,7 @@ func (s Style) bar(permille, width int) string {
 // countdown rounds d up to seconds. It shows units, because 1:12 may be minutes or hours.
 func countdown(d time.Duration) string { return (d + time.Second - 1).Truncate(time.Second).String() }
 
-// age formats d in one unit, such as 14s, 3m, 2h or 5d.
-func age(d time.Duration) string {
-	switch n := int64(max(d, 0) / time.Second); {
-	case n < 120:
-		return fmt.Sprintf("%ds", n)
-	case n < 2*3600:
-		return fmt.Sprintf("%dm", n/60)
-	case n < 48*3600:
-		return fmt.Sprintf("%dh", n/3600)
-	default:
-		return fmt.Sprintf("%dd", n/86400)
-	}
-}
+// age formats d in one unit. A negative duration counts as zero.
+func age(d time.Duration) string { return human.FormatAge(int64(max(d, 0) / time.Second)) }
 
 func clock(t time.Time) string { return t.Local().Format("15:04:05") }

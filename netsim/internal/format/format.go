@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -49,7 +50,7 @@ func Reason(reason string) string {
 func Names(names []string) string {
 	const few = 6
 	if len(names) > few {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:few-1], ", "), len(names)-few+1)
+		return human.JoinFirst(names, few-1, ", ")
 	}
 	return strings.Join(names, ", ")
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -143,11 +144,8 @@ func (f *founding) describe(all []candidate) string {
 		}
 	}
 	text := fmt.Sprintf("%s: the swarm starts when %d of them have been online for %s", model.EnoughRobots, electorate.InitialVoters, f.steady)
-	if more := len(waits) - model.MaxNamed; more > 0 {
-		waits = append(waits[:model.MaxNamed], fmt.Sprintf("and %d more", more))
-	}
 	if len(waits) > 0 {
-		text += "; waiting for " + strings.Join(waits, ", ")
+		text += "; waiting for " + strings.Join(human.Shorten(waits, model.MaxNamed), ", ")
 	}
 	return text
 }

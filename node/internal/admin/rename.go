@@ -6,10 +6,10 @@ import (
 	"regexp"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -23,7 +23,7 @@ const (
 // HasName reports whether id is name, or name with the numeric suffix that is added when it is
 // taken.
 func HasName(id member.ID, name string) bool {
-	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(text.Clip(name, 27))+`-\d+$`).MatchString(string(id))
+	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(human.Clip(name, 27))+`-\d+$`).MatchString(string(id))
 }
 
 // handleRename renames the requesting member. The caller has already checked that peer is a member.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -80,7 +80,7 @@ func freeName(r *member.Roster, requested string) member.ID {
 	if !taken(member.ID(requested)) {
 		return member.ID(requested)
 	}
-	requested = text.Clip(requested, 27)
+	requested = human.Clip(requested, 27)
 	for i := 2; ; i++ {
 		if id := member.ID(requested + "-" + strconv.Itoa(i)); !taken(id) {
 			return id

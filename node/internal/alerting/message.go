@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -46,14 +47,14 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 			sentences = append(sentences, said)
 		}
 	}
-	m.Text = joinFirst(sentences, maxSentences, "; ")
+	m.Text = strings.Join(human.Shorten(sentences, maxSentences), "; ")
 	for _, r := range rules {
 		if r.name == n.Rule && r.many != "" && len(m.Members) > maxSentences {
 			format := r.many
 			if n.State == alert.Over {
 				format = r.manyOver
 			}
-			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + joinFirst(m.Members, maxNamed, " ")
+			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + human.JoinFirst(m.Members, maxNamed, " ")
 		}
 	}
 	switch n.State {
@@ -78,14 +79,6 @@ func textOf(a alert.Alert) string {
 		return a.Text + " (no longer)"
 	}
 	return a.Text
-}
-
-// joinFirst joins the first few items of list and appends the number of remaining items.
-func joinFirst(list []string, few int, between string) string {
-	if len(list) <= few {
-		return strings.Join(list, between)
-	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(list[:few], between), between, len(list)-few)
 }
 
 func view(all []alert.Alert) []api.Alert {

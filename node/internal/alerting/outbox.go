@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -189,7 +189,7 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return text.Plain(err.Error(), maxText)
+	return human.OneLine(err.Error(), maxText)
 }
 
 func signal(c chan struct{}) {

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/internal/alert"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -92,14 +91,14 @@ func evaluate(l snapshot, cfg *config.Alerts, names []string, swarm bool) *evalu
 
 // holds records a condition of the current rule.
 func (v *evaluation) holds(member, name string, after time.Duration, w alert.Description) {
-	w = alert.Description{Text: text.Plain(w.Text, maxText), Next: text.Plain(w.Next, maxText), Over: text.Plain(w.Over, maxText)}
-	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}, Description: w, For: after})
+	w = alert.Description{Text: human.OneLine(w.Text, maxText), Next: human.OneLine(w.Next, maxText), Over: human.OneLine(w.Over, maxText)}
+	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: human.OneLine(name, maxName)}, Description: w, For: after})
 }
 
 // markUnknown records that a condition of the current rule cannot be evaluated, which keeps it from
 // resolving.
 func (v *evaluation) markUnknown(member, name string) {
-	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}] = true
+	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: human.OneLine(name, maxName)}] = true
 }
 
 // classify explains why a condition was not recorded as holding.

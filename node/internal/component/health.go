@@ -3,9 +3,9 @@ package component
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -31,7 +31,7 @@ func (r *Runner) crashLoopReason() string {
 	if x == nil || r.fails.Load() < crashLoopExits || time.Since(time.Unix(0, r.startedAt.Load())) > 2*stableRunTime {
 		return ""
 	}
-	return text.Clip(CrashLoopPrefix+x.Text(), member.MaxReason)
+	return human.Clip(CrashLoopPrefix+x.Text(), member.MaxReason)
 }
 
 // unhealthyAfter returns how long the probes must fail before the program is unhealthy.
@@ -78,7 +78,7 @@ func (r *Runner) trackHealth(e update.Event) {
 				now = v.Now()
 			}
 			since := now.UTC().Format(", since Jan 2 15:04 UTC")
-			is.reason = text.Clip(p.Reason, member.MaxReason-len(since)) + since
+			is.reason = human.Clip(p.Reason, member.MaxReason-len(since)) + since
 		}
 		is.last, is.passing = time.Now(), false
 		how = " is not well: " + is.reason

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -32,9 +32,9 @@ type modifications struct{ changed, added []string }
 func (w *modifications) reason() string {
 	switch {
 	case len(w.changed) > 0:
-		return ModifiedPrefix + joinFirst(w.changed, 1)
+		return ModifiedPrefix + human.JoinFirst(w.changed, 1, ", ")
 	case len(w.added) > 0:
-		return AddedFilesPrefix + joinFirst(w.added, 1)
+		return AddedFilesPrefix + human.JoinFirst(w.added, 1, ", ")
 	}
 	return ""
 }
@@ -81,8 +81,8 @@ func (r *Runner) noteModified(version string, known *[]string, names []string, k
 		return
 	}
 	*known = append(*known, names...)
-	r.log.Warn("the program writes into its own release", "kind", kind, "files", joinFirst(names, 10))
-	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, joinFirst(names, 10), then))
+	r.log.Warn("the program writes into its own release", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
+	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
 }
 
 // Modifications describes the program's modifications of its own image, or returns "" if none are known.
@@ -91,12 +91,4 @@ func (r *Runner) Modifications() string {
 		return *m
 	}
 	return ""
-}
-
-// joinFirst joins up to most names and appends the number of remaining names.
-func joinFirst(names []string, most int) string {
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/statedir"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -26,7 +26,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 		reason += " " + r.cfg.Name
 	}
 	unsaved := statedir.SaveVital(r.stopMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
-	if err := r.Dispatch(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
+	if err := r.Dispatch(ctx, update.StopAsked{Reason: human.Clip(reason, member.MaxReason)}); err != nil {
 		return err
 	}
 	r.note("payload-stopped", r.cfg.Name+" is "+reason)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -112,7 +112,7 @@ func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	case s.Phase == member.Trial, s.Phase == member.Reverting:
 		return nil
 	}
-	return update.Unwanted{Reason: text.Clip(FrozenPrefix+v.HaltReason+v.Alarm, member.MaxReason)}
+	return update.Unwanted{Reason: human.Clip(FrozenPrefix+v.HaltReason+v.Alarm, member.MaxReason)}
 }
 
 // awaitRollbackTurn waits until this robot may roll back to the software that ran before the

@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/images"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -126,11 +126,11 @@ func (r *Runner) note(kind, text string) {
 func (r *Runner) Health() *member.Health {
 	s := r.Status()
 	if w := r.WaitReason(); w != "" {
-		s.Reason = text.Clip(w, member.MaxReason)
+		s.Reason = human.Clip(w, member.MaxReason)
 	} else if m := r.Modifications(); m != "" && s.Reason == "" {
-		s.Reason = text.Clip(m, member.MaxReason)
+		s.Reason = human.Clip(m, member.MaxReason)
 	} else if why := r.node.MachineProblem(); why != "" && s.Reason == "" {
-		s.Reason = text.Clip(why, member.MaxReason)
+		s.Reason = human.Clip(why, member.MaxReason)
 	}
 	return &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,

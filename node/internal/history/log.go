@@ -16,10 +16,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -155,7 +155,7 @@ func (hl *Log) keep(ev model.Event) {
 func (hl *Log) Add(ev model.Event) error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
-	ev.Time, ev.Text, ev.Reason = time.Now().UTC(), text.Plain(ev.Text, maxEventText), text.Plain(ev.Reason, maxEventText)
+	ev.Time, ev.Text, ev.Reason = time.Now().UTC(), human.OneLine(ev.Text, maxEventText), human.OneLine(ev.Reason, maxEventText)
 	if hl.path == "" {
 		hl.early = append(hl.early, ev)
 		return nil

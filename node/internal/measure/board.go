@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/series"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 // DefaultEvery is the default sampling interval. Six values per minute are enough for a median and
@@ -137,7 +137,7 @@ func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 		if len(to) == maxTroubles {
 			return to
 		}
-		return append(to, Problem{Name: text.Plain(name, maxFactBytes), Text: text.Plain(words, maxProblemText), Age: age(now, since)})
+		return append(to, Problem{Name: human.OneLine(name, maxFactBytes), Text: human.OneLine(words, maxProblemText), Age: age(now, since)})
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/pick"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 // Names of the built-in metrics.
@@ -107,5 +107,5 @@ func truncateFact(fact string) string {
 		return fact
 	}
 	more := " and more (" + manifest.Sum([]byte(fact)).Short() + ")"
-	return text.Clip(fact, maxFactBytes-len(more)) + more
+	return human.Clip(fact, maxFactBytes-len(more)) + more
 }

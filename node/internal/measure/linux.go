@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // maxKernelFile limits how much of a kernel file is read. All needed data is near the start.
@@ -157,7 +157,7 @@ func (l *linux) facts() map[string]string {
 		"drivers":  l.drivers(),
 	}
 	for name, fact := range out {
-		out[name] = truncateFact(text.Plain(fact, maxKernelFile))
+		out[name] = truncateFact(human.OneLine(fact, maxKernelFile))
 	}
 	maps.DeleteFunc(out, func(_, fact string) bool { return fact == "" })
 	return out
@@ -170,7 +170,7 @@ func (l *linux) drivers() string {
 	modules := l.glob("sys/module/*")
 	for _, dir := range modules {
 		if strings.ContainsAny(l.text(dir, "taint"), "OP") {
-			all = append(all, strings.TrimSpace(path.Base(dir)+" "+cmp.Or(l.text(dir, "version"), text.Clip(l.text(dir, "srcversion"), 8))))
+			all = append(all, strings.TrimSpace(path.Base(dir)+" "+cmp.Or(l.text(dir, "version"), human.Clip(l.text(dir, "srcversion"), 8))))
 		}
 	}
 	if len(all) == 0 && len(modules) > 0 {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/series"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -106,14 +106,14 @@ func ParseReport(data []byte) (*Report, error) {
 	var errs []error
 	for name, fact := range r.Facts {
 		errs = append(errs, rollout.CheckMetricName(name))
-		r.Facts[name] = text.Plain(fact, maxFactBytes)
+		r.Facts[name] = human.OneLine(fact, maxFactBytes)
 	}
 	for _, v := range r.Values {
 		errs = append(errs, v.check())
 	}
 	for _, list := range [][]Problem{r.Breaches, r.Faults} {
 		for i, t := range list {
-			list[i].Name, list[i].Text = text.Plain(t.Name, maxFactBytes), text.Plain(t.Text, maxProblemText)
+			list[i].Name, list[i].Text = human.OneLine(t.Name, maxFactBytes), human.OneLine(t.Text, maxProblemText)
 		}
 	}
 	for _, err := range errs {

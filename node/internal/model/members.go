@@ -4,9 +4,9 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -52,4 +52,4 @@ func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 
 // FormerName returns the name that the roster entry of a replaced computer gets. The result is
 // short enough for the number that is appended from the second replacement on.
-func FormerName(id member.ID) string { return text.Clip(string(id), 23) + ".old" }
+func FormerName(id member.ID) string { return human.Clip(string(id), 23) + ".old" }

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -150,7 +150,7 @@ func (v *View) Bound() {
 	}
 	metrics := v.Metrics[:0]
 	for _, m := range v.Metrics {
-		if m.Name = text.Plain(m.Name, maxName); len(metrics) < maxMetrics && !math.IsNaN(m.Value) && !math.IsInf(m.Value, 0) {
+		if m.Name = human.OneLine(m.Name, maxName); len(metrics) < maxMetrics && !math.IsNaN(m.Value) && !math.IsInf(m.Value, 0) {
 			metrics = append(metrics, m)
 		}
 	}
@@ -178,15 +178,15 @@ func (v *View) boundLinks() {
 
 func (p *Program) bound() {
 	for _, name := range []*string{&p.Component, &p.Running, &p.Version} {
-		*name = text.Plain(*name, maxName)
+		*name = human.OneLine(*name, maxName)
 	}
-	p.Lock = text.Plain(p.Lock, maxText)
+	p.Lock = human.OneLine(p.Lock, maxText)
 	if len(p.Probes) > maxProbes { // keep the failing probes
 		slices.SortStableFunc(p.Probes, func(a, b Probe) int { return int(a.Result) - int(b.Result) })
 		p.Probes = p.Probes[:maxProbes]
 	}
 	for i := range p.Probes {
 		probe := &p.Probes[i]
-		probe.Name, probe.Text = text.Plain(probe.Name, maxName), text.Plain(probe.Text, maxText)
+		probe.Name, probe.Text = human.OneLine(probe.Name, maxName), human.OneLine(probe.Text, maxText)
 	}
 }

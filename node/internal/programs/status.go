@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -78,7 +78,7 @@ func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, n
 	for _, need := range rel.Needs {
 		r := ps.Named(need.Component)
 		if r == nil {
-			return text.Clip(fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), member.MaxReason), true
+			return human.Clip(fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), member.MaxReason), true
 		}
 		if has := r.Status().Committed; has.Counter < need.Counter {
 			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
@@ -87,7 +87,7 @@ func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, n
 	if len(waits) == 0 {
 		return "", false
 	}
-	return text.Clip(model.NeedWaits+strings.Join(waits, "; "), member.MaxReason), false
+	return human.Clip(model.NeedWaits+strings.Join(waits, "; "), member.MaxReason), false
 }
 
 // describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.

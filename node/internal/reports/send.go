@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -19,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/rpc"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -174,7 +174,7 @@ func deferPinned(v *verified.View, h *member.Health) {
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
-		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, text.Clip(p.String(), member.MaxReason)
+		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, human.Clip(p.String(), member.MaxReason)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -128,10 +129,7 @@ func (sn *Snapshot) rolloutText(v *verified.View) string {
 		return text
 	}
 	missing := model.MemberNames(v, set)
-	names := strings.Join(missing[:min(len(missing), model.MaxNamed)], ", ")
-	if more := len(missing) - model.MaxNamed; more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
-	}
+	names := human.JoinFirst(missing, model.MaxNamed, ", ")
 	switch {
 	case o.Rollout.Status == order.Finished && len(missing) == 0:
 		return strings.Replace(text, rollout.FinishedWords, "is done", 1)

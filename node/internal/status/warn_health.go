@@ -3,11 +3,11 @@ package status
 import (
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 // A failure groups the online robots on which one component fails. It holds the first robot with
@@ -23,7 +23,7 @@ func (f *failure) others(words string) string {
 	if len(f.more) == 0 {
 		return ""
 	}
-	return words + text.Clip(strings.Join(f.more, " "), 100)
+	return words + human.Clip(strings.Join(f.more, " "), 100)
 }
 
 // failing groups the matching reports of online robots by component, in order of first occurrence.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -100,5 +100,5 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 		names = append(names, v.NameOf(i))
 	}
 	slices.Sort(names)
-	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s, as it seems: the members within reach (%s) take it for a stranger"+lost, what, text.Clip(strings.Join(names, " "), 100))
+	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s, as it seems: the members within reach (%s) take it for a stranger"+lost, what, human.Clip(strings.Join(names, " "), 100))
 }

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -115,7 +115,7 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 		}
 	}
 	warn(len(away) > 0, "watch_waits", fmt.Sprintf("switch it on, or bring it within reach; to take the release back: starling rollout rollback %d", r.ID),
-		"the watch time stands still for %s: out of reach, without a goodbye", text.Clip(strings.Join(away, " "), 100))
+		"the watch time stands still for %s: out of reach, without a goodbye", human.Clip(strings.Join(away, " "), 100))
 }
 
 // stallReason returns the next step for a stalled rollout and the cause of the stall. Both are

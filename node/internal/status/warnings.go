@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -15,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/reports"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -133,7 +133,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 		}
 	}
 	slices.Sort(silent)
-	warn(len(silent) > 0, "runs_nothing", "on that robot: sudo starling status says why", "these robots are on and do not say what they run: %s", text.Clip(strings.Join(silent, " "), 100))
+	warn(len(silent) > 0, "runs_nothing", "on that robot: sudo starling status says why", "these robots are on and do not say what they run: %s", human.Clip(strings.Join(silent, " "), 100))
 }
 
 // warnDisk warns about write errors and low disk space on this machine. On an operator's node, it
@@ -200,7 +200,7 @@ func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(
 		}
 	}
 	slices.Sort(names)
-	return text.Clip(strings.Join(names, " "), 100), rest
+	return human.Clip(strings.Join(names, " "), 100), rest
 }
 
 // warnEvents turns recent events into warnings. It adds one warning per kind and member, with the

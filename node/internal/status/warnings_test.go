@@ -7,12 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 // A disk that was read-only only briefly does not cause a warning for a whole hour.
@@ -51,7 +51,7 @@ func TestAUsedReserveIsAWarning(t *testing.T) {
 
 // The operator's node names robots that lack the disk space for a release, and gives the next step.
 func TestARobotWithoutRoomIsAWarning(t *testing.T) {
-	full := text.Clip((&store.SpaceError{Need: 300 << 20, Free: 24 << 20, Reserve: 64 << 20}).Error(), member.MaxReason)
+	full := human.Clip((&store.SpaceError{Need: 300 << 20, Free: 24 << 20, Reserve: 64 << 20}).Error(), member.MaxReason)
 	n := snapshotOf(nil)
 	n.OperatorNode = true
 	says := func(i member.Index, sequence uint64, result member.Result, reason string) {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -58,12 +58,12 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 			return a
 		}
 	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
-		a.Code, a.Text = Refused, text.Clip(err.Error(), 1<<10)
+		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
 		return a
 	}
 	if d.Publish != nil {
 		if err := vt.fetchPublished(ctx, r.State(), peer, d.Publish); err != nil {
-			a.Text = text.Clip("leads, but has not got what is to be published: "+err.Error(), 1<<10)
+			a.Text = human.Clip("leads, but has not got what is to be published: "+err.Error(), 1<<10)
 			return a
 		}
 	}
@@ -84,11 +84,11 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	case errors.As(err, &elsewhere):
 		a.Leader, a.Known, a.Text = elsewhere.Leader.Member, elsewhere.Leader.Server != "", err.Error()
 	case errors.Is(err, rollout.ErrSeen):
-		a.Code, a.Text = Repeated, text.Clip(err.Error(), 1<<10)
+		a.Code, a.Text = Repeated, human.Clip(err.Error(), 1<<10)
 	case errors.Is(err, consensus.ErrRefused):
-		a.Code, a.Text = Refused, text.Clip(err.Error(), 1<<10)
+		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
 	default:
-		a.Text = text.Clip(err.Error(), 1<<10)
+		a.Text = human.Clip(err.Error(), 1<<10)
 	}
 	return a
 }

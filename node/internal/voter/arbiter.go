@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -48,7 +48,7 @@ func (ab *arbiter) handleArm(ctx context.Context, peer envelope.Key, request []b
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
 	if upToDate { // otherwise Index stays 0, so the robot treats this voter as behind and retries
 		why := ab.armRefusal(v, a)
-		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, text.Clip(why, member.MaxReason)
+		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, human.Clip(why, member.MaxReason)
 	}
 	return ack.Seal(v.Swarm).Sign(ab.Cluster.PrivateKey).Encode(), nil
 }

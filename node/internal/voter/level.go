@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -167,16 +168,12 @@ func levelOffer(w *model.LevelView) string {
 	if w.Brings != "" {
 		text += ", which brings " + w.Brings
 	}
-	if n := len(w.LeftBehind); n > 0 {
-		names := make([]string, min(n, maxLevelNames))
-		for i := range names {
-			names[i] = string(w.LeftBehind[i])
+	if len(w.LeftBehind) > 0 {
+		var names []string
+		for _, id := range w.LeftBehind {
+			names = append(names, string(id))
 		}
-		text += "; it leaves behind " + strings.Join(names, ", ")
-		if more := n - len(names); more > 0 {
-			text += fmt.Sprintf(" and %d more", more)
-		}
-		text += ", not heard of for a month"
+		text += "; it leaves behind " + human.JoinFirst(names, maxLevelNames, ", ") + ", not heard of for a month"
 	}
 	return text + "; on the operator's laptop: starling swarm upgrade"
 }

@@ -10,11 +10,11 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -142,7 +142,7 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 	if succession {
 		next = "nothing has changed: type it again in a minute"
 	}
-	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); %s", model.ErrRequest, text.Clip(strings.Join(why, "; "), 300), next)
+	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); %s", model.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
 }
 
 func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewResponse, err error) {

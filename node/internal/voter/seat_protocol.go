@@ -9,9 +9,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/electorate"
-	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -59,7 +59,7 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 	a := vt.seatStatus(vt.Cluster.View(), q.Generation)
 	a.Endorsement = sig
 	if err != nil {
-		a.Refusal = text.Clip(err.Error(), 1<<10)
+		a.Refusal = human.Clip(err.Error(), 1<<10)
 		vt.Log.Debug("seat request refused", "peer", peer.Short(), "kind", q.Kind, "err", err)
 	}
 	return canonical.Encode(a), nil

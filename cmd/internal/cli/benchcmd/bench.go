@@ -271,7 +271,7 @@ func (b *benchRun) name() string {
 	return strings.TrimPrefix(b.release.Component+"/"+b.release.Version, manifest.DefaultComponent+"/")
 }
 
-func (b *benchRun) robotList() string { return strings.Join(human.Shorten(b.robots, 8), " ") }
+func (b *benchRun) robotList() string { return human.JoinFirst(b.robots, 8, " ") }
 
 // allOpened reports whether the rollout has allowed every bench robot to update.
 func (b *benchRun) allOpened() bool {

@@ -199,7 +199,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		return problem.New(api.Refused, "put one there, and type this again: starling node label ROBOT role=hil", "no robot is on the bench")
 	case len(b.robots) == 0:
 		return problem.New(api.Refused, "put a robot on the bench that it is for: starling node label ROBOT role=hil",
-			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, strings.Join(human.Shorten(labelled, 8), " "))
+			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, human.JoinFirst(labelled, 8, " "))
 	}
 	for _, v := range b.release.Variants {
 		if !slices.ContainsFunc(all, func(n node.NodeView) bool {

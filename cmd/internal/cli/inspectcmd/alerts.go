@@ -10,11 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
+
+// maxNamed is the number of members that one line names.
+const maxNamed = 10
 
 // NewAlerts returns "starling alerts".
 func NewAlerts(c *cli.Env) *cobra.Command {
@@ -47,7 +51,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 		if x.Unknown {
 			x.Text += " (the last that was known)"
 		}
-		rows = append(rows, []string{x.Rule, cli.FormatAge(max(0, int64(time.Since(x.Since)/time.Second))), x.Text})
+		rows = append(rows, []string{x.Rule, human.FormatAge(max(0, int64(time.Since(x.Since)/time.Second))), x.Text})
 		if !slices.Contains(next, x.Next) {
 			next = append(next, x.Next)
 		}
@@ -69,10 +73,10 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 	}
 	rows = [][]string{{"watches", whom + ": " + strings.Join(a.Rules, " ")}}
 	if unasked := slices.DeleteFunc(a.Unasked, func(id string) bool { return slices.Contains(a.Older, id) }); len(unasked) > 0 {
-		rows = append(rows, []string{"", "no answer yet on battery, disk and thresholds: " + firstNames(unasked)})
+		rows = append(rows, []string{"", "no answer yet on battery, disk and thresholds: " + human.JoinFirst(unasked, maxNamed, " ")})
 	}
 	if len(a.Older) > 0 {
-		rows = append(rows, []string{"", "an older Starling, which tells no battery, disk or threshold: " + firstNames(a.Older)})
+		rows = append(rows, []string{"", "an older Starling, which tells no battery, disk or threshold: " + human.JoinFirst(a.Older, maxNamed, " ")})
 	}
 	for _, w := range a.Ways {
 		rows = append(rows, []string{w.Way, describeChannel(w)})
@@ -162,12 +166,4 @@ func describeChannel(w api.AlertWay) string {
 		text += "; FAILS: " + w.Error
 	}
 	return text
-}
-
-// firstNames returns the first ten names and the number of the remaining ones.
-func firstNames(all []string) string {
-	if len(all) > 10 {
-		return fmt.Sprintf("%s and %d more", strings.Join(all[:10], " "), len(all)-10)
-	}
-	return strings.Join(all, " ")
 }

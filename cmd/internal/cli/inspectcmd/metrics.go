@@ -85,7 +85,7 @@ func fetchMetrics(ctx context.Context, cl *api.Client, names []string) (*node.Me
 func printMetrics(c *cli.Env, v *node.MetricsView) {
 	rows := [][]string{{"METRIC", "NOW", "AGE", "MIN", "MEDIAN", "MAX", "LAST DAY"}}
 	for _, m := range v.Metrics {
-		row := []string{m.Name, formatMetric(m.Name, m.Value), cli.FormatAge(m.AgeSeconds), "-", "-", "-", "-"}
+		row := []string{m.Name, formatMetric(m.Name, m.Value), human.FormatAge(m.AgeSeconds), "-", "-", "-", "-"}
 		if d := m.Day; d != nil {
 			row = append(row[:3], formatMetric(m.Name, float64(d.Min)), formatMetric(m.Name, float64(d.Median)), formatMetric(m.Name, float64(d.Max)), sparkline(d))
 		}
@@ -102,10 +102,10 @@ func printMetrics(c *cli.Env, v *node.MetricsView) {
 	}
 	c.Table(rows)
 	for _, t := range v.Breached {
-		c.Print("%s %s (it began %s ago)", c.Color(cli.Red, "!"), t.Words, cli.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
+		c.Print("%s %s (it began %s ago)", c.Color(cli.Red, "!"), t.Words, human.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
 	}
 	for _, t := range v.Failing {
-		c.Print("%s metrics are missing from %s: %s (for %s)", c.Color(cli.Yellow, "!"), t.Name, t.Words, cli.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
+		c.Print("%s metrics are missing from %s: %s (for %s)", c.Color(cli.Yellow, "!"), t.Name, t.Words, human.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
 	}
 }
 

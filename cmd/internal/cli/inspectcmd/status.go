@@ -184,7 +184,7 @@ func seedRows(s *node.Status) [][]string {
 			leave = "; the others do not have all of it yet"
 		}
 		rows = append(rows, []string{"seed", fmt.Sprintf("%s %s (%s, %s) sent %.2f times in the %s since this node was started, %d take it now%s",
-			seed.Release.Component, &seed.Release, seed.Variant, human.FormatBytes(seed.Bytes), seed.SentRatio, cli.FormatAge(int64(s.Time.Sub(seed.Since).Seconds())), seed.Takers, leave)})
+			seed.Release.Component, &seed.Release, seed.Variant, human.FormatBytes(seed.Bytes), seed.SentRatio, human.FormatAge(int64(s.Time.Sub(seed.Since).Seconds())), seed.Takers, leave)})
 	}
 	if others > 0 && len(rows) == 0 {
 		rows = append(rows, []string{"seed", fmt.Sprintf("%d images that nobody takes now: starling status --json", others)})
@@ -213,7 +213,7 @@ func describeViewpoint(s *node.Status) string {
 		text += " at " + s.Self.Address
 	}
 	if s.Order != nil {
-		text += fmt.Sprintf(", by order %d of %s ago (start %d of the swarm)", s.Order.Index, cli.FormatAge(s.Order.AgeSeconds), s.Order.Generation)
+		text += fmt.Sprintf(", by order %d of %s ago (start %d of the swarm)", s.Order.Index, human.FormatAge(s.Order.AgeSeconds), s.Order.Generation)
 	}
 	return text
 }

@@ -45,7 +45,7 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
 		for _, r := range w.Reports {
-			runs, phase, said = r.Running.String(), formatPhase(&r), cli.FormatAge(r.AgeSeconds)+" ago"
+			runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
 			break
 		}
 		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, human.FormatLabels(w.Labels)})
@@ -130,7 +130,7 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
 		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
-		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), cli.FormatAge(w.SinceSeconds), x.SeenBy)},
+		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
 		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
 	}
 	for _, r := range w.Reports {
@@ -161,8 +161,8 @@ func reportRows(r *node.ReportView) [][]string {
 		what += ", result " + r.Result
 	}
 	rows := [][]string{
-		{r.Component, fmt.Sprintf("%s; reported %s ago", what, cli.FormatAge(r.AgeSeconds))},
-		{"", fmt.Sprintf("healthy for %s; since its node started: %d crashes, %d failed probes", cli.FormatAge(int64(r.HealthySeconds)), r.Crashes, r.Failures)},
+		{r.Component, fmt.Sprintf("%s; reported %s ago", what, human.FormatAge(r.AgeSeconds))},
+		{"", fmt.Sprintf("healthy for %s; since its node started: %d crashes, %d failed probes", human.FormatAge(int64(r.HealthySeconds)), r.Crashes, r.Failures)},
 		{"", "knows order " + orderNumber(r.Order)},
 	}
 	if r.Reason != "" {

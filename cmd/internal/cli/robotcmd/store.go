@@ -43,7 +43,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 						needed += ", not served"
 					}
 					rows = append(rows, []string{
-						g.Image.Short(), human.FormatBytes(g.Bytes), cli.FormatAge(int64(time.Since(g.Since).Seconds())), cli.OrDash(strings.Join(g.Releases, ", ")), needed,
+						g.Image.Short(), human.FormatBytes(g.Bytes), human.FormatAge(int64(time.Since(g.Since).Seconds())), cli.OrDash(strings.Join(g.Releases, ", ")), needed,
 					})
 				}
 				if len(s.Images) > 0 {

@@ -148,7 +148,7 @@ func OpenPlan(ctx context.Context, c *cli.Env, v *operator.Operator, path string
 		return nil, err
 	}
 	if left := time.Until(time.Unix(plan.Expires, 0)); left < 0 {
-		return nil, fmt.Errorf("%s: %w %s ago", path, rollout.ErrExpired, cli.FormatAge(int64(-left.Seconds())))
+		return nil, fmt.Errorf("%s: %w %s ago", path, rollout.ErrExpired, human.FormatAge(int64(-left.Seconds())))
 	}
 	if from := v.Swarm().Active(plan.Component); from != plan.From && plan.Choice.Replaces == 0 {
 		return nil, problem.New(api.Refused, "make a new plan: starling rollout plan "+plan.Release.Version,

@@ -106,7 +106,7 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	}
 	for _, s := range p.Preview.Stages {
 		name := sight.StageWords(s.Stage.String(), s.Wave)
-		names := strings.Join(human.Shorten(v.Roster.Names(s.Robots), 8), " ")
+		names := human.JoinFirst(v.Roster.Names(s.Robots), 8, " ")
 		if s.Stage == order.Soak {
 			names = "all"
 		}
@@ -118,7 +118,7 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	}
 	c.Table(rows)
 	if t := p.Plan.Choice.Together; t.Count() > 0 {
-		c.Print("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.Roster.Names(t), 8), " "))
+		c.Print("at one moment, when all are ready: %s", human.JoinFirst(v.Roster.Names(t), 8, " "))
 	}
 	c.Print("done after %s%s; the plan ends %s", formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), transferCaveat(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
 	if !p.Plan.Transfer.IsZero() {

@@ -62,7 +62,7 @@ its last two seconds. It has no logs and no keys.`,
 			}
 			done.Seconds = int64(time.Since(began) / time.Second)
 			return c.Result(done, func() {
-				c.Print("recorded %s, %d events", cli.FormatAge(done.Seconds), done.Events)
+				c.Print("recorded %s, %d events", human.FormatAge(done.Seconds), done.Events)
 				c.Hint("starling ui %s", human.ShellQuote(args[0]))
 			})
 		},

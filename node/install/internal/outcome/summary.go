@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 const (
@@ -106,7 +106,7 @@ var colours = regexp.MustCompile(`\x1b\[[0-9;:]*m`)
 
 // Printable returns line without colours or control characters, cut to MaxSaid bytes.
 func Printable(line string) string {
-	return strings.TrimSpace(text.Plain(colours.ReplaceAllString(line, ""), MaxSaid))
+	return strings.TrimSpace(human.OneLine(colours.ReplaceAllString(line, ""), MaxSaid))
 }
 
 func LastLine(text string) string {
