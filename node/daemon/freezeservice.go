@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/freeze"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
@@ -46,10 +47,7 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 		}
 		f.log.Warn("no freeze is heard apart from the node, trying again", "err", err)
 		f.systemd.send(f.log, "READY=1\nWATCHDOG=1\nSTATUS=does not listen: "+reason(err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(freezeRetry):
-		}
+		async.Sleep(ctx, freezeRetry)
 	}
 	return f.systemd.close()
 }

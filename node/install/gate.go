@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -169,10 +170,7 @@ func (g *Gate) add(l lease) bool {
 }
 
 func (g *Gate) notify() {
-	select {
-	case g.changed <- struct{}{}:
-	default:
-	}
+	async.Signal(g.changed)
 }
 
 // State returns the gate's current state.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 const (
@@ -40,10 +42,8 @@ func (d *DirSlot) trim(ctx context.Context) error {
 			watch.wait(ctx, logFallbackInterval)
 			pause = minLogInterval
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

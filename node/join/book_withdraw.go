@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // ErrBookBusy means that another process is writing to the book. The caller should retry.
@@ -60,10 +61,8 @@ func (b *Book) Withdraw(ctx context.Context, id string, now time.Time) (*Entry, 
 	}
 	unlock, err := b.lock()
 	for ; err != nil; unlock, err = b.lock() {
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 10*time.Millisecond) {
 			return nil, errors.Join(err, ctx.Err())
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	defer unlock()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -310,10 +311,7 @@ func (d *Driver) end(epoch int) (install.Exit, bool) {
 }
 
 func (d *Driver) notify() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
+	async.Signal(d.changed)
 }
 
 func wait(ctx context.Context, d time.Duration) error {

@@ -175,10 +175,8 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 		} else if v.Order == nil || v.Order.Roster == v.RosterRef {
 			return statedir.Remove(path)
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, async.Jitter(ad.Cluster.Timing.Retry)) {
 			return nil
-		case <-time.After(async.Jitter(ad.Cluster.Timing.Retry)):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -200,10 +201,8 @@ func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
 // Run resets this process's boot counter after it has run for stableAfter.
 func (d *Driver) Run(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
+	if !async.Sleep(ctx, stableAfter) {
 		return nil
-	case <-time.After(stableAfter):
 	}
 	own := slices.DeleteFunc([]update.Slot{update.A, update.B}, func(s update.Slot) bool { return !d.runs(s) })
 	if err := d.cfg.ResetBootCounters(own...); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 const (
@@ -90,7 +91,7 @@ func (o *outbox) add(letters []queuedMessage) {
 		o.log.Error("alert given up", "err", "too many messages wait", "id", lost[i].Message.ID)
 	}
 	for _, c := range o.wake {
-		signal(c)
+		async.Signal(c)
 	}
 }
 
@@ -145,7 +146,7 @@ func (o *outbox) recordAttempt(i int, id string, err error, again bool) {
 	if l.Channels = slices.DeleteFunc(slices.Clone(l.Channels), func(name string) bool { return name == o.channels[i].name }); len(l.Channels) == 0 {
 		o.queue = slices.Delete(o.queue, at, at+1)
 	}
-	signal(o.changed)
+	async.Signal(o.changed)
 }
 
 // deliver sends queued messages through channel i until ctx ends.
@@ -190,11 +191,4 @@ func errorText(err error) string {
 		return ""
 	}
 	return human.OneLine(err.Error(), maxText)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

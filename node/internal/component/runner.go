@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -101,20 +102,14 @@ func (r *Runner) publish() {
 	if old != nil && old.Committed != s.Committed {
 		r.Reconcile()
 		r.node.OnCommit(r.cfg.Name)
-		select {
-		case r.committed <- struct{}{}:
-		default:
-		}
+		async.Signal(r.committed)
 	}
 }
 
 // Reconcile makes the component recompute its desired state. Call it when the software running on the
 // machine has changed.
 func (r *Runner) Reconcile() {
-	select {
-	case r.reconcileNow <- struct{}{}:
-	default:
-	}
+	async.Signal(r.reconcileNow)
 }
 
 // note records an event of the component.

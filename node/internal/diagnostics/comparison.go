@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
@@ -86,7 +86,7 @@ func (ro *Rollouts) requestComparison(ctx context.Context, v *verified.View, id 
 		voters = append(voters, s.Key)
 	}
 	request := canonical.Encode(comparisonMessage{Format: comparisonFormat, Rollout: id})
-	data, err := async.Hedge(ctx, voters, comparisonTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+	data, err := rpc.Hedge(ctx, voters, comparisonTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		return ro.RPC.Call(ctx, to, comparisonProtocol, request, maxComparisonBytes)
 	})
 	if err != nil {

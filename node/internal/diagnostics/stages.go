@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
@@ -85,7 +85,7 @@ func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint
 		}
 	}
 	request := canonical.Encode(courseMessage{Format: courseFormat, Rollout: id})
-	data, err := async.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
+	data, err := rpc.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		data, err := ro.RPC.Call(ctx, to, courseProtocol, request, maxCourseBytes)
 		if err == nil {
 			_, err = parseCourse(data, id)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -94,9 +95,7 @@ func (s survey) run(ctx context.Context, robots []*member.Member) error {
 func (s survey) giveUpIfUnreachable(ctx context.Context, k envelope.Key, grace time.Duration, giveUp func()) {
 	deadline := time.AfterFunc(grace, giveUp)
 	defer deadline.Stop()
-	select {
-	case <-time.After(grace / 4): // most responses arrive meanwhile and need no probe
-	case <-ctx.Done():
+	if !async.Sleep(ctx, grace/4) { // most responses arrive meanwhile and need no probe
 		return
 	}
 	if !s.probe(ctx, k) {

@@ -204,9 +204,7 @@ func (ds *Service) AnnounceAddress(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		case <-ds.recheck:
-			select {
-			case <-time.After(addressDebounce):
-			case <-ctx.Done():
+			if !async.Sleep(ctx, addressDebounce) {
 				return nil
 			}
 		}

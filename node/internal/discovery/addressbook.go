@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/join"
@@ -128,10 +129,7 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 			seen = members
 			ds.History.NotifyChange()
 			if len(members) > cluster.LargeSwarm { // changes come in bursts, and each scan covers all members
-				select {
-				case <-time.After(largeSwarmScanInterval):
-				case <-ctx.Done():
-				}
+				async.Sleep(ctx, largeSwarmScanInterval)
 			}
 		case <-tick.C:
 			if err := ds.Book.Save(); err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -120,7 +119,7 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
 	from := df.Sources(df.Cluster.View())
 	from = from[:min(len(from), maxSources)]
-	data, err := async.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
+	data, err := rpc.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		return df.Request(ctx, to, k, d, request)
 	})
 	switch {

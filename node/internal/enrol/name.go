@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
@@ -49,10 +48,8 @@ func (jn *Joiner) KeepName(ctx context.Context) error {
 			jn.Log.Warn("is still called by its old name; an operator's node must be on to change that", "member", v.ID, "name", jn.Name, "err", err)
 			warned = true
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, async.Jitter(jn.Cluster.Timing.Pull)) {
 			return nil
-		case <-time.After(async.Jitter(jn.Cluster.Timing.Pull)):
 		}
 	}
 	return nil

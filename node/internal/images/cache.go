@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -161,10 +162,7 @@ func (s *Cache) Serve(d manifest.Digest) error {
 		return err
 	}
 	s.notify(d)
-	select {
-	case s.Added <- struct{}{}:
-	default:
-	}
+	async.Signal(s.Added)
 	return nil
 }
 

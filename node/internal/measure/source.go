@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/pick"
 )
 
@@ -103,10 +104,8 @@ func (s *source) run(ctx context.Context, tell func(*fault)) {
 		default:
 			tell(&fault{strings.ReplaceAll(err.Error(), "\n", "; "), since})
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, wait-time.Since(start)) {
 			return
-		case <-time.After(wait - time.Since(start)):
 		}
 	}
 }

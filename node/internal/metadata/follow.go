@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
 // Three goroutines keep a node up to date with the swarm's orders. They are separate so that a
@@ -53,7 +54,7 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 // wait long for a slow member: it also pulls from the next member that announces the order.
 func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 	var pulls errgroup.Group
-	pulls.SetLimit(async.HedgeWidth)
+	pulls.SetLimit(rpc.HedgeWidth)
 	for {
 		var h gossip.Heard
 		select {

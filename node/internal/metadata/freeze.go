@@ -12,7 +12,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/halt"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/rpc"
@@ -103,7 +102,7 @@ func outdated(t *halt.Token, known uint64) error {
 func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint64 {
 	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
 	var g errgroup.Group
-	for _, k := range told[:min(len(told), async.HedgeWidth)] {
+	for _, k := range told[:min(len(told), rpc.HedgeWidth)] {
 		g.Go(func() error { return fz.Syncer.Pull(ctx, k, "") })
 	}
 	if err := g.Wait(); err != nil {

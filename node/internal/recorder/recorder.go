@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -113,10 +114,7 @@ func (r *Recorder) enqueue(e event) {
 		r.queue, r.queued = append(r.queue, e), r.queued+size
 	}
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(r.wake)
 }
 
 // Run records until ctx ends.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -57,10 +58,7 @@ func (rs *Service) awaitBatch(ctx context.Context) {
 	case <-ctx.Done():
 	case <-time.After(rs.Cluster.Timing.Report / routineRelayDivisor):
 	case <-rs.Relay.Urgent:
-		select {
-		case <-ctx.Done():
-		case <-time.After(rs.Cluster.Timing.Report / urgentRelayDivisor):
-		}
+		async.Sleep(ctx, rs.Cluster.Timing.Report/urgentRelayDivisor)
 	}
 }
 

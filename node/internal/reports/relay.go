@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // A Relay queues the reports that a voter must forward: the newest of each robot and component.
@@ -34,10 +35,7 @@ func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !routine {
-		select {
-		case p.Urgent <- struct{}{}:
-		default:
-		}
+		async.Signal(p.Urgent)
 	}
 	of := reportKey{h.Robot, h.Component}
 	if i, has := p.at[of]; has {
@@ -46,10 +44,7 @@ func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 	}
 	p.at[of] = len(p.sealed)
 	p.sealed = append(p.sealed, sealed)
-	select {
-	case p.Waiting <- struct{}{}:
-	default:
-	}
+	async.Signal(p.Waiting)
 }
 
 // Take removes all queued reports and returns them as messages.

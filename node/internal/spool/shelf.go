@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 const (
@@ -91,10 +93,7 @@ func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 	if p.Gone = h == nil; p.Gone {
 		return p, nil
 	}
-	select {
-	case h.used <- struct{}{}:
-	default:
-	}
+	async.Signal(h.used)
 	wait := time.NewTimer(fillWait)
 	defer wait.Stop()
 	select {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/procgroup"
 )
 
@@ -95,10 +96,8 @@ func (c *Command) run(ctx context.Context, p *pipes) error {
 			continue
 		case <-m.lost():
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, redialDelay) {
 			return ctx.Err()
-		case <-time.After(redialDelay):
 		}
 		if again, err := dial(ctx, c.Unit); err == nil { // on failure, the lost connection triggers another attempt
 			m = again

@@ -21,6 +21,8 @@ import (
 
 	sdbus "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
+
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // ErrManager is wrapped when systemd does not respond or rejects a request. The command is not at
@@ -90,10 +92,7 @@ func (m *manager) awaitHandshake() error {
 // DeliverSignal implements dbus.SignalHandler.
 func (m *manager) DeliverSignal(_, _ string, s *dbus.Signal) {
 	if slices.Contains(m.units, s.Path) {
-		select {
-		case m.changed <- struct{}{}:
-		default:
-		}
+		async.Signal(m.changed)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -70,7 +70,7 @@ func (ts *Service) requestNotice(ctx context.Context, v *verified.View, whom []e
 	defer cancel()
 	q := join.DocumentRequest{Format: join.MetaFormat, Kind: join.DeltaDocument, Digest: delta.Name(from, to)}
 	whom = whom[:min(len(whom), maxNoticeSources)]
-	data, err := async.Hedge(ctx, whom, ts.Cluster.Timing.HedgeDelay(), func(ctx context.Context, peer envelope.Key) ([]byte, error) {
+	data, err := rpc.Hedge(ctx, whom, ts.Cluster.Timing.HedgeDelay(), func(ctx context.Context, peer envelope.Key) ([]byte, error) {
 		data, err := ts.Documents.Query(ctx, peer, canonical.Encode(q), join.DeltaDocument.Limit())
 		if m := v.Member(peer); err == nil && len(data) == 0 && operatorDecides && m != nil && m.Role == member.Operator {
 			if link, ok := ts.RPC.Bulk.Link(peer); !ok || link.MinRTT >= nearbyRTT {

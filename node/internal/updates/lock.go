@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -71,10 +72,8 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 			break
 		}
 		if errors.Is(err, errSwitchRefused) {
-			select {
-			case <-ctx.Done():
+			if !async.Sleep(ctx, rand.N(pm.Cluster.Timing.Retry)) {
 				return ctx.Err()
-			case <-time.After(rand.N(pm.Cluster.Timing.Retry)):
 			}
 		}
 	}

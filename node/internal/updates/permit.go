@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	mrand "math/rand/v2"
 	"sync/atomic"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -71,10 +70,8 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 		if !errors.Is(err, errBehind) || round == armRounds {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, async.Jitter(pm.Cluster.Timing.Retry)) {
 			return ctx.Err()
-		case <-time.After(async.Jitter(pm.Cluster.Timing.Retry)):
 		}
 	}
 }
@@ -141,7 +138,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 // unreachable voter to time out, so several voters may acknowledge. Use it only for requests that
 // voters do not count against a limit.
 func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
-	_, err := async.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
+	_, err := rpc.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
 		if err := pm.requestAck(ctx, v, to, sealed); err != nil {
 			return nil, fmt.Errorf("%s: %w", v.NameOf(to.Member), err)
 		}

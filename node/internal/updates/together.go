@@ -3,7 +3,6 @@ package updates
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
@@ -32,10 +31,8 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 		} else if !errors.Is(err, errSwitchRefused) {
 			pm.Log.Debug("asked whether all are ready to switch together", "voter", to.Member, "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, async.Jitter(pm.Cluster.Timing.Retry)) {
 			return ctx.Err()
-		case <-time.After(async.Jitter(pm.Cluster.Timing.Retry)):
 		}
 	}
 }

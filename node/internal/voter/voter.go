@@ -186,10 +186,7 @@ func (vt *Voter) Run(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil || vt.recordReplicaFailure(v, server, err, time.Since(began)) {
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(async.Jitter(vt.Cluster.Timing.Retry)):
-		}
+		async.Sleep(ctx, async.Jitter(vt.Cluster.Timing.Retry))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -137,9 +138,7 @@ func (vt *Voter) collectEndorsements(ctx context.Context, state *rollout.State, 
 		if err = vt.collectEndorsementsOnce(ctx, state, d); err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(vt.Cluster.Timing.Heartbeat):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, vt.Cluster.Timing.Heartbeat) {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -224,10 +225,8 @@ func (e *Engine) awaitExit(ctx context.Context, container string) (string, error
 		if rest, over := strings.CutPrefix(out, "false "); over || err != nil {
 			return rest, err
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, exitPollInterval) {
 			return "", ctx.Err()
-		case <-time.After(exitPollInterval):
 		}
 	}
 	return "", nil

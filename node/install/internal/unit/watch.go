@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -71,10 +72,7 @@ func (u *Supervisor) expect(s observation) {
 	u.epoch++
 	u.seen = s
 	u.mu.Unlock()
-	select {
-	case u.epochChanged <- struct{}{}:
-	default:
-	}
+	async.Signal(u.epochChanged)
 }
 
 func (u *Supervisor) observation() (uint64, observation) {
@@ -117,10 +115,7 @@ func (u *Supervisor) Allow(ctx context.Context) error {
 func (u *Supervisor) listen(ctx context.Context) {
 	wake := func(subscribed bool) {
 		u.subscribed.Store(subscribed)
-		select {
-		case u.signalled <- struct{}{}:
-		default:
-		}
+		async.Signal(u.signalled)
 	}
 	for ctx.Err() == nil {
 		s, err := u.State(ctx) // to get the unit's real name, because the configured one may be an alias
@@ -129,10 +124,7 @@ func (u *Supervisor) listen(ctx context.Context) {
 		}
 		u.Log.Debug("systemd does not tell of the unit, and is asked", "err", err)
 		wake(false)
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		async.Sleep(ctx, pollInterval)
 	}
 }
 
@@ -202,10 +194,7 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	case <-ended:
 	case <-u.signalled:
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(settleTime, u.Every)):
-	}
+	async.Sleep(ctx, min(settleTime, u.Every))
 	return ctx.Err() == nil
 }
 

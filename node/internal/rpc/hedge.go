@@ -1,4 +1,4 @@
-package async
+package rpc
 
 import (
 	"context"

@@ -1,6 +1,7 @@
 package async
 
 import (
+	"context"
 	"math/rand/v2"
 	"time"
 )
@@ -8,3 +9,13 @@ import (
 // Jitter returns a random duration within ±50% of d, so that robots that started together do not
 // act at the same time.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
