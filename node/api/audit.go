@@ -9,11 +9,7 @@ import (
 
 // postAudit uses POST although it only reads. The socket's group may send any GET request, and the
 // settings in an audit log may contain secrets.
-func (s *Server) postAudit(r *http.Request) (any, error) {
-	var q audit.Request
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postAudit(r *http.Request, q audit.Request) (any, error) {
 	return s.n.Audit(r.Context(), &q)
 }
 

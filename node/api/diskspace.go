@@ -12,11 +12,7 @@ import (
 
 // postRoom checks whether the robots have enough disk space for a release. The release need not be
 // signed.
-func (s *Server) postRoom(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, manifest.MaxReleaseBytes)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postRoom(r *http.Request, data []byte) (any, error) {
 	rel, err := manifest.DecodeRelease(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", node.ErrRequest, err)

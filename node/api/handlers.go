@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -109,6 +108,31 @@ func decodeJSON(r *http.Request, v any) error {
 	return nil
 }
 
+// A handler returns the response to a request: raw bytes, or a value to encode as JSON.
+type handler func(r *http.Request) (any, error)
+
+// withJSON returns a handler that decodes the request body and passes it to f.
+func withJSON[Q any](f func(*http.Request, Q) (any, error)) handler {
+	return func(r *http.Request) (any, error) {
+		var q Q
+		if err := decodeJSON(r, &q); err != nil {
+			return nil, err
+		}
+		return f(r, q)
+	}
+}
+
+// withBytes returns a handler that reads a request body of at most limit bytes and passes it to f.
+func withBytes(limit int64, f func(*http.Request, []byte) (any, error)) handler {
+	return func(r *http.Request) (any, error) {
+		data, err := bodyBytes(r, limit)
+		if err != nil {
+			return nil, err
+		}
+		return f(r, data)
+	}
+}
+
 // A nodeDoc is the response that describes one member.
 type nodeDoc struct {
 	Schema string `json:"schema"`
@@ -155,11 +179,7 @@ func (s *Server) getHealth(r *http.Request) (any, error) {
 }
 
 // postDecision proposes a signed decision and responds when it is applied.
-func (s *Server) postDecision(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, rollout.MaxDecisionBytes)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postDecision(r *http.Request, data []byte) (any, error) {
 	d, err := rollout.DecodeDecision(data)
 	if err != nil {
 		return nil, err
@@ -174,11 +194,7 @@ func (s *Server) postDecision(r *http.Request) (any, error) {
 
 // postLevel is separate from postDecision because the request is not signed, so only the machine's
 // owner may send it.
-func (s *Server) postLevel(r *http.Request) (any, error) {
-	var q levelRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postLevel(r *http.Request, q levelRequest) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.RaiseLevel(ctx, q.Level); err != nil {
@@ -191,11 +207,7 @@ func (s *Server) postLevel(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("feature level %d is decided", q.Level)}, nil
 }
 
-func (s *Server) postTrust(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, maxBody)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postTrust(r *http.Request, data []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), publishTimeout)
 	defer cancel()
 	published, err := s.n.TakeTrust(ctx, data)
@@ -209,11 +221,7 @@ func (s *Server) postTrust(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (s *Server) postImport(r *http.Request) (any, error) {
-	var q importRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postImport(r *http.Request, q importRequest) (any, error) {
 	in, err := s.n.Import(r.Context(), q.Path)
 	if err != nil {
 		return nil, err
@@ -225,11 +233,7 @@ func (s *Server) postImport(r *http.Request) (any, error) {
 	}, nil
 }
 
-func (s *Server) postPack(r *http.Request) (any, error) {
-	var q packRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postPack(r *http.Request, q packRequest) (any, error) {
 	if q.Beside {
 		return s.n.PackBeside(r.Context(), q.From, q.To)
 	}
@@ -244,19 +248,11 @@ type packRequest struct {
 	Beside bool `json:"beside,omitempty"`
 }
 
-func (s *Server) postInvite(r *http.Request) (any, error) {
-	var q node.InviteRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postInvite(r *http.Request, q node.InviteRequest) (any, error) {
 	return s.n.Invite(r.Context(), q)
 }
 
-func (s *Server) postLabels(r *http.Request) (any, error) {
-	var q labelsRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postLabels(r *http.Request, q labelsRequest) (any, error) {
 	id := member.ID(r.PathValue("id"))
 	was := s.labelsOf(id)
 	if err := s.n.SetLabels(r.Context(), id, q.Labels); err != nil {
@@ -285,11 +281,7 @@ func (s *Server) postRevoke(r *http.Request) (any, error) {
 	return s.n.Revoke(r.Context(), member.ID(r.PathValue("id")))
 }
 
-func (s *Server) postBegin(r *http.Request) (any, error) {
-	var q beginRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postBegin(r *http.Request, q beginRequest) (any, error) {
 	if q.Renew {
 		if err := s.n.Renew(r.Context()); err != nil {
 			return nil, err
@@ -309,52 +301,28 @@ func (s *Server) postBegin(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the swarm starts with %d deciding robots", q.Voters)}, nil
 }
 
-func (s *Server) postReach(r *http.Request) (any, error) {
-	var q reachRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postReach(r *http.Request, q reachRequest) (any, error) {
 	return s.n.Reach(r.Context(), q.Address)
 }
 
-func (s *Server) postGate(r *http.Request) (any, error) {
-	var q node.GateRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postGate(r *http.Request, q node.GateRequest) (any, error) {
 	q.Owner = s.leaseOwner(r, q.Owner)
 	return s.n.SetGate(q)
 }
 
-func (s *Server) postConditions(r *http.Request) (any, error) {
-	var q node.ConditionsRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postConditions(r *http.Request, q node.ConditionsRequest) (any, error) {
 	return s.n.SetConditions(q)
 }
 
-func (s *Server) postRollback(r *http.Request) (any, error) {
-	var q rollbackRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postRollback(r *http.Request, q rollbackRequest) (any, error) {
 	return s.n.Rollback(r.Context(), q.Component, q.Reason)
 }
 
-func (s *Server) postProgram(r *http.Request) (any, error) {
-	var q node.ProgramRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postProgram(r *http.Request, q node.ProgramRequest) (any, error) {
 	return s.n.SetProgram(r.Context(), q)
 }
 
-func (s *Server) postHalt(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, int64(envelope.MaxBytes(envelope.Halt)))
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postHalt(r *http.Request, data []byte) (any, error) {
 	return s.n.Halt(r.Context(), data)
 }
 
@@ -368,11 +336,7 @@ func (s *Server) postHandover(r *http.Request) (any, error) {
 	return raw(canonical.Encode(h)), nil
 }
 
-func (s *Server) postPublish(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, node.MaxPublicationBytes)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postPublish(r *http.Request, data []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.Publish(ctx, data); err != nil {

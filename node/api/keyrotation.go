@@ -9,11 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func (s *Server) postSuccession(r *http.Request) (any, error) {
-	data, err := bodyBytes(r, node.MaxPublicationBytes)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postSuccession(r *http.Request, data []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.Succeed(ctx, data); err != nil {
@@ -22,11 +18,7 @@ func (s *Server) postSuccession(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: "this node goes by it, and passes it on"}, nil
 }
 
-func (s *Server) postOperatorKey(r *http.Request) (any, error) {
-	key, err := bodyBytes(r, ed25519.PrivateKeySize)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) postOperatorKey(r *http.Request, key []byte) (any, error) {
 	if err := s.n.SetOperatorKey(key); err != nil {
 		return nil, err
 	}

@@ -12,19 +12,11 @@ import (
 
 // postLogs and postPreserve use POST although they only read. The socket's group may send any GET
 // request, and logs may contain secrets.
-func (s *Server) postLogs(r *http.Request) (any, error) {
-	var q node.LogsRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postLogs(r *http.Request, q node.LogsRequest) (any, error) {
 	return s.n.Logs(r.Context(), &q)
 }
 
-func (s *Server) postPreserve(r *http.Request) (any, error) {
-	var q node.EvidenceRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postPreserve(r *http.Request, q node.EvidenceRequest) (any, error) {
 	return s.n.Evidence(r.Context(), &q)
 }
 

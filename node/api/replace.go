@@ -9,11 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func (s *Server) postReplace(r *http.Request) (any, error) {
-	var q node.ReplaceRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postReplace(r *http.Request, q node.ReplaceRequest) (any, error) {
 	return s.n.Replace(r.Context(), member.ID(r.PathValue("id")), q)
 }
 

@@ -28,6 +28,7 @@ package api
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"log/slog"
 	"net"
@@ -36,6 +37,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -136,8 +140,8 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 
 // routes registers the routes that the package comment lists.
 func (s *Server) routes() {
-	get := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("GET "+path, s.handle(f)) }
-	post := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("POST "+path, s.handle(f)) }
+	get := func(path string, f handler) { s.mux.Handle("GET "+path, s.handle(f)) }
+	post := func(path string, f handler) { s.mux.Handle("POST "+path, s.handle(f)) }
 	get("/v1/status", func(*http.Request) (any, error) { return s.n.Status(), nil })
 	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.Nodes(), nil })
 	get("/v1/nodes/{id}", s.getNode)
@@ -164,35 +168,35 @@ func (s *Server) routes() {
 	get("/v1/health", s.getHealth)
 	s.mux.HandleFunc("GET /v1/events", s.events)
 	s.mux.HandleFunc("GET /v1/watch", s.watch)
-	post("/v1/room", s.postRoom)
-	post("/v1/decisions", s.postDecision)
-	post("/v1/level", s.postLevel)
-	post("/v1/trust", s.postTrust)
-	post("/v1/import", s.postImport)
-	post("/v1/packs", s.postPack)
+	post("/v1/room", withBytes(manifest.MaxReleaseBytes, s.postRoom))
+	post("/v1/decisions", withBytes(rollout.MaxDecisionBytes, s.postDecision))
+	post("/v1/level", withJSON(s.postLevel))
+	post("/v1/trust", withBytes(maxBody, s.postTrust))
+	post("/v1/import", withJSON(s.postImport))
+	post("/v1/packs", withJSON(s.postPack))
 	post("/v1/store/verify", func(r *http.Request) (any, error) { return s.n.VerifyStore(r.Context()) })
-	post("/v1/store/gc", s.postCollect)
+	post("/v1/store/gc", withJSON(s.postCollect))
 	post("/v1/releases/{component}/{version}/rm", func(r *http.Request) (any, error) {
 		return s.n.RemoveRelease(r.Context(), r.PathValue("component"), r.PathValue("version"))
 	})
-	post("/v1/invites", s.postInvite)
-	post("/v1/nodes/{id}/labels", s.postLabels)
+	post("/v1/invites", withJSON(s.postInvite))
+	post("/v1/nodes/{id}/labels", withJSON(s.postLabels))
 	post("/v1/nodes/{id}/revoke", s.postRevoke)
-	post("/v1/nodes/{id}/replace", s.postReplace)
-	post("/v1/begin", s.postBegin)
-	post("/v1/gate", s.postGate)
-	post("/v1/reach", s.postReach)
-	post("/v1/conditions", s.postConditions)
-	post("/v1/rollback", s.postRollback)
-	post("/v1/program", s.postProgram)
-	post("/v1/halt", s.postHalt)
-	post("/v1/publish", s.postPublish)
-	post("/v1/succession", s.postSuccession)
-	post("/v1/operator-key", s.postOperatorKey)
+	post("/v1/nodes/{id}/replace", withJSON(s.postReplace))
+	post("/v1/begin", withJSON(s.postBegin))
+	post("/v1/gate", withJSON(s.postGate))
+	post("/v1/reach", withJSON(s.postReach))
+	post("/v1/conditions", withJSON(s.postConditions))
+	post("/v1/rollback", withJSON(s.postRollback))
+	post("/v1/program", withJSON(s.postProgram))
+	post("/v1/halt", withBytes(int64(envelope.MaxBytes(envelope.Halt)), s.postHalt))
+	post("/v1/publish", withBytes(node.MaxPublicationBytes, s.postPublish))
+	post("/v1/succession", withBytes(node.MaxPublicationBytes, s.postSuccession))
+	post("/v1/operator-key", withBytes(ed25519.PrivateKeySize, s.postOperatorKey))
 	post("/v1/handover", s.postHandover)
-	post("/v1/logs", s.postLogs)
-	post("/v1/audit", s.postAudit)
-	post("/v1/preserve", s.postPreserve)
+	post("/v1/logs", withJSON(s.postLogs))
+	post("/v1/audit", withJSON(s.postAudit))
+	post("/v1/preserve", withJSON(s.postPreserve))
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, &Problem{Schema: ProblemSchema, Code: Usage, Reason: "no " + r.Method + " " + r.URL.Path, Next: "GET /v1/status", status: http.StatusNotFound})
 	})
@@ -209,7 +213,7 @@ func orNotReady(b []byte) (any, error) {
 }
 
 // handle wraps f in a handler that sends f's result or error as the response.
-func (s *Server) handle(f func(r *http.Request) (any, error)) http.Handler {
+func (s *Server) handle(f handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := readBody(w, r); err != nil {
 			s.fail(w, err)

@@ -12,11 +12,7 @@ import (
 )
 
 // postCollect removes unneeded images, or only lists them in a dry run.
-func (s *Server) postCollect(r *http.Request) (any, error) {
-	var q collectRequest
-	if err := decodeJSON(r, &q); err != nil {
-		return nil, err
-	}
+func (s *Server) postCollect(r *http.Request, q collectRequest) (any, error) {
 	return s.n.Collect(r.Context(), q.DryRun)
 }
 
