@@ -39,11 +39,7 @@ func (t *tasks) spawn(f func()) bool {
 	if !t.open {
 		return false
 	}
-	t.wg.Add(1)
-	go func() {
-		defer t.wg.Done()
-		f()
-	}()
+	t.wg.Go(f)
 	return true
 }
 

@@ -219,10 +219,6 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.received(b, kindState)
 // NodeMeta returns this node's encoded metadata.
 func (d *delegate) NodeMeta(int) []byte { return d.m.meta.Load().Encode() }
 
-// NumQueued returns the number of pending broadcasts. The simulator's memberlist uses it to skip
-// idle gossip rounds.
-func (d *delegate) NumQueued() int { return d.m.queue.NumQueued() }
-
 // GetBroadcasts returns the broadcasts that fit into a packet after memberlist's own messages.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.m.queue.GetBroadcasts(overhead, limit)

@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -109,11 +108,10 @@ func verifyLayer(r *io.SectionReader, sums []string, i int, layers []string) err
 	if len(sums) != len(layers) {
 		return errors.New("its config names another number of layers; save the image again")
 	}
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(r, 0, r.Size())); err != nil {
+	got, err := digestOf(r)
+	if err != nil {
 		return err
 	}
-	got := manifest.Digest(h.Sum(nil))
 	if want, err := manifest.ParseDigest(sums[i]); (err != nil || got != want) && path.Base(layers[i]) != got.String()+".tar" {
 		return fmt.Errorf("it is damaged: %w; save the image again", manifest.ErrDigest)
 	}

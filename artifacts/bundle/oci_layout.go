@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -165,11 +164,11 @@ func (d *descriptor) open(open blobs) (*io.SectionReader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("blob %s is not in the image (%v); copy the image again", want.Short(), err)
 	}
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(b, 0, b.Size())); err != nil {
+	got, err := digestOf(b)
+	if err != nil {
 		return nil, err
 	}
-	if manifest.Digest(h.Sum(nil)) != want || b.Size() != d.Size {
+	if got != want || b.Size() != d.Size {
 		return nil, fmt.Errorf("blob %s is damaged: %w; copy the image again", want.Short(), manifest.ErrDigest)
 	}
 	return b, nil

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"fmt"
 	"io/fs"
 	"math"
 	"os"
@@ -13,25 +12,19 @@ import (
 // Disk returns the space available to the current user, and the total size, of the file system that
 // holds dir, in bytes. If dir does not exist, its nearest existing ancestor is used.
 func Disk(dir string) (free, total int64, err error) {
-	if free, err = freeBytes(dir); err != nil {
+	var st unix.Statfs_t
+	if err := statNearest(dir, "free space", func(dir string) error { return unix.Statfs(dir, &st) }); err != nil {
 		return 0, 0, err
 	}
-	for {
-		var st unix.Statfs_t
-		err := retryEINTR(func() error { return unix.Statfs(dir, &st) })
-		if err == unix.ENOENT && dir != filepath.Dir(dir) {
-			dir = filepath.Dir(dir)
-			continue
-		}
-		if err != nil {
-			return 0, 0, fmt.Errorf("size of the disk of %s: %w", dir, err)
-		}
-		blocks, size := int64(st.Blocks), int64(st.Bsize)
-		if size > 0 && blocks > math.MaxInt64/size {
-			return free, math.MaxInt64, nil
-		}
-		return free, blocks * size, nil
+	return blockBytes(int64(st.Bavail), int64(st.Bsize)), blockBytes(int64(st.Blocks), int64(st.Bsize)), nil
+}
+
+// blockBytes returns blocks times size, or math.MaxInt64 if the product overflows.
+func blockBytes(blocks, size int64) int64 {
+	if size > 0 && blocks > math.MaxInt64/size {
+		return math.MaxInt64
 	}
+	return blocks * size
 }
 
 // Size returns the disk usage of the files below dir, in bytes. Holes and missing files count as

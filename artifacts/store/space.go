@@ -103,44 +103,31 @@ func freedBy(dir string, gone []string) (sum int64, err error) {
 // device returns the device number of the file system that holds dir. If dir does not exist, its
 // nearest existing ancestor is used.
 func device(dir string) (uint64, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return 0, err
-	}
-	for {
-		var st unix.Stat_t
-		err := retryEINTR(func() error { return unix.Stat(dir, &st) })
-		if errors.Is(err, unix.ENOENT) && dir != filepath.Dir(dir) {
-			dir = filepath.Dir(dir)
-			continue
-		}
-		if err != nil {
-			return 0, fmt.Errorf("file system of %s: %w", dir, err)
-		}
-		return uint64(st.Dev), nil //nolint:unconvert // its type differs by system
-	}
+	var st unix.Stat_t
+	err := statNearest(dir, "file system", func(dir string) error { return unix.Stat(dir, &st) })
+	return uint64(st.Dev), err //nolint:unconvert // its type differs by system
 }
 
 // freeBytes returns the space available to the current user on the file system of dir.
 func freeBytes(dir string) (int64, error) {
+	free, _, err := Disk(dir)
+	return free, err
+}
+
+// statNearest calls stat for dir or, if dir does not exist, for its nearest existing ancestor. what
+// names the requested property in errors.
+func statNearest(dir, what string, stat func(dir string) error) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	for {
-		var st unix.Statfs_t
-		err := retryEINTR(func() error { return unix.Statfs(dir, &st) })
-		if errors.Is(err, unix.ENOENT) && dir != filepath.Dir(dir) {
-			dir = filepath.Dir(dir)
-			continue
+	for ; ; dir = filepath.Dir(dir) {
+		err := retryEINTR(func() error { return stat(dir) })
+		if err == nil {
+			return nil
 		}
-		if err != nil {
-			return 0, fmt.Errorf("free space of %s: %w", dir, err)
+		if !errors.Is(err, unix.ENOENT) || dir == filepath.Dir(dir) {
+			return fmt.Errorf("%s of %s: %w", what, dir, err)
 		}
-		blocks, size := int64(st.Bavail), int64(st.Bsize)
-		if size > 0 && blocks > math.MaxInt64/size {
-			return math.MaxInt64, nil
-		}
-		return blocks * size, nil
 	}
 }

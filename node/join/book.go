@@ -79,25 +79,32 @@ func (b *Book) Add(i *Invite) error {
 	return b.trim(time.Now())
 }
 
+// ids returns the IDs of all entries in order, and the number of files in the book's directory.
+func (b *Book) ids() (ids []string, files int, err error) {
+	all, err := os.ReadDir(b.dir)
+	if err != nil {
+		return nil, 0, fmt.Errorf("read the book of invites: %w", err)
+	}
+	for _, f := range all {
+		if id, ok := strings.CutSuffix(f.Name(), ".json"); ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids, len(all), nil
+}
+
 // trim removes expired and unreadable invites while the book has more than keptInvites.
 func (b *Book) trim(now time.Time) error {
-	files, err := os.ReadDir(b.dir)
-	if err != nil {
-		return fmt.Errorf("read the book of invites: %w", err)
-	}
-	if len(files) <= keptInvites {
-		return nil
+	ids, files, err := b.ids()
+	if err != nil || files <= keptInvites {
+		return err
 	}
 	type past struct {
 		path string
 		at   time.Time
 	}
 	var over []past
-	for _, f := range files {
-		id, ok := strings.CutSuffix(f.Name(), ".json")
-		if !ok {
-			continue
-		}
+	for _, id := range ids {
 		if e, err := b.load(id); err != nil {
 			over = append(over, past{path: b.file(id)})
 		} else if now.After(e.Invite.Expires) {
@@ -106,7 +113,7 @@ func (b *Book) trim(now time.Time) error {
 	}
 	slices.SortStableFunc(over, func(x, y past) int { return x.at.Compare(y.at) })
 	var errs []error
-	for _, p := range over[:min(len(over), len(files)-keptInvites)] {
+	for _, p := range over[:min(len(over), files-keptInvites)] {
 		errs = append(errs, os.Remove(p.path))
 	}
 	return errors.Join(errs...)
@@ -114,19 +121,17 @@ func (b *Book) trim(now time.Time) error {
 
 // Entries lists all invites, in the order of their ids.
 func (b *Book) Entries() ([]Entry, error) {
-	files, err := os.ReadDir(b.dir)
+	ids, _, err := b.ids()
 	if err != nil {
-		return nil, fmt.Errorf("read the book of invites: %w", err)
+		return nil, err
 	}
 	var out []Entry
-	for _, f := range files {
-		if id, ok := strings.CutSuffix(f.Name(), ".json"); ok {
-			e, err := b.load(id)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, *e)
+	for _, id := range ids {
+		e, err := b.load(id)
+		if err != nil {
+			return nil, err
 		}
+		out = append(out, *e)
 	}
 	return out, nil
 }

@@ -34,15 +34,11 @@ func (b *Book) lock() (unlock func(), err error) {
 // List is like Entries, but does not fail on an unreadable entry. It returns the IDs of such
 // entries, which admit no robot, as damaged.
 func (b *Book) List() (entries []Entry, damaged []string, err error) {
-	files, err := os.ReadDir(b.dir)
+	ids, _, err := b.ids()
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the book of invites: %w", err)
+		return nil, nil, err
 	}
-	for _, f := range files {
-		id, ok := strings.CutSuffix(f.Name(), ".json")
-		if !ok {
-			continue
-		}
+	for _, id := range ids {
 		if e, err := b.load(id); err == nil {
 			entries = append(entries, *e)
 		} else if !errors.Is(err, fs.ErrNotExist) {
