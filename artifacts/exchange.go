@@ -11,10 +11,13 @@
 package artifacts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -211,9 +214,7 @@ func New(cfg Config) (*Exchange, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Retry == 0 {
-		cfg.Retry = DefaultRetry
-	}
+	cfg.Retry = cmp.Or(cfg.Retry, DefaultRetry)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -296,10 +297,7 @@ func (x *Exchange) Stats(d manifest.Digest) (s Stats, ok bool) {
 // Gone records that a member has left permanently, so that its pieces no longer count as copies.
 func (x *Exchange) Gone(k envelope.Key) {
 	x.mu.Lock()
-	all := make([]*servedImage, 0, len(x.images))
-	for _, h := range x.images {
-		all = append(all, h)
-	}
+	all := slices.Collect(maps.Values(x.images))
 	x.mu.Unlock()
 	for _, h := range all {
 		h.offer(func(o *schedule.Offers) { o.Forget(peerOf(k)) })

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,9 +42,7 @@ const placeholderVersion = "before"
 func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*scenario.Scenario, error) {
 	c := s.Clone()
 	from := scenario.Release{Component: p.Component, Version: p.From.Version}
-	if from.Version == "" {
-		from.Version = placeholderVersion
-	}
+	from.Version = cmp.Or(from.Version, placeholderVersion)
 	to := scenario.Release{Component: p.Component, Version: r.Version, Behaviour: scenario.Behaviour{Kind: scenario.OK}}
 	if from.Version == to.Version {
 		return nil, fmt.Errorf("%w: the plan goes from %s to itself", ErrRehearsal, to.Ref())

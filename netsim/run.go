@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,9 +55,7 @@ var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mes
 // Run simulates s and returns its report. It must be called inside a synctest bubble. Violations
 // and unmet expectations are part of the report, not errors.
 func Run(ctx context.Context, s *scenario.Scenario, o Options) (*Report, error) {
-	if o.Seed == 0 {
-		o.Seed = s.Seed
-	}
+	o.Seed = cmp.Or(o.Seed, s.Seed)
 	o = o.withDefaults()
 	w, err := newWorld(s, o)
 	if err != nil {

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +114,7 @@ func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesi
 	if v.Order == nil {
 		return errors.New("no generation has started")
 	}
-	voters := s.Voters
-	if voters == 0 {
-		voters = w.scenario.World.Voters.Count
-	}
+	voters := cmp.Or(s.Voters, w.scenario.World.Voters.Count)
 	return n.BeginAnew(ctx, v.Order.Generation, voters)
 }
 

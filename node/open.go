@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -92,9 +93,7 @@ func (n *Node) openPrograms() (err error) {
 		return err
 	}
 	for _, c := range n.cfg.Components {
-		if c.Name == "" {
-			c.Name = manifest.DefaultComponent
-		}
+		c.Name = cmp.Or(c.Name, manifest.DefaultComponent)
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
 			return fmt.Errorf("%w: component %q needs a good name and an Installer", ErrConfig, c.Name)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -283,10 +284,7 @@ func (t *tree) normalizeTarget(p, target string, names map[string]*archiveEntry)
 }
 
 func sortedPaths(names map[string]*archiveEntry) []string {
-	out := make([]string, 0, len(names))
-	for p := range names {
-		out = append(out, p)
-	}
+	out := slices.Collect(maps.Keys(names))
 	slices.Sort(out)
 	return out
 }

@@ -278,10 +278,7 @@ func (b *build) assembleRelease(spec Spec, cut func(*image) (*manifest.Manifest,
 					manifest.ErrInvalid, v.Path, manifest.MaxBytes>>20)
 			}
 		}
-		driver := v.Driver
-		if driver == "" {
-			driver = DefaultDriver
-		}
+		driver := cmp.Or(v.Driver, DefaultDriver)
 		r.Variants = append(r.Variants, manifest.Variant{
 			Name: v.Name, Match: v.Robots(), Manifest: manifest.Sum(i.encoded), ManifestBytes: uint64(len(i.encoded)),
 			Bytes: uint64(i.manifest.Bytes()), Driver: driver, Requires: requires(&v, i.manifest), Run: v.Run,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -247,7 +248,5 @@ func (l *layer) applyTo(below map[string]*archiveEntry) {
 			drop(name, false)
 		}
 	}
-	for name, p := range l.names {
-		below[name] = p
-	}
+	maps.Copy(below, l.names)
 }

@@ -1,6 +1,9 @@
 package executable
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Linked lists the shared libraries that an ELF file needs, and where its loader looks for them.
 type Linked struct {
@@ -17,10 +20,5 @@ var systemLibraries = []string{"libc.so.", "libm.so.", "libpthread.so.", "libdl.
 
 // IsEverywhere reports whether every Linux system has the library.
 func IsEverywhere(library string) bool {
-	for _, begin := range systemLibraries {
-		if strings.HasPrefix(library, begin) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(systemLibraries, func(begin string) bool { return strings.HasPrefix(library, begin) })
 }

@@ -27,6 +27,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -183,18 +184,10 @@ func (c Config) withDefaults() Config {
 	if c.Refused == nil {
 		c.Refused = func(envelope.Key, string, string) {}
 	}
-	if c.IdleTimeout == 0 {
-		c.IdleTimeout = DefaultIdleTimeout
-	}
-	if c.DialTimeout == 0 {
-		c.DialTimeout = DefaultDialTimeout
-	}
-	if c.MaxStreamsPerPeer == 0 {
-		c.MaxStreamsPerPeer = DefaultMaxStreamsPerPeer
-	}
-	if c.MaxPeers == 0 {
-		c.MaxPeers = DefaultMaxPeers
-	}
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
+	c.DialTimeout = cmp.Or(c.DialTimeout, DefaultDialTimeout)
+	c.MaxStreamsPerPeer = cmp.Or(c.MaxStreamsPerPeer, DefaultMaxStreamsPerPeer)
+	c.MaxPeers = cmp.Or(c.MaxPeers, DefaultMaxPeers)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}

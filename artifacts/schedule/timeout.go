@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -66,12 +67,7 @@ func (f *Fetch) handOver(now time.Time) []Ask {
 }
 
 func (f *Fetch) inFlightPieces() []int {
-	pieces := make([]int, 0, len(f.inFlight))
-	for piece := range f.inFlight {
-		pieces = append(pieces, piece)
-	}
-	slices.Sort(pieces)
-	return pieces
+	return slices.Sorted(maps.Keys(f.inFlight))
 }
 
 // idlePeers returns the peers that have no pending requests, a known rate and no recent timeouts.

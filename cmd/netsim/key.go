@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"os"
@@ -55,10 +56,7 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 // find returns the path of the key. It tries --key, --dir, $STARLING_HOME, and finally the user's
 // only swarm.
 func (k *keyring) find() (string, error) {
-	home := k.home
-	if home == "" {
-		home = os.Getenv("STARLING_HOME")
-	}
+	home := cmp.Or(k.home, os.Getenv("STARLING_HOME"))
 	switch {
 	case k.file != "":
 		return k.file, nil

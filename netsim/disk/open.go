@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -27,9 +28,7 @@ func (s *Set) resolveEntry(dir int, path string) (dirEntry, *Disk) {
 	if base == "" || base == "." || base == ".." {
 		return dirEntry{}, nil // the root or an existing directory, which no hooked call renames
 	}
-	if up == "" {
-		up = "."
-	}
+	up = cmp.Or(up, ".")
 	fd, e := openAt(dir, up, pathOnly|unix.O_DIRECTORY, 0)
 	if e != 0 {
 		return dirEntry{}, nil // the kernel reports the error

@@ -1,6 +1,7 @@
 package exact
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"os"
@@ -56,12 +57,8 @@ const (
 // A bubble requires a test, which InBubble creates with testing.Main. It hides the command-line
 // arguments from package testing and restores them for body.
 func InBubble(b Bubble, body func(ctx context.Context) int) {
-	if b.Stall == 0 {
-		b.Stall = DefaultStall
-	}
-	if b.Limit == 0 {
-		b.Limit = DefaultLimit
-	}
+	b.Stall = cmp.Or(b.Stall, DefaultStall)
+	b.Limit = cmp.Or(b.Limit, DefaultLimit)
 	rtSeed, rtStall = mix(b.Seed), int64(b.Stall)
 	args := os.Args
 	if !flag.Parsed() {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"time"
@@ -93,7 +94,5 @@ func (p *Probe) fill() {
 	if p.Timeout == 0 {
 		p.Timeout = 5 * time.Second
 	}
-	if p.FailAfter == 0 {
-		p.FailAfter = 3
-	}
+	p.FailAfter = cmp.Or(p.FailAfter, 3)
 }

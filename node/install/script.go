@@ -108,9 +108,7 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	if cfg.Every <= 0 {
 		cfg.Every = statusInterval
 	}
-	if cfg.Can.SpaceFactor == 0 {
-		cfg.Can.SpaceFactor = 2
-	}
+	cfg.Can.SpaceFactor = cmp.Or(cfg.Can.SpaceFactor, 2)
 	cfg.Can.Revert, cfg.Can.Settings = true, true
 	cfg.Settings = cmp.Or(cfg.Settings, &manifest.Settings{})
 	d := &Script{cfg: cfg, turns: make(chan Turn), exited: make(chan Exit), watch: make(chan bool, 1)}

@@ -24,9 +24,7 @@ type FreezeRequest struct {
 // [Operator.Unfreeze] is called. It needs no quorum. It is not a safety function: running programs
 // continue.
 func (v *Operator) Freeze(ctx context.Context, q FreezeRequest) (*node.Halting, error) {
-	if q.Swarm == "" {
-		q.Swarm = v.Status.Swarm
-	}
+	q.Swarm = cmp.Or(q.Swarm, v.Status.Swarm)
 	if q.Send == nil {
 		q.Send = v.Client.Halt
 	}

@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,12 +12,8 @@ import (
 
 // onWanted stores the wanted release. advance compares it with the current state.
 func (u *Updater) onWanted(w Wanted) {
-	if w.MinHealthy == 0 {
-		w.MinHealthy = DefaultMinHealthy
-	}
-	if w.HealthyDeadline == 0 {
-		w.HealthyDeadline = DefaultHealthyDeadline
-	}
+	w.MinHealthy = cmp.Or(w.MinHealthy, DefaultMinHealthy)
+	w.HealthyDeadline = cmp.Or(w.HealthyDeadline, DefaultHealthyDeadline)
 	if u.wanted && w.Release.Digest != u.want.Release.Digest {
 		u.prepTries, u.prepAt = 0, u.saveRetryAt
 	}

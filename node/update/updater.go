@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -136,9 +137,7 @@ type Updater struct {
 
 // New returns an Updater that resumes from rec, which must come from NewRecord or pass Check.
 func New(rec Record, cfg Config) *Updater {
-	if cfg.LateWindow == 0 {
-		cfg.LateWindow = DefaultLateWindow
-	}
+	cfg.LateWindow = cmp.Or(cfg.LateWindow, DefaultLateWindow)
 	return &Updater{cfg: cfg, rec: rec, durable: rec, saving: rec}
 }
 

@@ -138,10 +138,7 @@ func usageError(err error, root *cobra.Command, args []string) error {
 	if findErr != nil {
 		cmd = root
 	}
-	text := err.Error()
-	if i := strings.IndexByte(text, '\n'); i >= 0 { // drop cobra's own suggestions
-		text = text[:i]
-	}
+	text, _, _ := strings.Cut(err.Error(), "\n")
 	if strings.Contains(text, "arg(s)") { // the usage line is more helpful than a count of arguments
 		text = "want: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}

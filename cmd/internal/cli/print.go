@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -123,13 +124,8 @@ func FormatPermille(permille int) string {
 	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
 }
 
-// OrDash returns s, or a dash if s is empty.
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+// OrDash returns s, or "-" if s is empty.
+func OrDash(s string) string { return cmp.Or(s, "-") }
 
 // Query sends one request to the agent, and prints the response as JSON or with say.
 func Query[T any](ctx context.Context, c *Env, question func(*api.Client, context.Context) (T, error), say func(T)) error {

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -126,9 +127,7 @@ func (o *Network) YAML() (string, error) {
 	switch o.Profile {
 	case "lan", "mesh", "narrow":
 	case "local":
-		if o.Listen == "" {
-			o.Listen = "127.0.0.1:0"
-		}
+		o.Listen = cmp.Or(o.Listen, "127.0.0.1:0")
 	default:
 		return "", problem.Usage(fmt.Sprintf("--profile %q: want lan, mesh, narrow or local", o.Profile))
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 
@@ -55,11 +56,7 @@ func canaryShares(total int, list []candidate) map[string]int {
 	for _, a := range list {
 		robots[a.variant]++
 	}
-	var names []string
-	for v := range robots {
-		names = append(names, v)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(robots))
 	seats, left := map[string]int{}, total
 	for _, v := range names {
 		seats[v] = total * robots[v] / len(list)
@@ -133,11 +130,7 @@ func drawnCanaries(p *rollout.Plan, list []candidate) (canaries member.Set) {
 		total := min(max(int(p.CanaryMin), permilleOf(len(list), p.CanaryPermille)), len(list))
 		seats := canaryShares(total, list)
 		voters := 0
-		var names []string
-		for v := range seats {
-			names = append(names, v)
-		}
-		sort.Strings(names)
+		names := slices.Sorted(maps.Keys(seats))
 		for _, v := range names {
 			taken := 0
 			for _, kind := range []struct{ last, votes bool }{{false, false}, {false, true}, {true, false}, {true, true}} {

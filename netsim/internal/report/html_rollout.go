@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"slices"
@@ -85,10 +86,7 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 			end = x.Steps[j+1].At - from
 		}
 		i = j
-		class := map[string]string{statusRunning: "stage", statusDone: "committed", statusHeld: "trial"}[s.Status]
-		if class == "" {
-			class = "back"
-		}
+		class := cmp.Or(map[string]string{statusRunning: "stage", statusDone: "committed", statusHeld: "trial"}[s.Status], "back")
 		title := s.Stage
 		if s.Status != statusRunning {
 			title = s.Status

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -180,9 +181,7 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 		Index: slot, ID: freeName(next, requested), Key: j.robot, Role: invite.Role,
 		Labels: map[string]string{member.PlatformLabel: j.request.Platform}, NoVote: invite.NoVote, JoinedAt: v.RosterRef.Epoch + 1,
 	}
-	for k, val := range invite.Labels {
-		m.Labels[k] = val
-	}
+	maps.Copy(m.Labels, invite.Labels)
 	next.Members[slot] = m
 	waits := ad.publisher.mayWait(v)
 	if err := ad.SignRoster(ctx, v, next); err != nil {

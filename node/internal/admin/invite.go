@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -53,10 +54,7 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 	if err := v.CheckClock(); err != nil {
 		return nil, err
 	}
-	life := time.Duration(r.Seconds) * time.Second
-	if life == 0 {
-		life = DefaultInviteLife
-	}
+	life := cmp.Or(time.Duration(r.Seconds)*time.Second, DefaultInviteLife)
 	if r.Seconds < 0 || r.Seconds > int64(MaxInviteLife/time.Second) {
 		return nil, fmt.Errorf("%w: an invite for %.1f days: want more than none, and up to %d", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))
 	}

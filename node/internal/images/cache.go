@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -135,10 +136,7 @@ func (s *Cache) swap(d manifest.Digest, next servedImage) error {
 // Close stops serving all images.
 func (s *Cache) Close() error {
 	s.mu.Lock()
-	var all []manifest.Digest
-	for d := range s.all {
-		all = append(all, d)
-	}
+	all := slices.Collect(maps.Keys(s.all))
 	s.mu.Unlock()
 	var errs []error
 	for _, d := range all {

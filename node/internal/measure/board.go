@@ -6,6 +6,7 @@
 package measure
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -63,9 +64,7 @@ type scope struct {
 
 // Open initializes b and must be called first. It starts no goroutines.
 func (b *Collector) Open(cfg Config) {
-	if cfg.Machine.Every == 0 {
-		cfg.Machine.Every = DefaultEvery
-	}
+	cfg.Machine.Every = cmp.Or(cfg.Machine.Every, DefaultEvery)
 	b.cfg, b.exits, b.overriddenAt = cfg, map[string][]time.Time{}, map[string]time.Time{}
 	b.scopes = map[string]*scope{"": {monitors: newMonitors(time.Now(), cfg.Machine.Thresholds, cfg.Machine.Every), faults: map[string]*fault{}}}
 }

@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -112,9 +113,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	if !slices.Contains(ps.Visible(), r) {
 		return nil, fmt.Errorf("%w: starlingd is the one that was installed, and has nothing to go back to", model.ErrRequest)
 	}
-	if reason == "" {
-		reason = "rolled back by hand"
-	}
+	reason = cmp.Or(reason, "rolled back by hand")
 	s, v := r.Status(), ps.Cluster.ReadyView()
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
 		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, model.ErrBlocked)

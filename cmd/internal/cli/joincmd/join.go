@@ -2,6 +2,7 @@ package joincmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -321,9 +322,7 @@ func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite
 		return problem.New(api.NoQuorum, "switch on a deciding robot that is off (starling status on the operator's laptop names them), and "+again+": the invite still counts for this robot",
 			"has not joined swarm %s yet: %s", i.Swarm, wait)
 	}
-	if cause == "" {
-		cause = "no answer yet"
-	}
+	cause = cmp.Or(cause, "no answer yet")
 	return problem.New(api.ProblemOf(ctx.Err()).Code,
 		"on the operator's laptop: starling agent; see that this machine reaches it, and "+again+": the invite counts until "+i.Expires.Local().Format("2006-01-02 15:04"),
 		"has not joined swarm %s: %s (asked %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))

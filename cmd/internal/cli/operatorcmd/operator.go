@@ -187,9 +187,7 @@ func invitedHome(c *cli.Env, i *join.Invite, name string, links setup.Network) (
 	if h, err = c.NewHome(swarmdir.ShortName(i.Swarm)); err != nil {
 		return "", err
 	}
-	if links.Profile == "" {
-		links.Profile = i.Profile
-	}
+	links.Profile = cmp.Or(links.Profile, i.Profile)
 	text, err := links.YAML()
 	if err != nil {
 		return "", err
@@ -272,10 +270,7 @@ func operatorLs(c *cli.Env) *cobra.Command {
 			return c.Result(out, func() {
 				rows := [][]string{{"NAME", "ROLES", "LAPTOPS"}}
 				for _, o := range out.Operators {
-					roles := strings.Join(o.Roles, " ")
-					if roles == "" {
-						roles = "none: waits for starling operator accept"
-					}
+					roles := cmp.Or(strings.Join(o.Roles, " "), "none: waits for starling operator accept")
 					rows = append(rows, []string{o.Name, roles, cli.OrDash(cli.JoinIDs(o.Laptops))})
 				}
 				c.Table(rows)

@@ -1,6 +1,7 @@
 package releasecmd
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -87,10 +88,7 @@ func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Print("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
 	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
 	for _, v := range r.Variants {
-		match := human.FormatLabels(v.Match)
-		if match == "" {
-			match = "every robot"
-		}
+		match := cmp.Or(human.FormatLabels(v.Match), "every robot")
 		rows = append(rows, []string{v.Name, match, human.FormatBytes(int64(v.Bytes)), v.Manifest.Short(), cli.OrDash(strings.Join(v.Run, " "))})
 	}
 	c.Table(rows)

@@ -1,6 +1,7 @@
 package robotcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -35,10 +36,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 				for i := range s.Images {
 					g := &s.Images[i]
 					sum += g.Bytes
-					needed := g.Needed
-					if needed == "" {
-						needed = "by nobody"
-					}
+					needed := cmp.Or(g.Needed, "by nobody")
 					if !g.Served {
 						needed += ", not served"
 					}
