@@ -37,10 +37,7 @@ type bench struct {
 	scale   int // divisor for all image sizes
 	own     bool
 	picked  []string // names of the selected systems; empty selects all
-	// profiles is the directory to which members written in Go write CPU profiles. Empty disables
-	// profiling.
-	profiles string
-	images   map[int]*image
+	images  map[int]*image
 	// older and newer are two versions of a tree for the case "delta". If they are empty, the
 	// harness generates its own pairs.
 	older, newer string
@@ -74,7 +71,6 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.BoolVar(&b.own, "own", false, "limit uplinks by the systems' own means instead of the kernel's; those without are left out")
 	names := flags.String("systems", "", "comma-separated systems to compare, such as nodes,aria2 (default depends on the case)")
 	dir := flags.String("dir", "", "where images and disks are; none is the system's temporary directory")
-	flags.StringVar(&b.profiles, "profiles", "", "a directory where members in Go leave profiles of their processor time, those of the last round")
 	flags.StringVar(&b.older, "old", "", "a directory: the old version of a pair of your own for the case delta")
 	flags.StringVar(&b.newer, "new", "", "the new version")
 	flags.StringVar(&b.command, "command", "", "another build of the starling command, which takes turns with this one in the cases rollout-*, link-*, neighbour* and shared-channel")
@@ -102,11 +98,6 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if b.rounds < 1 || b.scale < 1 || b.limit <= 0 {
 		return errors.New("-n, -scale and -limit must be above zero")
-	}
-	if b.profiles != "" {
-		if err := os.MkdirAll(b.profiles, 0o755); err != nil {
-			return err
-		}
 	}
 	return b.run(ctx, *dir, flags.Args())
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,7 +22,6 @@ type setup struct {
 	// enforces it, or the system itself if own is set.
 	uplink        int64
 	own           bool
-	separateNetns bool // give each member a network namespace even without an uplink limit
 	onePacketEach bool // see netnsNetwork
 	// network, if not nil, replaces the bridge that would be created for uplink. The swarm takes
 	// ownership of it.
@@ -52,7 +50,6 @@ type swarm struct {
 	dir      string
 	argv     []string
 	netns    *netnsNetwork // nil on loopback
-	profiles string        // see bench
 	prepare  func() error  // bench.settle
 	children []*child
 	began    time.Time
@@ -62,7 +59,7 @@ type swarm struct {
 func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
 	argv, unbuilt := b.argv(ctx, s.system)
 	dir, err := os.MkdirTemp(b.dir, "swarm-")
-	w := &swarm{setup: s, dir: dir, argv: argv, netns: s.network, profiles: b.profiles, prepare: b.settle, children: make([]*child, s.fetchers+1)}
+	w := &swarm{setup: s, dir: dir, argv: argv, netns: s.network, prepare: b.settle, children: make([]*child, s.fetchers+1)}
 	if err := errors.Join(unbuilt, err); err != nil {
 		return nil, errors.Join(err, w.close())
 	}
@@ -73,7 +70,7 @@ func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
 }
 
 func (w *swarm) open(ctx context.Context) (err error) {
-	if w.netns == nil && (w.uplink > 0 && !w.own || w.separateNetns) {
+	if w.netns == nil && w.uplink > 0 && !w.own {
 		if w.netns, err = newNetnsNetwork(w.fetchers+1, w.uplink); err != nil {
 			return err
 		}
@@ -95,13 +92,10 @@ func (w *swarm) open(ctx context.Context) (err error) {
 func (w *swarm) start(ctx context.Context, i int) error {
 	spec := peer.Spec{
 		Index: i, Seed: i == 0, Dir: filepath.Join(w.dir, fmt.Sprint(i)), Source: w.image.path, Meta: w.image.meta,
-		Listen: "127.0.0.1:0", Options: map[string]string{},
+		Listen: "127.0.0.1:0",
 	}
 	if w.options != nil {
-		maps.Copy(spec.Options, w.options(i))
-	}
-	if w.profiles != "" {
-		spec.Options["profile"] = filepath.Join(w.profiles, fmt.Sprintf("%s-%d.pprof", w.system.name, i))
+		spec.Options = w.options(i)
 	}
 	var prefix []string
 	switch {

@@ -136,13 +136,6 @@ func (m *member) run(in io.Reader) error {
 		return errors.Join(err, m.system.Close())
 	}
 	m.tell(Notice{At: "open", Addr: addr, ID: id})
-	if path := m.spec.Options["profile"]; path != "" {
-		stop, err := profile(path)
-		if err != nil {
-			return errors.Join(err, m.system.Close())
-		}
-		defer stop()
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	orders := bufio.NewScanner(in)
