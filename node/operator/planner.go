@@ -121,7 +121,7 @@ func (p *Planner) checkConflicts(c *rollout.Choice) error {
 func (p *Planner) unavailable(component string) (set member.Set) {
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
-		offline := !isOnline(n) && !planted.Is("plan-the-absent")
+		offline := !n.Online() && !planted.Is("plan-the-absent")
 		if offline || n.Labels[member.PinLabel(component)] != "" {
 			set = set.With(int(n.Index))
 		}

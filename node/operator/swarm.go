@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -85,9 +84,4 @@ func (s Swarm) robot(name string) *member.Member {
 		return m
 	}
 	return nil
-}
-
-// isOnline reports whether a member's gossip state is alive or suspect.
-func isOnline(n *node.NodeView) bool {
-	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
 }

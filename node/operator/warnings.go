@@ -62,7 +62,7 @@ func offlineRobots(all *node.Nodes, p *rollout.Preview) []string {
 	in := participants(p)
 	var out []string
 	for _, w := range all.Nodes {
-		if in.Has(int(w.Index)) && !isOnline(&w) {
+		if in.Has(int(w.Index)) && !w.Online() {
 			out = append(out, string(w.ID))
 		}
 	}

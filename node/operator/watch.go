@@ -193,7 +193,7 @@ func awaitRobots(ctx context.Context, cl *api.Client, coming func(*node.NodeView
 // followsSwarm reports whether a robot can be expected to act on the swarm's decisions soon and
 // without intervention.
 func followsSwarm(n *node.NodeView) bool {
-	return isOnline(n) && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
+	return n.Online() && !n.Held && !n.Leaving && !n.Halted && !n.TooOld && !n.Revoked
 }
 
 // staysBehind reports whether a robot will not catch up after a rollout has ended. This is the case

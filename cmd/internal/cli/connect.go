@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -143,9 +142,4 @@ func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, 
 	}
 	b, err := h.TrustBundle()
 	return b, nil, err
-}
-
-// IsOnline reports whether a member's gossip state is alive or suspect.
-func IsOnline(n *node.NodeView) bool {
-	return n.State == gossip.Alive.String() || n.State == gossip.Suspect.String()
 }

@@ -177,7 +177,7 @@ func (o *outbox) deliver(ctx context.Context, i int) {
 		switch {
 		case again:
 			o.log.Warn("alert not sent, trying again", "err", errorText(err), "way", w.name)
-			wait(ctx, min(firstRetry<<min(tries-1, 10), longestRetry))
+			async.Sleep(ctx, min(firstRetry<<min(tries-1, 10), longestRetry))
 		case err != nil:
 			o.log.Error("alert given up", "err", errorText(err), "way", w.name, "id", m.ID)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // intervals holds the timing for one network profile.
@@ -68,7 +69,7 @@ func (a *poller) next(now time.Time) (who string) {
 
 // run polls until ctx ends.
 func (a *poller) run(ctx context.Context, n Node, failed func(id string, err error)) {
-	for wait(ctx, a.pause) {
+	for async.Sleep(ctx, a.pause) && ctx.Err() == nil {
 		id := a.next(time.Now())
 		if id == "" {
 			continue
@@ -85,15 +86,4 @@ func (a *poller) run(ctx context.Context, n Node, failed func(id string, err err
 		a.results[id] = x
 		a.mu.Unlock()
 	}
-}
-
-// wait sleeps for d and reports whether ctx is still active.
-func wait(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-	return ctx.Err() == nil
 }

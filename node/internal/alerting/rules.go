@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
@@ -124,11 +123,6 @@ func (v *evaluation) fromWarning(code, member, name string, after time.Duration,
 	return false
 }
 
-// isOnline reports whether gossip considers a member alive or suspect.
-func isOnline(w *node.NodeView) bool {
-	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
-}
-
 // isolated reports whether this node reaches no other member. It then knows nothing about the
 // swarm.
 func (v *evaluation) isolated() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
@@ -139,7 +133,7 @@ func silent(v *evaluation) {
 		next = "this machine hears nobody, and may be the one that is out of reach: starling status"
 	}
 	for _, w := range v.members {
-		if id := string(w.ID); !isOnline(w) && w.Role != member.Operator.String() && !v.goodbyes[id] {
+		if id := string(w.ID); !w.Online() && w.Role != member.Operator.String() && !v.goodbyes[id] {
 			v.holds(id, "", v.cfg.SilentFor, alert.Description{
 				Text: id + " has been silent for " + human.FormatDuration(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
 			})

@@ -53,7 +53,7 @@ func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResu
 
 // measured returns the latest result of an online member, or unknown values.
 func (v *evaluation) measured(w *node.NodeView) pollResult {
-	if a := v.metrics[string(w.ID)]; a.known && isOnline(w) {
+	if a := v.metrics[string(w.ID)]; a.known && w.Online() {
 		return a
 	}
 	return pollResult{battery: math.NaN(), disk: math.NaN()}
@@ -85,7 +85,7 @@ func disk(v *evaluation) {
 		}
 		if why := v.diskError(w); why != "" {
 			v.holds(id, refuses, 0, alert.Description{Text: id + ": " + why, Next: next, Over: "the disk of " + id + " takes what it must again"})
-		} else if !w.Self && (!isOnline(w) || len(w.Reports) == 0) {
+		} else if !w.Self && (!w.Online() || len(w.Reports) == 0) {
 			v.markUnknown(id, refuses)
 		}
 	}
@@ -102,7 +102,7 @@ func (v *evaluation) diskError(w *node.NodeView) string {
 	}
 	for i := range w.Reports {
 		switch r := &w.Reports[i]; {
-		case !isOnline(w):
+		case !w.Online():
 		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
 			return r.Reason
 		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == member.Deferred.String():

@@ -170,7 +170,7 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 	}
 	var others []string
 	for i := range nodes {
-		if w := &nodes[i]; s.cfg.Swarm && isOnline(w) && !w.Self && !w.Revoked && w.Role != member.Operator.String() && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
+		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && w.Role != member.Operator.String() && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
 			others = append(others, string(w.ID))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -55,6 +56,11 @@ type NodeView struct {
 	Reports      []ReportView      `json:"reports"`
 	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
 	Goodbye bool `json:"goodbye,omitempty"`
+}
+
+// Online reports whether the member's gossip state is alive or suspect.
+func (w *NodeView) Online() bool {
+	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
 }
 
 // A ReportView is a robot's latest health report for one component.

@@ -88,7 +88,7 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 		explainAs(x, "off", "switch it on; it catches up by itself", "%s was switched off %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
 		explainAs(x, "off", "switch it on again; it catches up by itself", "%s is being switched off", w.ID)
-	case !isOnline(w):
+	case !w.Online():
 		sn.explainUnreachable(w, x)
 	case v.Alarm != "":
 		explainAs(x, "alarm", recoverHint, "updates are suspended on %s: %s", w.ID, v.Alarm)

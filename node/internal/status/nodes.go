@@ -107,8 +107,3 @@ func running(r *model.ReportView) manifest.Digest {
 	}
 	return r.Running.Digest
 }
-
-// isOnline reports whether gossip considers the member alive or merely suspect.
-func isOnline(w *model.NodeView) bool {
-	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
-}

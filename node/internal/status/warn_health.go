@@ -30,7 +30,7 @@ func (f *failure) others(words string) string {
 func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []failure) {
 	for i := range all {
 		w := &all[i]
-		if w.Revoked || !isOnline(w) {
+		if w.Revoked || !w.Online() {
 			continue
 		}
 	reports:

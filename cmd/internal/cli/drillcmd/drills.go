@@ -94,7 +94,7 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	plain.Fprintf(r.c.Err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
 	if _, err := drill.Poll(ctx, r.v.Client, time.Time{}, func(_ *node.Status, all []node.NodeView) bool {
 		return slices.ContainsFunc(all, func(n node.NodeView) bool {
-			return n.ID == q.Leader && !cli.IsOnline(&n)
+			return n.ID == q.Leader && !n.Online()
 		})
 	}); err != nil {
 		return err

@@ -169,7 +169,7 @@ func (r *logReader) isOnline(ctx context.Context) bool {
 func isMemberOnline(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
-		return string(m.ID) == name && !m.Revoked && cli.IsOnline(&m)
+		return string(m.ID) == name && !m.Revoked && m.Online()
 	})
 }
 

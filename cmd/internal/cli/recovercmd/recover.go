@@ -139,7 +139,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	var current, others []order.Voter
 	for _, n := range nodes {
 		m := v.Roster.At(n.Index)
-		switch here := n.Self || cli.IsOnline(&n); {
+		switch here := n.Self || n.Online(); {
 		case m == nil || m.Labels[node.SpareLabel] != "":
 			continue
 		case !here:

@@ -52,7 +52,7 @@ func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgre
 		rep, size := reportOn(n, r), d.imageSize(n)
 		permille := wholeImage
 		switch {
-		case downloading(n, r) && !cli.IsOnline(n):
+		case downloading(n, r) && !n.Online():
 			p.unreachable++
 			continue
 		case downloading(n, r):

@@ -265,7 +265,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 // robotText describes a robot's progress with the rollout's release. It returns "" if the robot is
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
-	if !cli.IsOnline(n) && slices.Contains(r.Open, string(n.ID)) {
+	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
 		return "is " + sight.StateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
