@@ -2,11 +2,12 @@
 
 // Package machines boots Debian machines with a real systemd as PID 1. It serves tests of behaviour
 // that loopback cannot reproduce: units and their cgroups, power cuts, address changes, and
-// networks without a gateway.
+// networks without a gateway. The harness is in the files lab*_test.go, and the tests are in the
+// other files.
 //
-//	func TestMain(m *testing.M) { machines.Main(m) }
+//	func TestMain(m *testing.M) { Main(m) }
 //
-//	lab := machines.New(t)
+//	lab := New(t)
 //	yard := lab.Switch()
 //	r1 := lab.Machine("r1").Plug(yard, "10.77.0.11/24")
 //	lab.Boot(r1)
@@ -16,7 +17,7 @@
 // A machine is a systemd-nspawn(1) container in its own network namespace. Its disk is an in-memory
 // overlay on a shared Debian root file system. It boots in about two seconds.
 //
-// [Lab.EmulatedSwitch] adds delay, jitter, burst loss, fades and a shared channel.
+// Lab.EmulatedSwitch adds delay, jitter, burst loss, fades and a shared channel.
 //
 // # Running the tests
 //
