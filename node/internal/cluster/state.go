@@ -90,12 +90,10 @@ func (cl *State) LoadedView() *verified.View {
 
 // ReadyView returns the newest verified metadata, or nil until the node is ready.
 func (cl *State) ReadyView() *verified.View {
-	select {
-	case <-cl.ready:
-		return cl.Keeper.View()
-	default:
+	if !cl.IsReady() {
 		return nil
 	}
+	return cl.View()
 }
 
 // IsReady reports whether the node takes part in the swarm, so that all fields may be read.

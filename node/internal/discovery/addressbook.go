@@ -66,8 +66,7 @@ func (b *AddressBook) find(i member.Index) (at int, known bool) {
 func (b *AddressBook) put(a join.Address) {
 	at, known := b.find(a.Member)
 	if !known {
-		b.addrs = append(b.addrs, a)
-		copy(b.addrs[at+1:], b.addrs[at:])
+		b.addrs = slices.Insert(b.addrs, at, a)
 	}
 	b.addrs[at] = a
 }

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -52,10 +53,8 @@ func (p *Relay) Take() []*Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []*Message
-	for all := p.sealed; len(all) > 0; {
-		n := min(len(all), MaxTogether)
-		out = append(out, &Message{Format: Format, Sealed: all[:n:n]})
-		all = all[n:]
+	for batch := range slices.Chunk(p.sealed, MaxTogether) {
+		out = append(out, &Message{Format: Format, Sealed: batch})
 	}
 	p.sealed, p.at = nil, map[reportKey]int{}
 	select {

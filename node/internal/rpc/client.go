@@ -64,16 +64,10 @@ func (rc *Client) CallBulk(ctx context.Context, m *member.Member, protocol strin
 	within, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
 	defer cancel()
 	data, err := rc.Bulk.Call(within, m.Key, protocol, request, limit)
-	switch {
-	case err == nil:
-		return data, nil
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case errors.Is(err, p2p.ErrRefused):
-		return nil, fmt.Errorf("%s %w", m.ID, model.ErrNotSpoken)
+	if err != nil {
+		return nil, rc.DescribeFailure(ctx, string(m.ID), err)
 	}
-	rc.Log.Debug("member not asked", "member", m.ID, "err", err)
-	return nil, fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", m.ID, model.ErrNoAnswer)
+	return data, nil
 }
 
 func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {

@@ -3,6 +3,7 @@ package voter
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -14,13 +15,11 @@ type raftStreams struct {
 	control  *p2p.Host
 	accepted chan *p2p.Stream // from handleRaftStream to Accept; a stream that is not accepted in time is reset
 	done     chan struct{}    // closed by Close
-	once     chan struct{}    // holds one token, taken by the first Close
+	once     sync.Once
 }
 
 func newRaftStreams(control *p2p.Host) *raftStreams {
-	s := &raftStreams{control: control, accepted: make(chan *p2p.Stream), done: make(chan struct{}), once: make(chan struct{}, 1)}
-	s.once <- struct{}{}
-	return s
+	return &raftStreams{control: control, accepted: make(chan *p2p.Stream), done: make(chan struct{})}
 }
 
 // Dial connects to the voter with this key.
@@ -40,11 +39,7 @@ func (s *raftStreams) Accept() (net.Conn, envelope.Key, error) {
 
 // Close unblocks Accept.
 func (s *raftStreams) Close() error {
-	select {
-	case <-s.once:
-		close(s.done)
-	default:
-	}
+	s.once.Do(func() { close(s.done) })
 	return nil
 }
 
