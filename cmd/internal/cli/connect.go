@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -122,6 +124,19 @@ func (c *Env) Client() (*api.Client, error) {
 	}
 	c.LastClient = api.Dial(path)
 	return c.LastClient, nil
+}
+
+// WithClient returns a RunE function that calls run with a client of the node, and closes the client
+// afterwards.
+func (c *Env) WithClient(run func(cmd *cobra.Command, cl *api.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		cl, err := c.Client()
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		return run(cmd, cl, args)
+	}
 }
 
 // CurrentTrust returns the agent's trust metadata, or the newest local copy if the agent is

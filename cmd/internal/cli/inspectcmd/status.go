@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -28,12 +29,7 @@ then who is there, who decides, what runs, and what is being rolled out.`,
   starling status --json
   starling status --watch`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
 			if watch {
 				return watchStatus(cmd.Context(), c, cl.Watch(cmd.Context()))
 			}
@@ -43,7 +39,7 @@ then who is there, who decides, what runs, and what is being rolled out.`,
 			}
 			s.Warnings = append(s.Warnings, keyWarnings(cmd.Context(), c, &operator.Operator{Client: cl, Status: s})...)
 			return c.Result(s, func() { printStatus(c, s) })
-		},
+		}),
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print one line for each change, until interrupted or --timeout")
 	cmd.Annotations = cli.Endless

@@ -104,12 +104,7 @@ sends no test traffic, so a value is unknown until the link has carried enough d
   starling node show r07 --json
   starling node show operator`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
 			w, err := cl.Node(cmd.Context(), member.ID(args[0]))
 			if err != nil {
 				return err
@@ -123,7 +118,7 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 				c.Note("link measurements are not available: %v", err)
 			}
 			return c.Result(ShowResult{"starling.node/v1", w, x, links}, func() { printNode(c, w, x, links) })
-		},
+		}),
 	}
 }
 
@@ -205,12 +200,7 @@ invite: starling join INVITE --service --anew`,
   starling node revoke r07 --yes
   starling node revoke r07 --yes --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
 			if _, err := cl.Node(cmd.Context(), member.ID(args[0])); err != nil {
 				return err
 			}
@@ -230,7 +220,7 @@ invite: starling join INVITE --service --anew`,
 					c.Print("it held %s %s", r.Component, r.Running)
 				}
 			})
-		},
+		}),
 	}
 }
 

@@ -256,12 +256,7 @@ members keep what they have, and an import brings it back.`,
   starling release rm models/2026-04
   starling release rm 1.4.2 --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
 			comp, version, err := cli.ParseRelease(args[0], component)
 			if err != nil {
 				return err
@@ -271,7 +266,7 @@ members keep what they have, and an import brings it back.`,
 				return err
 			}
 			return c.Result(out, func() { c.Print("%s", out.Text) })
-		},
+		}),
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
 	return cmd

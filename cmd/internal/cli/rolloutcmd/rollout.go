@@ -147,12 +147,7 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
   starling rollout explain r07
   starling rollout explain r07 --json`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
 			robot := member.ID("")
 			if len(args) == 1 {
 				robot = member.ID(args[0])
@@ -169,7 +164,7 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
 				c.Print("as seen by %s at %s", x.SeenBy, x.Time.Local().Format("15:04:05"))
 				c.Hint("%s", x.Next)
 			})
-		},
+		}),
 	}
 }
 

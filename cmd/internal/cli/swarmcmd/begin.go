@@ -35,13 +35,9 @@ their places until the next start. Nothing else changes.`,
   starling begin --deciding 4 --after 1
   starling begin --renew`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
 			var out *api.Outcome
+			var err error
 			if renew {
 				out, err = cl.Renew(cmd.Context())
 			} else if after > 0 {
@@ -56,7 +52,7 @@ their places until the next start. Nothing else changes.`,
 				return err
 			}
 			return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling status") })
-		},
+		}),
 	}
 	cmd.Flags().IntVar(&voters, "deciding", 3, "how many robots decide for the swarm, 1 to 7")
 	cmd.Flags().Uint32Var(&after, "after", 0, "start the swarm anew, after its start with this `number`")
