@@ -19,7 +19,7 @@ import (
 type RollbackRequest struct {
 	ID uint64 // the rollout's ID; 0 selects the most recent rollout
 	// Version is the release to return to, which must be a fallback of the active one. The default is
-	// the release before the rollout. Component defaults to the rollout's.
+	// the release before the rollout. Component defaults to the rollout's, and needs a Version.
 	Component, Version string
 	Reason             string
 	// Confirm receives a yes-or-no question before anything is signed, and cancels the rollback by
@@ -41,6 +41,9 @@ type RollbackResult struct {
 // works during a rollout, after it, and while updates are frozen.
 func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
 	id, to := q.ID, q.Version
+	if q.Component != "" && to == "" {
+		return nil, problem(api.Usage, "starling release ls", "no version of %s is named to go back to", q.Component)
+	}
 	r, err := v.FindRollout(ctx, id)
 	if v.Status.Rollout == nil && id == 0 && to != "" {
 		r, err = v.earlierGenerationRollout(ctx, q, err)

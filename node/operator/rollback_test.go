@@ -69,3 +69,9 @@ func TestRollbackAsksWhichRollout(t *testing.T) {
 		require.Equal(t, "this one: starling rollback 2; the other: starling rollback --to app/1.0", api.ProblemOf(err).Next)
 	}
 }
+
+// An empty variable in a script must not turn into a rollback of whatever was rolled out last.
+func TestRollbackRefusesAComponentWithoutAVersion(t *testing.T) {
+	_, err := (&Operator{}).Rollback(t.Context(), RollbackRequest{Component: "models"})
+	require.ErrorContains(t, err, "no version of models is named")
+}

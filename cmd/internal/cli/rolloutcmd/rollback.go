@@ -45,6 +45,9 @@ needs no key, no agreement and no network.`,
 			if err != nil {
 				return err
 			}
+			if strings.HasPrefix(to, "/") || strings.HasSuffix(to, "/") {
+				return problem.Usage("--to " + to + ": want VERSION or COMPONENT/VERSION")
+			}
 			q := operator.RollbackRequest{ID: id, Reason: reason}
 			q.Component, q.Version = cli.SplitRelease(to, "")
 			return Rollback(cmd.Context(), c, q, detach)

@@ -131,6 +131,9 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if err != nil {
 		return err
 	}
+	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
+		return problem.New(api.Refused, "run it again, with an --out of its own", "%s was replaced while it was being shipped", o.Out)
+	}
 	if p.Built = built; !c.JSON {
 		rolloutcmd.PrintPlan(c, v, p)
 	}
