@@ -7,8 +7,10 @@ import (
 
 // Status returns the state of the swarm as this node sees it. It may be called at any time.
 func (n *Node) Status() *Status {
+	lastEvent := n.history.LastNumber() // first, so that the status is at least as new as this event
 	snap := n.rolloutSnapshot()
 	s := snap.Status(n.machine(snap))
+	s.LastEvent = lastEvent
 	if n.cfg.Amend != nil {
 		n.cfg.Amend(s)
 	}

@@ -65,7 +65,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	c, v := n.cluster, s.View
 	m := &status.Machine{
 		Key: c.Key(), Dir: n.cfg.Dir, Warnings: n.cfg.Warnings,
-		Components: n.programs.Views(), Transfer: n.transfer.View(), LastEvent: n.history.LastNumber(),
+		Components: n.programs.Views(), Transfer: n.transfer.View(),
 	}
 	if v == nil {
 		m.Joining = &status.Joining{Invite: n.cfg.Invite, WaitReason: n.joiner.WaitReason(), Queued: n.joiner.Queued.Load()}

@@ -76,7 +76,7 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 	if g, ok := there[m.Index]; ok {
 		has := func(f uint8) bool { return g.Meta.Flags&f != 0 }
 		w.State, w.Host, w.Level = g.State.String(), g.Host, uint(g.Meta.Level)
-		w.SinceSeconds = int64(sn.Now.Sub(g.Since) / time.Second)
+		w.SinceSeconds = max(0, int64(sn.Now.Sub(g.Since)/time.Second))
 		w.TooOld, w.Held, w.Halted, w.Leaving = has(gossip.FlagTooOld), has(gossip.FlagHeld), has(gossip.FlagHalted), has(gossip.FlagLeaving)
 	}
 	if w.Self {
@@ -88,7 +88,7 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
 	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
 	return model.ReportView{
-		Component: r.Component, AgeSeconds: int64(sn.Now.Sub(at) / time.Second), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
+		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
 		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
 		Held: r.Held, Leaving: r.Leaving,

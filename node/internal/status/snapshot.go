@@ -61,7 +61,6 @@ type Machine struct {
 	Warnings   []model.Warning // about the configuration
 	Components []model.ComponentView
 	Transfer   model.Transfer
-	LastEvent  uint64
 
 	// Joining is set until the node takes part. The fields below it are empty until then.
 	Joining *Joining
