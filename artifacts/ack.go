@@ -15,8 +15,9 @@ type unackedPiece struct {
 	end   func() // releases the piece's send slot
 }
 
-// awaitAck holds the send slot of a piece until the receiver acknowledges the piece. A receiver
-// that never acknowledges cannot hold more slots than the number of pieces it may request.
+// awaitAck keeps the send slot of a piece occupied until the receiver acknowledges the piece. A
+// send slot is the permission to upload one piece; see sendSlots. A receiver that never sends
+// acknowledgements can occupy at most as many slots as it may have outstanding requests.
 func (v *server) awaitAck(p unackedPiece) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -33,8 +33,9 @@ type arrival struct {
 	next chan struct{} // closed and replaced when a chunk arrives; closed when the arrival ends
 }
 
-// chunksArrived records that a session has received some, but not all, chunks of a piece. If soon
-// is true, the piece may be announced.
+// chunksArrived records that the session from has received some, but not all, chunks of a piece.
+// soon is true if the remaining chunks are expected shortly. The piece may then be announced to
+// other members before it is complete.
 func (h *servedImage) chunksArrived(piece int, from *session, soon bool) {
 	h.mu.Lock()
 	old, known := h.arriving[piece]
@@ -121,8 +122,9 @@ func (v *server) awaitChunk(ctx context.Context, piece, n int) (here bool, err e
 	}
 }
 
-// retract withdraws the announcement of a missing piece and refuses the first request, which is for
-// that piece. The piece is announced again if it arrives later.
+// retract handles a request for a piece that this node does not have. It withdraws the announcement
+// of the piece and refuses the request, which must be the first in the queue. The piece is
+// announced again if it arrives later.
 func (v *server) retract(piece uint32) (err error) {
 	if v.announcedHave.Has(int(piece)) {
 		v.announcedHave = v.announcedHave.Without(int(piece))
@@ -132,8 +134,8 @@ func (v *server) retract(piece uint32) (err error) {
 	return errors.Join(err, v.finishRequest(wire.Refuse{Piece: piece}))
 }
 
-// forward notifies the servers of newly written chunks. last is the index of the final chunk, and
-// bytes is its size.
+// forward notifies the servers, which upload to other members, that new chunks of a piece were
+// written. last is the index of the last chunk written, and bytes is its size.
 func (in *incoming) forward(last, bytes int) {
 	s, h := in.s, in.s.f.h
 	piece := h.pieceOf(last)

@@ -155,8 +155,8 @@ const (
 	announceTimeout = 2 * time.Second
 )
 
-// errProtocol is wrapped by errors for protocol violations. The stream is reset and the peer gets a
-// strike.
+// errProtocol is wrapped by errors for protocol violations. The stream is reset, and the violation
+// is counted as a strike against the peer. A peer with too many strikes is banned.
 var errProtocol = errors.New("artifacts: the peer does not keep to the protocol")
 
 // An Event is a ChunkRejected, PieceVerified, SafeToLeave or PeerFault.
@@ -235,9 +235,10 @@ func New(cfg Config) (*Exchange, error) {
 	return x, nil
 }
 
-// Hold serves an image until the returned function is called. Releasing the last hold on an image
-// ends its active streams. If several stores hold the same image, such as two slots, the union of
-// their pieces is served.
+// Hold makes the image in s available to other members until the returned function is called. When
+// the last Hold of an image is released, the streams that are transferring it end. If several
+// stores hold the same image, such as two installation slots of a robot, the union of their pieces
+// is served.
 func (x *Exchange) Hold(s Store) (release func()) {
 	d := s.Digest()
 	x.mu.Lock()

@@ -169,8 +169,9 @@ func (f *fetch) wait() time.Duration {
 	return max(d, time.Millisecond)
 }
 
-// connect opens sessions with members that may have the image. If MaxSessions are open and none has
-// a useful piece, it closes the oldest session.
+// connect opens download sessions with members that may have the image. If MaxSessions sessions are
+// already open and none of their peers has a useful piece, it closes the oldest session to make
+// room.
 func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	now := time.Now()
 	if now.Before(f.nextLookup) {
@@ -208,8 +209,8 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	}
 }
 
-// reservedFor returns how many sessions to reserve for candidates that lacked the image at the
-// first attempt.
+// reservedFor returns how many of the MaxSessions sessions to keep free for a second attempt with
+// candidates that did not have the image at the first attempt.
 func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
 	for _, k := range candidates {
 		if f.live[k] == nil && f.retries[k].fails == 1 && !f.scheduler.Out(peerOf(k)) {
@@ -219,10 +220,10 @@ func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
 	return min(n, reservedSessions)
 }
 
-// retryNow cancels the retry delay of a member that has started to download from this node. It
-// applies to a member that was unreachable or that lacked the image once, because robots learn of a
-// release at slightly different times. A member that failed repeatedly for other reasons keeps its
-// delay.
+// retryNow cancels the delay before the next attempt to download from member k. It is called when k
+// has started to download from this node. The delay is canceled if k was unreachable, or if k
+// lacked the image on a single attempt, which is common because robots learn of a release at
+// slightly different times. A member that failed repeatedly for other reasons keeps its delay.
 func (f *fetch) retryNow(k envelope.Key) {
 	if t := f.retries[k]; t.fails == 1 || t.unreachable {
 		f.retries[k], f.nextLookup = retry{fails: t.fails}, time.Time{}
@@ -370,8 +371,8 @@ func (f *fetch) reportFault(s *session, err error) {
 	f.x.cfg.Events(fault)
 }
 
-// strike counts a fault of a sender and reports whether the sender is banned as a result. The ban
-// is permanent for this download and lasts banDuration for other downloads.
+// strike counts one fault against the uploading member k, and reports whether k is banned as a
+// result. The ban applies to this download until it ends, and to other downloads for banDuration.
 func (f *fetch) strike(k envelope.Key) (out bool) {
 	if out = f.scheduler.Strike(peerOf(k)); out {
 		f.x.bannedSenders.ban(k, time.Now())

@@ -28,8 +28,9 @@ func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	}
 }
 
-// piecesToAnnounce returns the pieces of here that p should know about. It omits pieces that p
-// already has, unless they are in told, the set already announced to p.
+// piecesToAnnounce returns the pieces to announce to peer p, out of the available pieces in the
+// bitmap here. It omits pieces that p already has, unless they are in told, the set that was
+// already announced to p.
 func (h *servedImage) piecesToAnnounce(p schedule.Peer, here, told manifest.Bitmap) manifest.Bitmap {
 	h.mu.Lock()
 	defer h.mu.Unlock()

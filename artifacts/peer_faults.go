@@ -68,7 +68,8 @@ type ban struct {
 	until   time.Time // when the ban and the strikes expire
 }
 
-// strike records a strike against k and reports whether k has reached the limit given by of.
+// strike counts one fault against member k, and reports whether k is banned as a result. The
+// parameter of is the number of faults that causes a ban.
 func (o *banList) strike(k envelope.Key, now time.Time, of int) (out bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

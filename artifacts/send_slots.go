@@ -30,14 +30,18 @@ const (
 	maxSlotWait   = 4 * time.Second
 )
 
-// distantRTT is the round-trip time from which a node uses all send slots from the start.
+// distantRTT is the round-trip time at or above which a node opens all send slots immediately,
+// instead of one more after each piece.
 const distantRTT = 20 * time.Millisecond
 
-// slotShare is the number of pipelined pieces per extra send slot. Only that fraction of a stream's
-// pipeline holds a slot. The rest is offers and requests in transit, and a reserve for growth.
+// slotShare determines how many extra send slots a high-latency stream gets: one for every
+// slotShare pieces in its pipeline. Only that fraction of the pipelined pieces is being uploaded at
+// any time and needs a slot. The rest of the pipeline consists of offers and requests in transit,
+// and of headroom that lets the throughput grow.
 const slotShare = 3
 
-// allSlots is the number of pieces after which all maxSendSlots slots are open.
+// allSlots is how many pieces a node must have uploaded before all maxSendSlots slots are open. It
+// starts with one slot and opens one more after each piece.
 const allSlots = maxSendSlots - 1
 
 // sendSlots grants send slots in the order in which they were requested.
@@ -84,8 +88,9 @@ func (t *sendSlots) openAll() {
 	t.next()
 }
 
-// release frees a granted slot or cancels a waiting request. A granted slot advances the ramp-up by
-// the given number of pieces.
+// release frees a granted slot, or cancels a request that is still waiting for a slot. If the slot
+// was granted, the given number of pieces is added to the count of uploaded pieces, which
+// determines how many slots are open.
 func (t *sendSlots) release(my *sendSlot, pieces int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -90,9 +90,11 @@ func (v *server) announce() error {
 	return nil
 }
 
-// batchAnnouncements returns the subset of here to announce now. While streams are waiting for a
-// send slot, attracting more requests is useless, and each packet wakes its receiver. New pieces
-// are then announced together with the next chunk, or after announceDelay.
+// batchAnnouncements returns the pieces to announce now, out of the available pieces in the bitmap
+// here. Normally that is all of them. While streams are waiting for a send slot, new pieces are
+// held back and announced together with the next chunk, or after announceDelay. Announcing them
+// sooner would only attract requests that cannot be served yet, and each extra packet wakes its
+// receiver.
 func (v *server) batchAnnouncements(here manifest.Bitmap) manifest.Bitmap {
 	fresh := here.Minus(v.announcedHave)
 	switch {
@@ -123,8 +125,9 @@ func (v *server) announceCrossing(soon manifest.Bitmap) error {
 	return sendPieceList(fresh, func(pieces []uint32) wire.Frame { return wire.Soon{Pieces: pieces} }, v.put)
 }
 
-// announceDiff sends Lost and Have frames for the difference between told and now, and sets told to
-// now.
+// announceDiff updates the peer's view of this node's pieces. told is the set announced so far, and
+// now is the current set. It sends Lost frames for the removed pieces and Have frames for the added
+// pieces, and then sets told to now.
 func announceDiff(now manifest.Bitmap, told *manifest.Bitmap, send func(wire.Frame) error) error {
 	lost, fresh := told.Minus(now), now.Minus(*told)
 	*told = now

@@ -275,9 +275,9 @@ func (h *servedImage) resetReoffer() {
 	}
 }
 
-// reofferAfter returns how long a seed waits without activity before it re-offers pieces. This is
-// shorter than the downloaders' delay before a fallback request. Otherwise those requests would
-// keep resetting the timer.
+// reofferAfter returns how long a seed waits without activity before it offers pieces again. It is
+// shorter than the time after which downloaders request pieces that the seed has not offered
+// (fallback requests). Otherwise those requests would keep resetting the seed's timer.
 func (x *Exchange) reofferAfter() time.Duration {
 	if x.cfg.Retry > DefaultRetry {
 		return x.cfg.Retry

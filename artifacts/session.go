@@ -49,9 +49,10 @@ type session struct {
 	abandoned          manifest.Bitmap // the subset of canceled that must stop even if already started
 }
 
-// seedAnnounceDelay returns how long announcements to a seed may wait for another frame to be sent
-// with. A seed counts copies, and without batching it would wake up for every piece of every
-// member. The delay is shorter than reofferAfter.
+// seedAnnounceDelay returns how long this node may delay announcing new pieces to a seed, so that
+// the announcement can be sent together with another frame. A seed needs the announcements to count
+// copies, but without batching it would wake up for every piece that any member receives. The delay
+// is shorter than reofferAfter.
 func (x *Exchange) seedAnnounceDelay() time.Duration { return min(time.Second/2, x.reofferAfter()*3/4) }
 
 // shortFrameBytes is the size of a session's read buffer, and the largest write that counts as
@@ -123,7 +124,8 @@ func (s *session) markDelivered() {
 	s.refused = 0
 }
 
-// lap returns how long requests have been outstanding since the previous call.
+// lap returns how much of the time since the previous call was spent with requests outstanding, and
+// starts a new interval.
 func (s *session) lap() time.Duration {
 	now := time.Now()
 	s.mu.Lock()
@@ -140,8 +142,9 @@ func (s *session) hasDelivered() bool {
 	return s.delivered > 0
 }
 
-// chunkArrived removes a chunk from the pending set and returns since when requests have been
-// outstanding. ok is false if the chunk was not pending.
+// chunkArrived removes a chunk from the set of requested chunks that have not arrived. It returns
+// the start of the current period in which requests have been outstanding. ok is false if the chunk
+// was not in the set.
 func (s *session) chunkArrived(chunk int) (since time.Time, ok bool) {
 	piece := s.f.h.pieceOf(chunk)
 	if piece < 0 {

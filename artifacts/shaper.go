@@ -16,8 +16,8 @@ import (
 // healthInterval is how often the shaper polls Config.Look.
 const healthInterval = time.Second
 
-// congestedQueue is the queueing delay below which late or failed gossip probes are attributed to
-// random loss. Such probes do not slow down uploads.
+// congestedQueue is the queueing delay at or above which the link counts as congested. Below it,
+// late or failed gossip probes are attributed to random packet loss and do not slow down uploads.
 const congestedQueue = 100 * time.Millisecond
 
 // Limits holds the rate limits of an Exchange in bytes per second. Zero means no limit. See Config.
@@ -172,9 +172,11 @@ func (p *shaper) forget(peer string) {
 	p.s.Forget(peer)
 }
 
-// Wait blocks until n bytes of traffic other than images may be sent, or returns ctx's error.
-// Control traffic never waits, but it delays images and Talk traffic. Talk waits for earlier Talk
-// and Control traffic, and documents wait for earlier documents. Without limits, nothing waits.
+// Wait blocks until n bytes of traffic class c may be sent, or returns ctx's error. It is for
+// traffic other than images. Class pace.Control never waits, but it delays images and class
+// pace.Talk. Class pace.Talk waits for earlier Talk and Control traffic. Class pace.Manifest, which
+// is used for documents, waits for earlier documents. If no rate limit is set, Wait returns
+// immediately.
 func (x *Exchange) Wait(ctx context.Context, c pace.Class, n int) error {
 	if c == pace.Talk && x.upShaper.limitsControl() {
 		x.upShaper.refreshHealth() // also accounts for recent gossip traffic

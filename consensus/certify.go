@@ -23,8 +23,8 @@ func (t *tally) certify() error {
 	}
 }
 
-// certifiable returns the newest candidate that has enough signatures and whose electorate is the
-// certified one or its direct successor.
+// certifiable returns the newest uncertified order that has enough signatures for a certificate.
+// The order's voter set must be either the currently certified set or the next version of that set.
 func (t *tally) certifiable() (candidate, bool) {
 	e := t.ledger.Electorate()
 	for _, c := range slices.Backward(t.candidates) {
@@ -63,7 +63,8 @@ func (t *tally) signatureOf(k envelope.Key, s order.Statement) (envelope.Signatu
 	return envelope.Signature{}, false
 }
 
-// signatures returns the signatures on c from the certified voters and from c's own voters.
+// signatures returns the signatures on c from the members of the currently certified voter set and
+// of the voter set in c's order. The two sets differ if c changes the voters.
 func (t *tally) signatures(c candidate) []envelope.Signature {
 	var out []envelope.Signature
 	have := map[envelope.Key]bool{}
@@ -107,8 +108,9 @@ func (t *tally) learn(p order.Proven) error {
 	return nil
 }
 
-// countCertificate adds the signatures of a received certificate to the pool. This detects a voter
-// that sent this replica a conflicting signature.
+// countCertificate adds the signatures of a received certificate to the signatures collected so
+// far. This detects a voter that signed the certificate but sent this replica a signature on a
+// conflicting statement.
 func (t *tally) countCertificate(c *order.Certificate) error {
 	g := t.ledger.Newest().Order
 	if s := &c.Statement; s.Swarm != g.Swarm || s.Generation != g.Generation || s.Index == 0 || s.Index < g.Index {

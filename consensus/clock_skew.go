@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// yieldEvery is the minimum number of heartbeats between two leadership transfers for clock skew.
-// It allows time for an election and a decision.
+// yieldEvery is the minimum number of heartbeats between two leadership transfers that are caused
+// by clock skew. It leaves time to elect a new leader and to commit one decision.
 const yieldEvery = 10
 
 // A voter does not sign an order whose time is too far ahead of its own clock. A leader whose clock

@@ -71,9 +71,10 @@ func (fs *followers) acknowledged(id raft.ServerID) uint64 {
 	return 0
 }
 
-// due returns the notices that the leader of term should send for the given commit index. A notice
-// never exceeds the follower's acknowledged index. The follower's log may differ beyond that point,
-// and Raft would commit those entries without checking.
+// due returns the commit notices that the leader of term should send for the given commit index.
+// The commit index in a notice never exceeds the last index that the follower has acknowledged.
+// Beyond that index the follower's log may differ from the leader's, and Raft would commit those
+// entries without checking.
 func (fs *followers) due(term, commit uint64) (notices []follower) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

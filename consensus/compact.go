@@ -63,7 +63,9 @@ func (r *Replica) snapshot(ctx context.Context, e *engine) {
 // order's time. It ignores State.Time, which an earlier leader may have set wrongly.
 func (r *Replica) now() int64 { return max(time.Now().Unix(), r.Certified().Order.Time) }
 
-// checkpoint proposes a new order index and waits until it is certified.
+// checkpoint proposes a checkpoint entry, which gives the voters an order to certify at the current
+// log index. Once that order is certified, checkpoint takes a snapshot. It blocks other proposals
+// meanwhile, and gives up after two heartbeats.
 func (r *Replica) checkpoint(ctx context.Context, e *engine) {
 	quiet := make(chan struct{})
 	r.mu.Lock()

@@ -142,9 +142,9 @@ func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	return own, voters
 }
 
-// own returns k's signatures on pending voter changes and on the newest candidate that k signed.
-// They are followed by k's signature on the newest certified order, which other voters may still
-// need.
+// own returns the signatures by key k that other voters may still need. These are k's signatures on
+// the newest uncertified order that k signed and on all uncertified voter changes, followed by k's
+// signature on the newest certified order.
 func (t *tally) own(k envelope.Key) []SignedStatement {
 	var out []SignedStatement
 	newest := true
@@ -167,8 +167,8 @@ func (t *tally) own(k envelope.Key) []SignedStatement {
 // settled reports whether the sender already has a certificate for this index.
 func (s SignedStatement) settled() bool { return s.Certified >= s.Statement.Index }
 
-// due returns the statements to send to a, and prunes a.sent. tick is true if a heartbeat interval
-// has passed.
+// due returns the statements to send now to the voter v, whose delivery state is a. It also removes
+// obsolete entries from a.sent. tick is true if a heartbeat interval has passed.
 func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement, tick bool) []SignedStatement {
 	now, h := time.Now(), r.cfg.Heartbeat
 	if a.busy || now.Before(a.retry) {
@@ -213,7 +213,8 @@ func (r *Replica) awaitsCertificate() bool {
 	return len(r.tally.candidates) > 0
 }
 
-// lacking returns the signatures of the certificates after index since.
+// lacking returns the signatures of the certificates whose index is greater than since, for a voter
+// that lacks those certificates. It includes at most maxMissing certificates.
 func (t *tally) lacking(since uint64) []SignedStatement {
 	var lacks []*order.Certificate
 	for _, p := range append(slices.Clone(t.ledger.Chain()), t.ledger.Newest()) {

@@ -117,9 +117,9 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. Raft deletes the head after a snapshot, and the tail when
-// it conflicts with a new leader's log. Tail entries cannot have been applied unless a leader lied
-// about the commit index.
+// DeleteRange implements raft.LogStore. Raft deletes the oldest entries after a snapshot, and the
+// newest entries when they conflict with a new leader's log. Conflicting entries cannot have been
+// applied, unless a leader sent a false commit index.
 func (d *disk) DeleteRange(from, to uint64) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()

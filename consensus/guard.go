@@ -181,8 +181,9 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	return raft.DecodeConfiguration(b), nil
 }
 
-// isTransitional reports whether c is the Raft configuration of e or a step of a change to or from
-// e. At most one voter of e may be missing, and at most two other servers may be present.
+// isTransitional reports whether c is the Raft configuration for the voter set e, or an
+// intermediate configuration of a membership change to or from e. c may lack at most one voter of
+// e, and may contain at most two other servers.
 func isTransitional(c raft.Configuration, e *order.Electorate) bool {
 	seats := map[raft.ServerAddress]bool{}
 	for _, v := range e.Voters {

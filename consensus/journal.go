@@ -135,7 +135,7 @@ func (j *journal) push(l raft.Log) {
 	j.entries = append(j.entries, l)
 }
 
-// drop removes the entries from index from on.
+// drop removes all log entries whose index is at least from.
 func (j *journal) drop(from uint64) {
 	if len(j.entries) == 0 || from >= j.first+uint64(len(j.entries)) {
 		return
@@ -167,8 +167,8 @@ func appendStable(b []byte, key string, value []byte) []byte {
 	return appendRecord(b, []byte{recordStable, byte(len(key))}, []byte(key), value)
 }
 
-// write appends records and syncs them. After an error, either the file is unchanged or broken is
-// set. The caller must hold writing.
+// write appends the encoded records in b to the file and syncs it. After an error, either the file
+// is unchanged or j.broken is set. The caller must hold j.writing.
 func (j *journal) write(b []byte) error {
 	if j.broken != nil {
 		return j.broken
@@ -193,8 +193,8 @@ func (j *journal) write(b []byte) error {
 	return nil
 }
 
-// rewrite atomically replaces the file with one that contains only log and stable. The caller must
-// hold writing or have exclusive access.
+// rewrite atomically replaces the journal file with a file that contains only the entries in log
+// and the key-value pairs in stable. The caller must hold j.writing or have exclusive access.
 func (j *journal) rewrite(log []raft.Log, stable map[string][]byte) error {
 	if j.broken != nil {
 		return j.broken

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// maxLostTail is for how many heartbeats Raft's last index may exceed the stored log. Normally Raft
-// replaces truncated entries immediately.
+// maxLostTail is the number of heartbeat intervals for which Raft's cached last index may be beyond
+// the end of the stored log. Normally this state is brief, because Raft replaces truncated entries
+// immediately.
 const maxLostTail = 3
 
 // checkLogTail ends Run if Raft's cached last index refers to entries that are missing. This

@@ -157,10 +157,10 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	return nil
 }
 
-// AddCertified accepts a certified order that the node received from elsewhere. Voter changes must
-// be added first, oldest first. Without this, a voter that was offline while its peers were
-// replaced would reject all connections. Errors are those of order.Ledger.Accept, except that
-// ErrOld is ignored.
+// AddCertified accepts a certified order that the node received outside Raft. The caller must first
+// add the orders that changed the voters, oldest first. Without AddCertified, a voter that was
+// offline while its peers were replaced would not know the new voters and would reject all their
+// connections. Errors are those of order.Ledger.Accept, except that ErrOld is ignored.
 func (r *Replica) AddCertified(p order.Proven) error {
 	if p.Order == nil || p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", order.ErrUncertified)

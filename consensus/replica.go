@@ -168,8 +168,9 @@ func (r *Replica) loadProof() {
 	r.publish()
 }
 
-// lost returns ErrLost if this voter belonged to an electorate of a generation that has certified
-// an order. The caller must hold mu or have exclusive access.
+// lost returns ErrLost if the current generation has certified at least one order and this voter
+// has been in one of its electorates. Such a voter must have had a Raft log, so a missing log means
+// that data was lost. The caller must hold mu or have exclusive access.
 func (r *Replica) lost() error {
 	seat := func(e *order.Electorate) bool { return slices.Contains(e.Voters, r.self) }
 	l := r.tally.ledger

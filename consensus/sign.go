@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// signAhead is how many of the newest orders a voter signs. Lagging voters skip older orders, so
-// that all voters converge on the same ones.
+// signAhead is how many of the newest uncertified orders a voter signs. A voter that is behind
+// skips older orders, so that all voters sign the same orders.
 const signAhead = 16
 
-// documentBeats is how many heartbeats a document may be missing before a warning is logged.
+// documentBeats is the number of heartbeat intervals that a voter waits for a missing document,
+// which it needs to check an order, before it logs a warning.
 const documentBeats = 3
 
 // sign signs the applied orders that pass the Checker, until ctx ends.

@@ -224,7 +224,8 @@ func (t *tally) waiting(n int) []candidate {
 	return out
 }
 
-// signed records that this voter signed c, which becomes the Checker's previous state.
+// signed records that this voter signed c. The state of c becomes the last accepted state, against
+// which the Checker verifies later orders.
 func (t *tally) signed(c candidate) {
 	if c.state.Index > t.accepted.Index {
 		t.accepted = c.state

@@ -25,9 +25,10 @@ func isMark(payload []byte) bool {
 // errTorn indicates an incomplete record at the end of the file.
 var errTorn = errors.New("torn")
 
-// torn reports whether the record at offset at, which failed to parse with error why, belongs to
-// the last write. marked is true if a marker precedes it. Without a marker, only a record that
-// reaches the end of the file counts as torn.
+// torn reports whether an unreadable record belongs to the last write, so that a power failure can
+// explain the damage. at is the record's offset in data, and why is its parse error. marked is true
+// if a marker record precedes it; see markKey. Without such a marker, only an incomplete record at
+// the end of the file counts as torn.
 func torn(data []byte, at int64, marked bool, why error) bool {
 	return (marked || errors.Is(why, errTorn)) && !hasMark(data, at+1)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// preparedFor is for how many heartbeats a prepared voter stays in the Raft configuration while its
-// set-voters decision is pending.
+// preparedFor is the number of heartbeat intervals for which a server added by PrepareVoter stays
+// in the Raft configuration while waiting for the decision that makes it a voter.
 const preparedFor = 60
 
 // A voter is replaced in these steps, so that Raft never depends on an absent server and a
@@ -76,7 +76,8 @@ func (r *Replica) Prepared(v order.Voter) bool {
 	return e != nil && suffrage(e.raft.GetConfiguration().Configuration(), v) == raft.Voter
 }
 
-// holdServer keeps reconfigure from removing a server for a while.
+// holdServer prevents reconfigure from removing a server during the next preparedFor heartbeat
+// intervals.
 func (r *Replica) holdServer(server string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

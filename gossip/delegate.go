@@ -161,7 +161,8 @@ func (d *delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// received handles another member's pointer and its list of departed members.
+// received handles a message from another member. The message holds that member's pointer to its
+// newest order and, in a full state exchange, the set of members that have left.
 func (d *delegate) received(b []byte, kind byte) {
 	s, err := decodeStatement(b, kind)
 	if err != nil {

@@ -7,15 +7,17 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// forwardTo is the fan-out for a new pointer. With 4, all but 2 % of a large swarm have it before
-// the first gossip round (s = 1 - e^(-4s)), which reaches the rest.
+// forwardTo is the number of members to which a node immediately forwards a new pointer. The share
+// s of a large swarm that is reached this way satisfies s = 1 - e^(-4s), which gives 98 %. Normal
+// gossip reaches the remaining 2 %.
 const forwardTo = 4
 
 // forwards reports whether the network can afford extra packets. A shared radio cannot.
 func (p Profile) forwards() bool { return p == LAN || p == Local }
 
-// forwardPointers sends each announced pointer to a few random members without waiting for the next
-// gossip round. Every hop must pull the order first, so waiting would add one round per hop.
+// forwardPointers sends each pointer that this node announces to a few random members, without
+// waiting for the next gossip round. A member announces a pointer only after it has fetched the
+// order, so waiting would add one round of delay per hop.
 func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {

@@ -224,9 +224,10 @@ func (m *Membership) Announce(p Pointer) {
 	}
 }
 
-// Pointers returns a channel of other members' pointers that are newer than this node's, or
-// conflict with it. Each receive yields the best choice at that moment. A pointer is repeated
-// periodically until this node announces it or a newer one. The channel is never closed.
+// Pointers returns a channel of other members' pointers that are newer than this node's pointer, or
+// conflict with it. Each receive yields the pending pointer that has the highest priority at that
+// moment. A pointer is delivered again periodically until this node announces the same pointer or a
+// newer one. The channel is never closed.
 func (m *Membership) Pointers() <-chan Heard { return m.heard }
 
 // Stats returns the counters.

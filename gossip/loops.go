@@ -12,9 +12,10 @@ import (
 const leaveTimeout = 5 * time.Second
 
 // leaveRounds is the number of gossip rounds after which FlagLeaving is broadcast again. Three or
-// four rounds reach a hundred members. However, memberlist v0.7.0 can lose a broadcast that
-// replaced the only one in its queue if others of equal length follow (hashicorp/memberlist#322). A
-// member that transfers leadership and then leaves triggers this.
+// four rounds normally reach a hundred members. The repeat is needed because memberlist v0.7.0 can
+// lose a broadcast (hashicorp/memberlist#322). This happens if the broadcast replaces the only
+// entry in the queue, and other broadcasts of the same length are queued after it. A member that
+// transfers leadership and then leaves triggers this bug.
 const leaveRounds = 5
 
 // SetMeta changes this node's metadata. It never blocks. Changes within Profile.MetaInterval are
@@ -94,8 +95,8 @@ func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) 
 	}
 }
 
-// update broadcasts the metadata and reports whether that completed within wait. Otherwise it
-// usually completes later; see leaveRounds.
+// update broadcasts this node's metadata and reports whether the broadcast completed within wait.
+// After a timeout, the broadcast usually still completes; leaveRounds describes the exception.
 func (m *Membership) update(list *memberlist.Memberlist, wait time.Duration) bool {
 	err := list.UpdateNode(wait) // the only possible error is a timeout
 	if err != nil {

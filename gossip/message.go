@@ -23,7 +23,8 @@ var errMessage = errors.New("gossip: unreadable message")
 // maxLeftBytes bounds the set of departed members.
 const maxLeftBytes = (member.MaxMembers + 7) / 8
 
-// A statement is the body of kindPointer and kindState.
+// A statement is the body of a kindPointer or kindState message. It holds the sender's pointer and,
+// for kindState, the members that have left.
 type statement struct {
 	heard Heard
 	left  manifest.Bitmap // kindState only

@@ -25,11 +25,13 @@ type Heard struct {
 	From member.Index
 }
 
-// announcements holds this node's announced pointer and, for each other member, its latest pointer
-// that is new to this node. It is safe for concurrent use.
+// announcements holds the pointer that this node has announced. For each other member, it also
+// holds the latest pointer received, if that pointer is new to this node. It is safe for concurrent
+// use.
 //
-// Senders are served round-robin, so that one member cannot hide real orders behind false pointers
-// from the far future. The least recently read sender is next, and ties go to the newest pointer.
+// Received pointers are delivered round-robin by sender, so that one member cannot hide real orders
+// by announcing false pointers with very high indexes. The sender whose last delivery is oldest
+// goes next, and ties go to the newest pointer.
 type announcements struct {
 	repeat time.Duration // minimum interval between reads of a sender's unchanged pointer
 
@@ -123,7 +125,7 @@ func (b *announcements) next() (Heard, bool) {
 	return out, best != nil
 }
 
-// before reports whether s is read before t.
+// before reports whether the pending pointer of s should be delivered before that of t.
 func (s *sender) before(t *sender) bool {
 	if !s.at.Equal(t.at) {
 		return s.at.Before(t.at)

@@ -54,9 +54,10 @@ func (p Profile) Rejoin() time.Duration {
 	return 30 * time.Second
 }
 
-// MetaInterval returns the minimum time between one member's metadata updates in a swarm of the
-// given size. A whole swarm can carry only about ten updates per second. On a mesh, constantly
-// changing metadata may use a quarter of that.
+// MetaInterval returns the minimum time between two metadata updates of one member, in a swarm of
+// the given size. Gossip can carry only about ten updates per second for the whole swarm. On a
+// mesh, the interval limits updates to a quarter of that rate, even if the metadata of all members
+// changes constantly.
 func (p Profile) MetaInterval(members int) time.Duration {
 	n := time.Duration(members)
 	switch p {

@@ -121,8 +121,9 @@ func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, trie
 	_ = g.Wait() // its functions return nil
 }
 
-// joinShare returns how many candidates to try in one round. An isolated node tries all of them in
-// two rounds, which takes less than two minutes. Connected members share the work.
+// joinShare returns how many of the candidate addresses to contact in one rejoin round. alive is
+// the number of alive members. An isolated node tries all candidates within two rounds, which takes
+// less than two minutes. Connected members each try fewer, because they share the work.
 func joinShare(candidates, alive int) int {
 	each := 2 * max(alive, 1)
 	return min(candidates, 2+(candidates+each-1)/each)
@@ -148,8 +149,10 @@ func pick(candidates []string, n int, tried map[string]bool) []string {
 	return picked
 }
 
-// candidates returns the addresses of members that are not alive, and the seeds without a live
-// member. settled is true once dropUnreachable has reconciled the table with list.
+// candidates returns the addresses to contact in a rejoin round: those of members that are not
+// alive, and the seed addresses at which no member is alive. settled is true once dropUnreachable
+// has reconciled the table with list. Until then, a member counts as alive only if list also
+// contains it.
 func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist, settled bool) []string {
 	members := m.table.all()
 	var there map[member.Index]bool

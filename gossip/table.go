@@ -144,7 +144,8 @@ func (t *table) alive() int {
 	return t.living
 }
 
-// aliveAt reports whether a member in there is alive or suspect at this gossip address.
+// aliveAt reports whether an alive or suspect member has the gossip address addr. It considers only
+// the members in the set there.
 func (t *table) aliveAt(addr string, there map[member.Index]bool) bool {
 	a, err := parseAddrPort(addr)
 	host := a.Addr().String()

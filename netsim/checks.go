@@ -123,8 +123,8 @@ func (c checkedProgram) Unhealthy() bool {
 	return err != nil
 }
 
-// harmful lists the faults after which a robot may report a good release as failed, because the
-// release could have caused the fault or is damaged by it.
+// harmful lists the faults after which a robot is allowed to report a good release as failed. Each
+// of these faults either damages the release or looks like a failure caused by the release.
 var harmful = []string{"behave", "out_of_memory", "crash", "power_cut", "bad_write", "lie"}
 
 // noteHarm reports the robots that are hit by a harmful fault to the invariant checker.

@@ -16,9 +16,9 @@ import (
 	planning "github.com/starling-swarm/starling/node/operator"
 )
 
-// queryRobots requests facts and free disk space from all robots, as starling does before planning.
-// It returns the robots that lack space. A rollout start waits for the slowest response, which is
-// most of the network delay on lossy links.
+// queryRobots requests facts and free disk space from all robots, as the starling command does
+// before it makes a plan. It returns the robots that lack disk space for r. A rollout cannot start
+// until the slowest robot has responded, and on lossy links this wait is most of the network delay.
 func (o *operator) queryRobots(ctx context.Context, r *release) (full []member.ID, err error) {
 	n, err := o.activeNode()
 	if err != nil {
@@ -47,8 +47,8 @@ func (o *operator) queryRobots(ctx context.Context, r *release) (full []member.I
 	return full, err
 }
 
-// assign runs the planner of the starling command for a step of the story. full are the robots
-// without disk space.
+// assign selects the robots and cohorts of plan p for the scenario step s, using the same planner
+// as the starling command. full lists the robots that lack disk space.
 func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario.Ship, full []member.ID) error {
 	v := n.View()
 	if v.Order.Level < rollout.ChoiceLevel && (s.First != nil || s.Replace) {

@@ -35,8 +35,8 @@ func (w *World) unmet() []string {
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
 
-// notConverged lists the robots for which is returns a problem with a payload. It ignores revoked
-// robots.
+// notConverged calls the function is for each payload, and lists the first problem that it returns
+// for each robot. It ignores revoked robots.
 func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) string) (list []string) {
 	for _, r := range w.allRobots() {
 		if w.observer.isRevoked(r.name) {
@@ -52,8 +52,8 @@ func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) strin
 	return list
 }
 
-// tolerated returns nil if the list is within the expectation left_behind. Otherwise it returns the
-// list with each entry prefixed by what.
+// tolerated returns nil if list has no more entries than the scenario's left_behind expectation
+// allows. Otherwise it returns list, with the argument what as a prefix of each entry.
 func (w *World) tolerated(what string, list []string) []string {
 	if most := w.expect.LeftBehind.Of(len(w.allRobots())); len(list) <= most {
 		return nil
@@ -111,8 +111,8 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	return list
 }
 
-// unmetUntouched lists the robots that ran an update although the expectation untouched selects
-// them.
+// unmetUntouched lists the robots that ran an update although the scenario's "untouched"
+// expectation requires them to stay on their initial releases.
 func (w *World) unmetUntouched() (list []string) {
 	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
@@ -138,7 +138,8 @@ func (w *World) unmetUntouched() (list []string) {
 	return list
 }
 
-// unmetOutcome checks the expectations holds and says against the last rollout.
+// unmetOutcome checks the scenario's "holds" and "says" expectations, which specify the reason why
+// the last rollout is held or has ended. It lists those that are not met.
 func (w *World) unmetOutcome() (list []string) {
 	e, o := w.expect, w.observer.order()
 	if e.Holds != "" && !w.holds() {

@@ -16,8 +16,8 @@ import (
 // or nil if there is nothing to undo. It blocks only while the fault takes effect.
 type injector func(w *World, ctx context.Context, f *scenario.Fault, names []string) (lift func(), err error)
 
-// injectors maps the YAML key of each supported fault to its injector. A swizzle needs none,
-// because faultParts expands it into clogs.
+// injectors maps the YAML key of each supported fault to its injector. The "swizzle" fault has no
+// injector, because faultParts expands it into a sequence of "clog" faults.
 var injectors = map[string]injector{
 	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,

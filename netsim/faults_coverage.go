@@ -19,7 +19,8 @@ type faultCount struct {
 	early       string // see hitEarly
 }
 
-// countFault records one occurrence of a fault.
+// countFault records one occurrence of the scenario's fault with index source. hit is true if it
+// affected any machine, and early is the result of hitEarly.
 func (w *World) countFault(source int, hit bool, early string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -31,9 +32,9 @@ func (w *World) countFault(source int, hit bool, early string) {
 	w.faultCounts[source] = t
 }
 
-// hitEarly detects a likely mistake in a scenario: a fault selects one robot by name, but was
-// triggered by the phase of another robot. It returns the selected robot if that robot has not
-// reached the phase yet, and otherwise "".
+// hitEarly detects a likely mistake in a scenario: a fault targets one robot by name, but starts
+// when any robot enters an update phase. If the named robot has not reached that phase yet,
+// hitEarly returns its name. Otherwise it returns "".
 func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	if f.When == nil || !f.When.IsPhase() || f.When.Robot != "" || len(names) != 1 || w.robotNamed(names[0]) == nil ||
 		f.Pick.String() != names[0] || crashStep(f) != "" {
@@ -104,8 +105,8 @@ func (w *World) idleFaults() []string {
 	return list
 }
 
-// hasTargets reports whether a fault that fires now affects any machine. names are the machines
-// that its pick selects.
+// hasTargets reports whether a fault that starts now affects any machine. names are the machines
+// that the fault's Pick selects.
 func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 	switch {
 	case f.Partition != nil:

@@ -11,9 +11,10 @@ import (
 // diskFaults lists the faults that need simulated disks.
 var diskFaults = []string{"disk_full", "bad_write"}
 
-// insertDisks sets up simulated disks if the scenario has disk faults or power cuts. With power
-// cuts, the disks also lose unsynced data. Without the exact build a power cut loses nothing, and
-// Missing rejects the other disk faults.
+// insertDisks sets up simulated disks if the scenario has disk faults or power cuts. If it has
+// power cuts, the disks lose unsynced data at each cut. Simulated disks need a program built by
+// package exact. In any other build a power cut loses no data, and Missing reports the disk faults
+// as unavailable.
 func (w *World) insertDisks() error {
 	power := false
 	other := false

@@ -47,8 +47,9 @@ func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (fun
 	return lift, nil
 }
 
-// capture runs an adversary on a machine until the context lying ends. It then restarts the
-// machine's own node, unless ctx, the context of the run, has also ended.
+// capture replaces the node of a machine with an adversary, which runs until the context named
+// lying ends. capture then restarts the real node, unless ctx, the context of the whole run, has
+// also ended.
 func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie, draw uint64) error {
 	if err := w.awaitCommitted(lying, m); err != nil {
 		return err

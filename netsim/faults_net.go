@@ -28,8 +28,9 @@ func (w *World) apply(faults ...fabric.Fault) (func(), error) {
 	return lift, nil
 }
 
-// overLinks applies the fault that kind builds for the links of the named machines. It does nothing
-// if either end selects no machine.
+// overLinks applies a network fault to the links between the named machines and the peers that e
+// selects. It calls kind to build the fault for those links. It does nothing if either side has no
+// machines.
 func (w *World) overLinks(f *scenario.Fault, e scenario.Ends, names []string, kind func(fabric.Links) fabric.Fault) (func(), error) {
 	var to []string // empty means every host, including hosts added later
 	if e.To != nil {

@@ -35,7 +35,8 @@ func spread(f *scenario.Fault, names []string, r *rand.Rand) (list []faultPart) 
 	return list
 }
 
-// swizzle clogs the machines one at a time, and unclogs them in a different order.
+// swizzle expands f into "clog" faults, which suspend a machine's traffic. The clogs start one
+// machine at a time, and end in a different order.
 func swizzle(f *scenario.Fault, names []string, r *rand.Rand) (list []faultPart) {
 	gap, release := f.Swizzle.Gap, r.Perm(len(names))
 	for i, k := range r.Perm(len(names)) {

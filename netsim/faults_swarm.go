@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// race makes several operators give their commands at the same instant. Each tries only once, so
-// the loser gets an error and does not retry.
+// race makes several operators issue their commands at the same instant. Each operator tries only
+// once, so a command that loses the race fails with an error.
 func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	all := clone(w, &w.operators)
 	for i := range f.Race {

@@ -69,7 +69,8 @@ func (all links) tune(from, to string, sender, receiver *fabric.Radio) {
 	}
 }
 
-// change applies the settings that concern both ends of a hop.
+// change applies to r the link's settings that are the same for both ends of a hop: latency,
+// jitter, loss, MTU and queue size.
 func (l *link) change(r *fabric.Radio) {
 	if l.Latency != nil {
 		r.Latency = *l.Latency

@@ -70,8 +70,8 @@ func (x *observer) setPhase(p *payload, phase string) {
 	x.phase[p] = phase
 }
 
-// setDownloaded records the first time that a robot's phase shows the image of a release as
-// complete.
+// setDownloaded records when a robot finished downloading a release. That is the first time that
+// the robot reports a phase other than idle or fetching.
 func (x *observer) setDownloaded(release, robot, phase string, at time.Duration) {
 	if phase == member.Idle.String() || phase == member.Fetching.String() {
 		return
@@ -165,9 +165,10 @@ func (w *World) readNodes() {
 	}
 }
 
-// readEnded records whether a node armed between the last poll and its end, because the swarm then
-// waits for it as for a switching robot. Other events are ignored, since the node may have emitted
-// them after its simulated death.
+// readEnded reads the events that a stopped node emitted after the last poll. It records only
+// whether the node requested a switch (armed), because the swarm then waits for the robot as if it
+// were switching. Other events are ignored, since the node may have emitted them after its
+// simulated crash.
 func (w *World) readEnded(m *machine, s lastSeen) {
 	for _, e := range s.run.node.Events(s.events) {
 		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {

@@ -124,8 +124,8 @@ func (w *World) fallbacks(component string) []manifest.Ref {
 	return refs[max(0, len(refs)-4):]
 }
 
-// imageBytes generates an image. Its first part, of the share s.Shared, is copied from the
-// component's previous release.
+// imageBytes generates a pseudorandom image. The first part of the image is copied from the
+// component's previous release, and s.Shared is the size of that part as a fraction of the image.
 func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 	data := make([]byte, s.Bytes(model))
 	w.random("image", s.Ref(), model).fill(data)

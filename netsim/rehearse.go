@@ -200,9 +200,10 @@ func isOfComponent(name scenario.Ref, component string) bool {
 	return c == component
 }
 
-// expectEverywhere makes c expect the release on every robot and check all invariants, because a
-// report that opens a stage depends on both. It drops expectations about the outcome of the
-// original releases. Invariants listed under except stay unchecked.
+// expectEverywhere makes scenario c expect the release on every robot and check all invariants,
+// because the signed report that passes a rollout's sim stage depends on both. It drops
+// expectations about the outcome of the original releases. Invariants that the scenario lists under
+// "except" stay unchecked.
 func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e := &c.Expect
 	e.Safety = []string{"all"}

@@ -102,9 +102,9 @@ func (s *Subject) MaySign(key ed25519.PrivateKey) bool {
 	return slices.Contains(s.trust.Roles().Report.Keys, envelope.KeyOf(key))
 }
 
-// Sign returns a signed report that opens the sim stage of any rollout of the release. It also
-// returns the details, which are all runs as JSON and whose digest is in the report. It returns an
-// error if any run failed.
+// Sign returns a signed report with which any rollout of the release passes its sim stage. details
+// is the JSON encoding of all runs, and the report contains its digest. Sign returns an error if
+// any run failed.
 func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []byte, err error) {
 	if runs.Failed > 0 {
 		return nil, nil, fmt.Errorf("%w: %d of %d runs went wrong", ErrRehearsal, runs.Failed, len(runs.Runs))

@@ -19,7 +19,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// The nodes' settings for a trial that has no plan, and the interval of health probes.
+// The nodes' default trial settings, which apply when no plan sets them, and the interval between
+// health probes.
 const (
 	minHealthy      = 2 * time.Second
 	healthyDeadline = time.Minute

@@ -195,8 +195,9 @@ func (w *World) play(ctx context.Context, o Options) error {
 	}
 }
 
-// settled reports whether the run can end early. That needs no pending fault, no open rollout, and
-// no robot that has yet to catch up or to fail. It does not depend on the expectations.
+// settled reports whether the run can end early. It can if no fault is pending, no rollout is in
+// progress, and every running robot is on its final release and is not going to fail later. The
+// result does not depend on the scenario's expectations.
 func (w *World) settled() bool {
 	o := w.observer.order()
 	if o == nil || w.faultsPending() || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {

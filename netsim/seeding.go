@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A shippedRelease tracks the seeding of a release that an operator has shipped.
+// A shippedRelease tracks the upload (seeding) of a shipped release from the operators' laptops to
+// the robots.
 type shippedRelease struct {
 	ref    scenario.Ref
 	digest manifest.Digest
@@ -24,7 +25,8 @@ type shippedRelease struct {
 	lastOn, lastInReach time.Duration
 }
 
-// A sentImage is the number of bytes of a variant that one run of an operator's node has uploaded.
+// A sentImage records how many bytes of a variant's image an operator's node has uploaded between
+// one start of the node and its stop.
 type sentImage struct {
 	by      *nodeRun
 	variant string
@@ -169,7 +171,8 @@ func (x *observer) seedSent() map[string]float64 {
 	return sum
 }
 
-// noteSent saves the result of sentNow, because a stopped node cannot be queried.
+// noteSent saves the current upload totals of the operators' nodes (see sentNow), because a node
+// cannot be queried after it has stopped.
 func (w *World) noteSent() {
 	sent := w.sentNow()
 	w.observer.mu.Lock()

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/fabric"
 )
 
-// A socket lets a node tune a simulated stream, as on Linux 6.15 or later with BBR allowed.
+// A socket is a simulated stream connection with TCP options that a node can set. It behaves like a
+// socket on Linux 6.15 or later with BBR congestion control allowed.
 type socket struct{ fabric.Socket }
 
 var _ p2p.Socket = socket{}
@@ -35,7 +36,9 @@ func (s socket) SetCongestionControl(name string) error {
 	return err
 }
 
-// SetUserTimeout is not modelled: a node needs it only where it cannot cap the retransmission timeout.
+// SetUserTimeout returns errors.ErrUnsupported, because the simulator does not model
+// TCP_USER_TIMEOUT. A node needs that option only on systems where it cannot cap the retransmission
+// timeout.
 func (socket) SetUserTimeout(time.Duration) error { return errors.ErrUnsupported }
 
 type socketListener struct{ net.Listener }

@@ -62,8 +62,9 @@ func (w *World) awaitStep(ctx context.Context, i int) error {
 	return nil
 }
 
-// hasTurn reports whether the earlier steps allow step i to begin. A step with its own time or
-// event does not wait for another operator whose command is failing.
+// hasTurn reports whether the earlier steps allow step i to begin. Normally a step waits until the
+// previous step is over. A step with its own start time or event waits for all earlier steps,
+// except for a step that is currently failing and the later steps of the same operator.
 func (w *World) hasTurn(i int) bool {
 	if s := &w.scenario.Story[i]; s.At == nil && s.After == nil {
 		return i == 0 || w.stepProgress(i-1).over()
@@ -79,7 +80,8 @@ func (w *World) hasTurn(i int) bool {
 	return true
 }
 
-// retryStep retries step i until it succeeds or its operator has to leave.
+// retryStep retries step i until it succeeds, or until a later step is due that switches the
+// operator's laptop off.
 func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
@@ -107,8 +109,8 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	}
 }
 
-// departure returns the first step after i at which operator o leaves at a fixed time that has
-// already come.
+// departure returns the first step after i that switches off the laptop of operator o and whose
+// fixed start time has already been reached. due is false if there is no such step.
 func (w *World) departure(o *operator, i int) (step int, due bool) {
 	for step = i + 1; step < len(w.scenario.Story); step++ {
 		s := &w.scenario.Story[step]

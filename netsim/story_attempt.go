@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// An attempt holds the state that is shared by the retries of one step. A failed try may have taken
-// effect, fully or in part, with only the response lost. The step must still take effect exactly
-// once and then end.
+// An attempt holds the state that is shared by all tries of one story step. A try that failed may
+// still have taken effect, fully or in part, if only the response was lost. The state lets later
+// tries finish the step without applying any part of it twice.
 type attempt struct {
 	intents [][]byte          // signed, but not yet acknowledged
 	plans   []manifest.Digest // digests of the plans that were proposed
@@ -21,8 +21,9 @@ type attempt struct {
 	picked  []string          // machines that remain to be processed
 }
 
-// deliver proposes the unacknowledged intents. If there are none, it first calls sign to create
-// them. Resending is safe, because the swarm recognizes an applied intent by its counter.
+// deliver proposes to the swarm those signed operator commands (intents) that have not been
+// acknowledged yet. If there are none, it first calls sign to create them. Resending is safe,
+// because the swarm recognizes an applied intent by its counter.
 func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node) ([][]byte, error)) error {
 	n, err := o.activeNode()
 	if err == nil && len(a.intents) == 0 {
@@ -44,16 +45,18 @@ func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node
 	return nil
 }
 
-// proposes records a plan, unless the order before shows that an earlier step has already started
-// the same plan. Unlike an intent, a plan is rebuilt for each try, because its canaries must be
-// online.
+// proposes records that a try is about to propose the plan, so that began can recognize its
+// rollout. before is the swarm's decided state before the try. If it already has a rollout of this
+// plan, an earlier step started that rollout and the plan is not recorded. Each try builds a new
+// plan, because the plan's canaries must be online.
 func (a *attempt) proposes(plan manifest.Digest, before *order.Order) {
 	if before.Rollout == nil || before.Rollout.Plan != plan {
 		a.plans = append(a.plans, plan)
 	}
 }
 
-// began reports whether o, which may be nil, contains a rollout started by one of the tries.
+// began reports whether the swarm's decided state o, which may be nil, contains a rollout that was
+// started by one of this step's tries.
 func (a *attempt) began(o *order.Order) bool {
 	return o != nil && o.Rollout != nil && slices.Contains(a.plans, o.Rollout.Plan)
 }

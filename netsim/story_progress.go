@@ -39,7 +39,8 @@ func (w *World) stepProgress(i int) stepProgress {
 	return w.steps[i]
 }
 
-// giveUp abandons a failed step, and the same operator's later steps up to the step leave.
+// giveUp marks the step with index failed as abandoned, because its operator has to leave. It also
+// abandons that operator's later steps before the index leave.
 func (w *World) giveUp(failed, leave int, failure string) {
 	o := w.actor(&w.scenario.Story[failed])
 	why := fmt.Sprintf("%s had to leave, and its last try ended with: %s", o.name, failure)
@@ -53,8 +54,8 @@ func (w *World) giveUp(failed, leave int, failure string) {
 	}
 }
 
-// noteIfLate records a hint if step i begins later than its fixed time by more than one attempt of
-// the previous step.
+// noteIfLate records a hint for the user if step i begins after its scheduled time. It tolerates a
+// delay as long as one try of the previous step can take.
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
 	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {
@@ -62,8 +63,8 @@ func (w *World) noteIfLate(i int) {
 	}
 }
 
-// unfinishedSteps describes each step of the story that was not completed. A run with such steps
-// can pass without proving anything.
+// unfinishedSteps describes each step of the story that was not completed. They are reported
+// because a run that skips steps can pass without testing what it was meant to test.
 func (w *World) unfinishedSteps() []string {
 	list := []string{}
 	for i := range w.scenario.Story {

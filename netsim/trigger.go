@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// awaitImmediately is like await, but returns at the instant at which c becomes true. A robot can
-// arm, switch and start its trial between two polls of the observer. So one goroutine per node
-// watches for c and requests an immediate poll.
+// awaitImmediately is like await, but returns at the instant at which c becomes true. The observer
+// normally polls the nodes at intervals, and a robot can pass through several update phases between
+// two polls. So one goroutine per node watches for c and requests an immediate poll.
 func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) error {
 	if c.Release == "" || c.Event == scenario.Published || c.Event == scenario.SafeToLeave { // no order or phase shows these conditions
 		return w.await(ctx, c)

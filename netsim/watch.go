@@ -6,8 +6,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// watchEvery is how often Options.Watch is called. It is a multiple of the collector's interval,
-// because a separate timer would change an exact run.
+// watchEvery is how often Options.Watch is called. It is a multiple of gcCheckInterval so that the
+// calls can share that timer. A separate timer would change the order of events in a deterministic
+// (exact) run.
 const watchEvery = 10 * gcCheckInterval
 
 // Watched is a snapshot of a machine for Options.Watch.

@@ -21,8 +21,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// Start is the virtual time at which every run begins. A synctest bubble starts in 2000, which is
-// before this software was written.
+// Start is the virtual time at which every run begins. Runs do not use the default start time of
+// package synctest, the year 2000, because that is before this software was written.
 var Start = time.Date(2026, 6, 1, 6, 0, 0, 0, time.UTC)
 
 // A World is one simulated swarm: its machines, their network, and the ground truth. The story, the

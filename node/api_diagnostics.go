@@ -14,9 +14,10 @@ func (n *Node) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error)
 	return n.records.Audit(ctx, q)
 }
 
-// ExplainMetrics describes the result and the significance of the latest metric comparison of the
-// last rollout. It returns nothing if the rollout's plan compares no metrics. It queries a voter;
-// if no voter responds, the returned sentences report that.
+// ExplainMetrics returns sentences that describe the latest metric comparison of the last rollout:
+// its result and its statistical significance. It returns nothing if the rollout's plan compares no
+// metrics. It requests the comparison from a voter; if no voter responds, the returned sentences
+// report that instead.
 func (n *Node) ExplainMetrics(ctx context.Context) []string { return n.rollouts.ExplainMetrics(ctx) }
 
 // Course returns the progress of a rollout through its stages. A voter uses its local state; other
@@ -30,9 +31,9 @@ func (n *Node) Course(ctx context.Context, id uint64) (*Course, error) {
 // does not respond within a few seconds, does not support the request, or has no facts.
 func (n *Node) Facts(ctx context.Context) (*Facts, error) { return n.inspector.Facts(ctx) }
 
-// Links returns the measurements of a member's links. It requests them from the member; if that
-// fails, the result has only this machine's measurement, and the reason in Unavailable.
-// Errors wrap ErrNoMember.
+// Links returns the measurements of a member's network links, which it requests from that member.
+// If the request fails, the result holds only this machine's measurement of its link to the member,
+// and Unavailable holds the reason. Errors wrap ErrNoMember.
 func (n *Node) Links(ctx context.Context, id member.ID) (*Links, error) {
 	return n.inspector.Links(ctx, id)
 }
@@ -52,13 +53,13 @@ func (n *Node) Metrics(ctx context.Context, id member.ID, day bool) (*MetricsVie
 	return n.metrics.View(ctx, id, day)
 }
 
-// Own returns the local details of a member, which are not part of its health reports. An empty id
-// selects this machine, which works at any time after New, needs no network and has no side
-// effects.
+// Own returns the details that only a member itself knows and that are not part of its health
+// reports, such as its links and probe results. An empty id selects this machine. That query works
+// at any time after New, needs no network and has no side effects.
 //
 // Probe errors may contain secrets, as logs do, so other members send them only to an operator's
-// node. Disk usage is included only for a machine that measures itself (see Measure.Root). Errors
-// wrap ErrNotReady, ErrNoMember, ErrNotSpoken or ErrNoAnswer.
+// node. Disk usage is included only if the member sets Measure.Root. Errors wrap ErrNotReady,
+// ErrNoMember, ErrNotSpoken or ErrNoAnswer.
 func (n *Node) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	return n.inspector.Own(ctx, id)
 }

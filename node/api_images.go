@@ -6,9 +6,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Collect removes unused images from the image store, which holds the images outside the slots. It
+// Collect removes unused images from the image store, the cache of images outside the A/B slots. It
 // keeps the images of the active release, of a rollout's target, of rollback targets, of newer
-// releases and of intermediate releases. With dryRun it only lists the images that it would remove.
+// releases, and of intermediate releases that robots install on the way to the active release. With
+// dryRun it only lists the images that it would remove.
 func (n *Node) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return n.images.Collect(ctx, dryRun)
 }

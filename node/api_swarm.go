@@ -12,13 +12,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Propose submits a signed decision (a start, an intent, a publication or a report) to the voters,
-// and returns once it is applied. If the voters reject it, the error wraps ErrProposal and contains
-// their reason.
+// Propose submits a signed decision (a rollout start, an operator's command, a publication or a
+// report) to the voters, and returns once it is applied. If the voters reject it, the error wraps
+// ErrProposal and contains their reason.
 //
 // If ctx ends before a leader is found, Propose returns ErrNoQuorum, and the decision may still be
-// applied. To find out, propose the same start or intent again: if it is the key's latest applied
-// decision, the error also wraps rollout.ErrSeen.
+// applied. To find out whether a rollout start or an operator's command was applied, propose it
+// again. If it is the latest applied decision of its signing key, the error also wraps
+// rollout.ErrSeen.
 func (n *Node) Propose(ctx context.Context, d *rollout.Decision) error {
 	return n.admin.Proposer.Propose(ctx, d)
 }
@@ -50,30 +51,32 @@ func (n *Node) SetLabels(ctx context.Context, id member.ID, change map[string]st
 // background. It waits until the voters have the metadata or ctx ends, and reports whether they
 // have it.
 //
-// If another operator published first, the error wraps ErrOvertaken and names the unpublished
-// changes. Other errors come from package trust.
+// If another operator published first, the error wraps ErrOvertaken and names the changes in bundle
+// that were not published. Other errors come from package trust.
 func (n *Node) TakeTrust(ctx context.Context, bundle []byte) (published bool, err error) {
 	return n.admin.TakeTrust(ctx, bundle)
 }
 
-// RaiseLevel proposes the swarm's next feature level and returns once it is decided. It requires an
-// operator's node. If members block the level, the error wraps ErrProposal and names them. If ctx
-// ends before a leader responds, the error is ErrNoQuorum and the level may still be raised.
+// RaiseLevel proposes raising the swarm's feature level to level, which must be the next one, and
+// returns once the voters have decided. It requires an operator's node. If some members prevent the
+// change, the error wraps ErrProposal and names those members. If ctx ends before a leader
+// responds, the error is ErrNoQuorum and the level may still be raised.
 func (n *Node) RaiseLevel(ctx context.Context, level uint) error {
 	return n.admin.Proposer.RaiseLevel(ctx, level)
 }
 
-// BeginAnew re-bootstraps the swarm: it starts the generation that follows generation after. Use it
-// when the quorum is permanently lost, or when a part of the swarm moves away. The new generation
-// has the given number of voters. They are eligible robots that are reachable, plus this operator's
-// node if one more is needed.
+// BeginAnew re-bootstraps the swarm: it ends the generation whose number is given in after, and
+// starts the next generation. Use it when the quorum is permanently lost, or when a part of the
+// swarm moves away. The new generation has the given number of voters. They are eligible robots
+// that are reachable, plus this operator's node if one more is needed.
 //
 // The swarm's decisions are preserved as far as this node knows them. A rollout in progress ends.
-// Robots that have installed its release keep it; below rollout.ChoiceLevel they roll back to the
-// active release. Members that learn of the new generation ignore the old one.
+// Robots that have installed that rollout's release keep it, unless the swarm's feature level is
+// below rollout.ChoiceLevel. In that case they roll back to the active release. Members that learn
+// of the new generation ignore the old one.
 //
-// Naming the old generation prevents two operators, or a retried call, from starting two
-// generations.
+// The caller must name the old generation so that two operators, or a retried call, cannot start
+// two generations.
 func (n *Node) BeginAnew(ctx context.Context, after uint32, voters int) error {
 	return n.admin.BeginAnew(ctx, after, voters)
 }
@@ -98,13 +101,13 @@ func (n *Node) Reach(ctx context.Context, address string) (*Reached, error) {
 	return n.discovery.Reach(ctx, address)
 }
 
-// Renew starts the next generation with the current voters. It is needed because the voters can
-// change only consensus.MaxChain times in one generation. After a renewal, the roster indexes of
-// revoked members are reused for new members.
+// Renew starts the swarm's next generation with the current voters. It is needed because the set of
+// voters can change only consensus.MaxChain times in one generation. After a renewal, the roster
+// indexes of revoked members are reused for new members.
 //
-// A quorum of the voters must confirm that this node knows all their decisions. They confirm this
-// to only one operator at a time, because two starts of the same generation would suspend updates
-// on every robot.
+// First, a quorum of the voters must confirm that this node knows all their decisions. They give
+// this confirmation to only one operator at a time. If two operators each started the same
+// generation, every robot would suspend updates.
 func (n *Node) Renew(ctx context.Context) error { return n.admin.Renew(ctx) }
 
 // Replace revokes a robot or base station, unless it is already revoked, and creates an invite for
@@ -123,9 +126,9 @@ func (n *Node) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	return n.freezes.Halt(ctx, token)
 }
 
-// Succeed applies an encoded Succession (a key rotation), which then spreads from this node to the
-// other members. The error wraps ErrOvertaken if the swarm has made a decision since the succession
-// was signed.
+// Succeed applies a key rotation, given as an encoded Succession, which then spreads from this node
+// to the other members. The error wraps ErrOvertaken if the swarm has made a decision since the key
+// rotation was signed.
 func (n *Node) Succeed(ctx context.Context, data []byte) error { return n.admin.Succeed(ctx, data) }
 
 // SetOperatorKey replaces the signing key of an operator's node. The swarm's trust metadata must

@@ -27,8 +27,9 @@ func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25
 	return verified.InitSwarm(path, swarm, name, b, operatorKey)
 }
 
-// LongestRest is the longest time for which a swarm is assumed to have been idle. A clock that is
-// further ahead must be confirmed by a person.
+// LongestRest is the longest time for which a swarm is assumed to be idle. If a machine's clock is
+// ahead of the swarm's last signed timestamp by more than this, a user must confirm that the clock
+// is correct.
 const LongestRest = verified.MaxIdleTime
 
 // BookOf opens the invite book in an operator's state directory. The node may be running.
@@ -67,9 +68,10 @@ func MemberKey(path string) (key ed25519.PrivateKey, err error) { return admin.M
 // operator's node that h describes. It verifies the documents as if another member had sent them.
 func Restore(path string, h *Heir) (id member.ID, err error) { return admin.Restore(path, h) }
 
-// WithOperator returns the roster that follows r and has one more operator's node. previous is the
-// digest of r's envelope. The new member's name is numbered: "operator-2" follows "operator". A
-// spare node stays switched off until another operator's node is lost.
+// WithOperator returns the next roster after r, with an additional operator's node that has the
+// given key. previous is the digest of r's envelope. The new member's name is numbered:
+// "operator-2" follows "operator". If spare is true, the node is marked as a spare, which stays
+// switched off until another operator's node is lost.
 func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, spare bool) (*member.Roster, error) {
 	return admin.WithOperator(r, previous, key, spare)
 }

@@ -47,9 +47,10 @@ func Commands(root *cobra.Command) (lines []string) {
 	return lines
 }
 
-// forms returns the command with each number of arguments that it accepts, named as in its usage
-// line. "show [ID]" gives "show" and "show ID", and "show RELEASE|FILE" gives one line for each
-// alternative. The last argument is repeated once if the command accepts more.
+// forms returns one command line for each number of arguments that c accepts. The arguments are
+// named as in the usage line of c. "show [ID]" gives "show" and "show ID", and "show RELEASE|FILE"
+// gives one line for each alternative. If c accepts more arguments than its usage line names, forms
+// also returns a line in which the last argument appears twice.
 func forms(c *cobra.Command) (lines []string) {
 	var names []string
 	for _, word := range strings.Fields(c.Use)[1:] {
@@ -74,7 +75,9 @@ func forms(c *cobra.Command) (lines []string) {
 	return lines
 }
 
-// with appends each alternative of an argument to each line. NAME=yes|no counts as one alternative.
+// with returns the lines with the argument name appended. If name lists alternatives, as in
+// RELEASE|FILE, each line is returned once for each alternative. A name that contains "=", such as
+// NAME=yes|no, is not split.
 func with(lines []string, name string) (out []string) {
 	forms := []string{name}
 	if !strings.Contains(name, "=") {

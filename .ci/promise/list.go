@@ -24,8 +24,10 @@ import (
 	"testing"
 )
 
-// Check fails the test for each listed line that is not in offered, and for each offered line that
-// is not listed yet. With update, it adds the new lines to the list instead.
+// Check compares offered, the lines that describe what the code supports now, with the stored list
+// called name. It fails the test for each line of the list that is not in offered, and for each
+// line of offered that is not in the list yet. If update is set, Check adds those new lines to the
+// list instead of failing for them.
 func Check(t testing.TB, update bool, name string, offered []string) {
 	t.Helper()
 	offered = slices.Compact(slices.Sorted(slices.Values(offered)))

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The case "bulk" runs whole nodes. It checks whether a transfer that saturates every link disturbs
-// gossip and Raft, which share those links.
+// The benchmark case "bulk" runs complete Starling nodes. It checks whether an image transfer that
+// saturates every link disturbs gossip and Raft, which use the same links.
 
 const (
 	bulkRobots = 6

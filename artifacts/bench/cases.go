@@ -47,7 +47,8 @@ func init() { // a package-level initializer would cause an initialization cycle
 	cases = append(cases, badLinkCases()...)
 }
 
-// race returns a case that compares the systems, running each of them once per round.
+// race returns a benchmark case that compares the file distribution systems. In each round, every
+// system distributes an image of sizeMiB once to the given number of downloaders.
 func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) error {
 	return func(b *bench, ctx context.Context) error {
 		im, err := b.image(max(1, sizeMiB/b.scale))
@@ -93,8 +94,8 @@ func (b *bench) once(ctx context.Context, s setup) (result, error) {
 	return b.measure(ctx, s)
 }
 
-// systems returns the picked systems that are installed, and prints why the others are skipped. An
-// empty picked selects all systems.
+// systems returns the systems that are named in picked and can run on this machine. It prints the
+// reason for each named system that it skips. If picked is empty, all systems are considered.
 func (b *bench) systems(picked []string, limited bool) []system {
 	var out []system
 	for _, s := range systems {

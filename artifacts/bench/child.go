@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// A child is the process of one member.
+// A child is the child process that runs one member of the benchmark's swarm.
 type child struct {
 	spec    peer.Spec
 	cmd     *exec.Cmd
@@ -24,14 +24,15 @@ type child struct {
 	seen    []heard // every notice consumed so far
 }
 
-// heard is a notice with its arrival time.
+// heard is a message from a child process, with the time at which it arrived.
 type heard struct {
 	peer.Notice
 	at time.Time
 }
 
-// startChild starts argv with the spec as its last argument, and waits for the notice "open".
-// prefix is a wrapper command, for example one that enters a network namespace.
+// startChild starts the command argv with spec, encoded as JSON, as its last argument. It waits
+// until the process sends the notice "open". prefix is a wrapper command, for example a command
+// that enters a network namespace.
 func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*child, error) {
 	arg, err := json.Marshal(spec)
 	if err != nil {
@@ -99,7 +100,7 @@ func (c *child) await(ctx context.Context, at string) (heard, error) {
 	}
 }
 
-// ask sends an order and returns the notice that responds to it.
+// ask sends the order do to the process, and returns the next notice whose kind is answer.
 func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Address) (heard, error) {
 	if err := c.tell(do, peers...); err != nil {
 		return heard{}, err
@@ -119,7 +120,7 @@ func (c *child) kill() {
 	_ = c.cmd.Wait() // only reports that it was killed
 }
 
-// leave orders the process to exit, and kills it after leaveTimeout.
+// leave orders the process to exit, and kills it if it is still running after leaveTimeout.
 func (c *child) leave() {
 	if c.ended || c.tell("leave") != nil {
 		c.kill()

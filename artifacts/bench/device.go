@@ -13,10 +13,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// readBackRate measures netsim's device parameter "hash" for the robots of f. That is the rate, in
-// bytes per second, at which each robot reads and hashes an image while all do so at once. No node
-// is involved. The copies are removed only with the fleet, because removing them would disturb the
-// disk.
+// readBackRate measures the rate, in bytes per second, at which each robot of f reads an image from
+// disk and hashes it while all other robots do the same. The result is the value for the device
+// parameter "hash" of the simulator, netsim. The measurement uses copies of the image and involves
+// no node. The copies stay on disk until the fleet is removed, because deleting them would cause
+// disk activity that disturbs the measurements.
 func (f *fleet) readBackRate(ctx context.Context, im *image) (rate float64, err error) {
 	dir := filepath.Dir(im.path)
 	m, err := bundle.BuildImage(ctx, dir, nil)

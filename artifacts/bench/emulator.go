@@ -20,7 +20,8 @@ type link struct {
 	ChannelRate        float64 // bits per second
 }
 
-// calm returns the link without loss and fades.
+// calm returns a copy of l without packet loss and without fades, which are recurring outages of
+// the link.
 func (l link) calm() link {
 	return link{Delay: l.Delay, Jitter: l.Jitter, ChannelRate: l.ChannelRate}
 }
@@ -40,8 +41,9 @@ func radioUplink(mbits int) uplink {
 	return uplink{bitsPerSec: int64(mbits) * 1e6, bucketBytes: 16 << 10, queue: defaultQueue}
 }
 
-// newEmulatedNetwork connects n members by the link emulator. The link is perfect until it is set.
-// All systems get the same seed in the same round, and therefore the same fades.
+// newEmulatedNetwork connects n members through the link emulator. The link has no delay or loss
+// until emulator.set configures it. The emulator's random seed depends on the round and not on the
+// system under test, so all systems experience the same link outages in a round.
 func (b *bench) newEmulatedNetwork(ctx context.Context, n int, u uplink, round int) (*netnsNetwork, error) {
 	program, err := b.program(ctx, "linkemud", repository, "./cmd/internal/linkemu/linkemud")
 	if err != nil {
@@ -64,7 +66,7 @@ func (b *bench) newEmulatedNetwork(ctx context.Context, n int, u uplink, round i
 	return w, nil
 }
 
-// An emulator is a running linkemud.
+// An emulator is a running process of linkemud, the link emulator.
 type emulator struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser

@@ -28,8 +28,8 @@ func (b *bench) ours(sizeMiB, fetchers int, uplink int64) (setup, error) {
 	return setup{system: s, image: im, fetchers: fetchers, uplink: uplink, own: b.own}, err
 }
 
-// story starts a swarm and its transfer, and then calls tell to inject faults and report the
-// result.
+// story runs one fault scenario. It starts a swarm, starts the transfer, and then calls tell, which
+// injects the faults and reports the result.
 func (b *bench) story(ctx context.Context, s setup, tell func(ctx context.Context, w *swarm) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
@@ -117,7 +117,8 @@ func (b *bench) leave(ctx context.Context) error {
 	})
 }
 
-// killed runs the case in which all members are killed at 50 % and then restarted.
+// killed runs the case in which all members are killed when the transfer is 50 % complete, and are
+// then restarted.
 func (b *bench) killed(ctx context.Context) error {
 	s, err := b.ours(64, 4, 8*mib)
 	if err != nil {
@@ -282,8 +283,8 @@ func (w *swarm) settle(ctx context.Context, members []*child) ([]int, error) {
 	return at, nil
 }
 
-// crossed returns how many bytes the members above half have received so far from the members up to
-// half.
+// crossed returns how many bytes the members with an index above half have received so far from the
+// members with an index of at most half.
 func (w *swarm) crossed(ctx context.Context, half int) (sum int64, err error) {
 	stats, err := w.stats(ctx)
 	for i, s := range stats {

@@ -47,9 +47,10 @@ func (b *bench) firstStart(ctx context.Context) error {
 	return t.print(b.out)
 }
 
-// A firstStartResult is what the operator's node observed of the first release. The times run from
-// the robots' start until the last robot reached that state. They are +Inf if the time limit came
-// first.
+// A firstStartResult describes the deployment of a swarm's first release, as the operator's node
+// observed it. The two times are measured from the start of the robots until the last robot was
+// running the release, and until the last robot had committed it. A time is +Inf if the time limit
+// expired first.
 type firstStartResult struct {
 	runningSeconds, committedSeconds float64
 	committed                        int // number of robots

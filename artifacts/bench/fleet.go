@@ -56,7 +56,8 @@ func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwo
 	return f, nil
 }
 
-// newOperator makes a fleet whose robots have not started yet. The fleet owns the network.
+// newOperator creates a fleet whose robots have not been started yet. The fleet takes ownership of
+// network.
 func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
 	dir, err := os.MkdirTemp(b.dir, "fleet-")
 	if err != nil {
@@ -114,8 +115,9 @@ func (f *fleet) bootstrap(ctx context.Context) error {
 
 func (f *fleet) invite() string { return filepath.Join(f.dir, "invite.json") }
 
-// shortenFirstTrial configures the robots to commit release 1.0 after a second, not a minute. It
-// is their only setting. Later releases take this time from their plan.
+// shortenFirstTrial configures the robots to commit release 1.0 after it has been healthy for one
+// second instead of one minute. The robots have no other custom setting. For later releases, the
+// rollout plan sets this duration.
 func (f *fleet) shortenFirstTrial() (err error) {
 	for i := 1; i <= f.robots; i++ {
 		config := fmt.Sprintf("dir: node\nname: r%d\ncomponents:\n  app:\n    min_healthy: 1s\n", i)

@@ -25,8 +25,8 @@ func (c forecast) name() string {
 	return fmt.Sprintf("%d-robots-%dmbit-%dmib-loss%d", c.robots, c.mbits, c.sizeMiB, c.lossPercent)
 }
 
-// latency returns the one-way delay of the case's switch, which is a bridge, or the emulator if
-// there is loss.
+// latency returns the one-way delay of the virtual switch that connects the members. The switch is
+// the link emulator if the case has packet loss, and a Linux bridge otherwise.
 func (c forecast) latency() time.Duration {
 	if c.lossPercent > 0 {
 		return 250 * time.Microsecond
@@ -70,7 +70,8 @@ story:
     ship: {version: "1.1", waves: [100%%], soak: 1s, exposure: 2s, wave_soak: 0s, final_soak: 0s, min_healthy: 1s, batch: 50%%, prefetch: all}
 `
 
-// A phase records when a robot entered a phase, in the format that `netsim beside` reads.
+// A phase records the time at which a robot entered one phase of an update. It has the format that
+// the command `netsim beside` reads.
 type phase struct {
 	Seconds float64 `json:"seconds"`
 	Robot   string  `json:"robot"`
@@ -103,9 +104,9 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast measures real rollouts and has netsim compare them with its prediction. netsim is
-// calibrated with only two measurements of this machine: the time to start rollouts of other
-// releases, and the rate of reading an image back.
+// forecast measures real rollouts and runs the simulator, netsim, to compare them with its
+// prediction. netsim is calibrated with only two measurements of this machine: how long it takes to
+// start a rollout, measured with other releases, and how fast a stored image is read from disk.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
@@ -154,13 +155,13 @@ func trimmedMean(times []float64) (mean float64) {
 	return mean / float64(len(kept))
 }
 
-// startsPerRound is how many rollout starts of each kind are timed in a round. Individual starts
-// vary by a fifth.
+// startsPerRound is how many times each round measures the time to start a rollout without packet
+// loss, and again with packet loss. Individual measurements vary by about 20 %.
 const startsPerRound = 8
 
-// beforeStart is the delay between publishing a release and starting its rollout, both in reality
-// and in the simulation. An earlier start would wait for retransmissions from publishing the
-// release.
+// beforeStart is the delay between publishing a release and starting its rollout, both in the real
+// run and in the simulation. A rollout that started earlier would be delayed by packets that are
+// still being retransmitted from the publishing step.
 const beforeStart = 1500 * time.Millisecond
 
 // startTimes holds the results of timeStarts, in seconds.
@@ -173,8 +174,8 @@ type forecastRound struct {
 	startTimes
 }
 
-// round rolls out a release on a new fleet, and then measures the disk's read-back rate and the
-// start times.
+// round rolls out a release on a new fleet. It then measures how fast the robots read the image
+// from disk, and how long it takes to start a rollout.
 func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRound, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
@@ -226,10 +227,11 @@ func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRou
 	return r, err
 }
 
-// timeStarts repeatedly starts a rollout and rolls it back. Starts without packet loss (A) measure
-// how long the operator's command takes on this machine, to calibrate netsim. Starts with loss (B)
-// are not given to netsim, and serve to check its prediction. The order is A B B A, so that neither
-// kind always runs later.
+// timeStarts measures how long it takes to start a rollout, by repeatedly starting a rollout and
+// rolling it back. Measurements without packet loss (A) show how long the operator's command takes
+// on this machine, and are used to calibrate netsim. Measurements with packet loss (B) are not
+// given to netsim, and are used to check its prediction. They run in the order A B B A, so that
+// neither kind always runs later.
 func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, err error) {
 	for i := range 2 * startsPerRound {
 		version := fmt.Sprintf("2.%d", i)
@@ -284,7 +286,8 @@ func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) 
 	return decided, fetching, err
 }
 
-// follow collects the phases of robot i until it has committed a release.
+// follow returns the update phases that robot i passes through until it has committed the release
+// with the given version.
 func (f *fleet) follow(ctx context.Context, i int, version string, began time.Time) (all []phase, err error) {
 	_, err = f.event(ctx, i, func(e *node.Event) bool {
 		if e.Kind != "phase" || e.Release != version {

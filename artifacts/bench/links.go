@@ -83,8 +83,9 @@ func badLinkCases() (all []benchCase) {
 	return all
 }
 
-// withoutBBR returns the case for hosts that do not allow BBR. The competing systems use cubic
-// anyway, so they are skipped.
+// withoutBBR returns a variant of c in which the hosts do not allow BBR congestion control. aim is
+// its target time, as a multiple of the best possible time. The variant skips the competing
+// systems, because they use CUBIC in either case.
 func (c linkCase) withoutBBR(aim float64) linkCase {
 	c.about, c.name = c.name+" with BBR refused", c.name+"-nobbr"
 	c.uplink.refuseBBR, c.aim, c.rivals = true, aim, nil
@@ -174,7 +175,8 @@ func (c linkCase) round(ctx context.Context, b *bench, s system, im *image, roun
 	return r, err
 }
 
-// impair turns loss and fades on, and waits for leadIn.
+// impair turns on the packet loss and the recurring outages of the case's link. It then waits for
+// leadIn, so that they are in effect before the transfer starts.
 func (c linkCase) impair(ctx context.Context, w *netnsNetwork) error {
 	if err := w.emulator.set(c.link); err != nil {
 		return err
@@ -219,7 +221,9 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 	return err
 }
 
-// printStability reports the worst round of each system with whole nodes.
+// printStability prints how stable gossip and Raft were during the transfer. For each system that
+// runs complete Starling nodes, it prints the highest number of suspected members and the highest
+// number of leader changes in any round.
 func printStability(b *bench, systems []system, runs [][]linkResult) error {
 	var t table
 	t.add("system", "polls", "most members suspected or dead", "most leader changes", "aim: none")

@@ -7,18 +7,21 @@ import (
 	"time"
 )
 
-// The targets for a stream that shares a robot's uplink with a transfer.
+// The most delay and packet loss that an image transfer should add to a UDP stream that shares a
+// robot's uplink with it.
 const (
 	maxAddedDelayMillis = 50 // at the 95th percentile
 	maxAddedLossPercent = 1
 )
 
-// A direction is a pair of members; 0 is the laptop.
+// A direction identifies a sender and a receiver by member index. Member 0 is the operator's
+// laptop.
 type direction struct{ from, to int }
 
-// neighbourCases returns the cases that measure how a transfer affects a video stream behind the
-// same deep queue. A robot saturates its uplink only at times. The laptop is the only seed and
-// saturates its uplink continuously.
+// neighbourCases returns the cases that measure how an image transfer affects a video stream when
+// both share an uplink with a long packet queue. The stream is sent either by a robot, whose uplink
+// the transfer saturates only at times, or by the laptop. The laptop is the only seed, so its
+// uplink is saturated continuously.
 func neighbourCases() []linkCase {
 	newCase := func(name, sender string, stream direction, delay time.Duration) linkCase {
 		c := linkCase{name: name, sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: &stream}
@@ -33,7 +36,8 @@ func neighbourCases() []linkCase {
 	}
 }
 
-// streamQuality describes the packets that were sent in a period. Without packets it is NaN.
+// streamQuality holds the delay and the loss rate of the packets that were sent in a period. Both
+// values are NaN if no packets were sent.
 type streamQuality struct {
 	p95Millis   float64 // 95th percentile of the one-way delay of the packets that arrived
 	lossPercent float64

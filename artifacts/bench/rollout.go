@@ -26,8 +26,10 @@ var nodes, otherNodes = system{name: "nodes"}, system{name: "nodes, other build"
 
 func (s system) wholeNodes() bool { return s.name == nodes.name || s.name == otherNodes.name }
 
-// contenders returns the systems for a case with whole nodes. These are the systems selected by
-// -systems, or else nodes and the given rivals. -command adds the other build.
+// contenders returns the systems to compare in a case that runs complete Starling nodes. These are
+// the systems that the flag -systems selects. Without that flag, they are the system "nodes" and
+// the given rivals. If the flag -command is set, the system otherNodes is added, which runs the
+// starling binary that the flag names.
 func (b *bench) contenders(rivals ...string) (all []system) {
 	picked := b.picked
 	if len(picked) == 0 {
@@ -42,7 +44,7 @@ func (b *bench) contenders(rivals ...string) (all []system) {
 	return append(all, b.systems(picked, true)...)
 }
 
-// commandOf returns the starling command of nodes or otherNodes.
+// commandOf returns the path of the starling binary for s, which is either nodes or otherNodes.
 func (b *bench) commandOf(ctx context.Context, s system) (string, error) {
 	if s.name == otherNodes.name {
 		return filepath.Abs(b.command)
@@ -126,7 +128,8 @@ func (f *fleet) fetched(ctx context.Context, i int, version string) error {
 	return err
 }
 
-// event waits for the first event of member i for which is returns true, and returns it.
+// event returns the first event of member i that satisfies the predicate is. It blocks until such
+// an event occurs.
 func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*node.Event, error) {
 	c := api.Dial(f.socket(i))
 	defer c.Close()

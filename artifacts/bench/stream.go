@@ -64,8 +64,8 @@ func (s *udpStream) send() error {
 	}
 }
 
-// receive uses the kernel's timestamps, so that this goroutine's wait for a processor does not
-// count as delay.
+// receive records the arrival time of each packet. It uses the kernel's receive timestamps, so that
+// the scheduling latency of this goroutine does not count as network delay.
 func (s *udpStream) receive() error {
 	data, control := make([]byte, streamPacketBytes), make([]byte, 64)
 	for {
@@ -94,7 +94,8 @@ func (s *udpStream) stop() ([]packet, error) {
 	return packets, err
 }
 
-// listenUDP opens a socket with receive timestamps at member i.
+// listenUDP opens a UDP socket in the network namespace of member i, with receive timestamps
+// enabled.
 func (w *netnsNetwork) listenUDP(i int) (c *net.UDPConn, err error) {
 	err = w.inside(i, func() error {
 		if c, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(w.addr(i))}); err != nil {

@@ -21,7 +21,7 @@ type transfer interface {
 	close() error
 }
 
-// transferred is what a transfer achieved.
+// transferred holds the measured results of one transfer.
 type transferred struct {
 	took       time.Duration
 	timedOut   bool
@@ -42,7 +42,7 @@ var errTimeLimit = errors.New("the time limit is over")
 // nextVersion is the release that a transfer distributes.
 const nextVersion = "1.1"
 
-// calmNetwork returns the case's network, with delay but without loss and fades.
+// calmNetwork returns the case's network with its delay, but without packet loss and link outages.
 func (c linkCase) calmNetwork(ctx context.Context, b *bench, robots, round int) (*netnsNetwork, error) {
 	w, err := b.newEmulatedNetwork(ctx, robots+1, c.uplink, round)
 	if err != nil {
@@ -54,7 +54,7 @@ func (c linkCase) calmNetwork(ctx context.Context, b *bench, robots, round int) 
 	return w, nil
 }
 
-// prepare starts the members of a system on a network without loss and fades.
+// prepare starts the members of system s on a network that has no packet loss or link outages yet.
 func (c linkCase) prepare(ctx context.Context, b *bench, s system, im *image, round int) (transfer, error) {
 	if s.wholeNodes() {
 		return c.prepareNodes(ctx, b, s, im, round)
@@ -175,8 +175,9 @@ func (t *fleetTransfer) run(ctx context.Context, limit time.Duration) (r transfe
 	return r, errors.Join(err, unwatched)
 }
 
-// rollOut starts the rollout and calls await for each robot concurrently, until the calls for the
-// case's receivers have returned. It returns those robots and the CPU time of the command.
+// rollOut starts the rollout and calls await concurrently for each robot. It waits until await has
+// returned for as many robots as must receive the image; see linkCase.receivers. It returns the
+// indexes of those robots, and the CPU time of the command that started the rollout.
 func (t *fleetTransfer) rollOut(ctx context.Context, await func(ctx context.Context, robot int) error) (finished []int, command time.Duration, err error) {
 	args := []string{
 		"rollout", "start", nextVersion, "--yes", "--exposure", "0s", "--waves", "100%", "--batch", "100%",
@@ -217,7 +218,7 @@ func (t *fleetTransfer) rollOut(ctx context.Context, await func(ctx context.Cont
 	return finished, command, nil
 }
 
-// share returns how much of the image the receivers have, on average.
+// share returns the fraction of the image that the receiving robots have downloaded, on average.
 func (t *fleetTransfer) share(ctx context.Context) (float64, error) {
 	var sum float64
 	for i := 1; i <= t.robots; i++ {

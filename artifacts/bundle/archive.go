@@ -252,8 +252,9 @@ func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntr
 }
 
 // normalizeTarget rewrites the target of the link at p as a simple relative path, using the
-// archive's entries. It resolves a ".." that follows a name, and an absolute target that exists in
-// the tree. It returns other targets unchanged.
+// archive's entries in names. It rewrites two kinds of target: a relative target in which ".."
+// follows a name, such as "a/../b", and an absolute target that exists in the tree. It returns all
+// other targets unchanged.
 func (t *tree) normalizeTarget(p, target string, names map[string]*archiveEntry) string {
 	if path.IsAbs(target) {
 		to := resolveInRoot("", target)

@@ -132,9 +132,10 @@ func (v *VariantSpec) imageKey() string {
 	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks)
 }
 
-// Robots returns the labels that a robot must have, in the form in which robots report them. The
-// platform is reduced to OS and architecture, such as "linux/arm". A CPU variant such as v7 only
-// selects the image.
+// Robots returns the labels that a robot must have to receive this variant, in the form in which
+// robots report their labels. The platform label is reduced to OS and architecture, such as
+// "linux/arm". A CPU variant such as v7 is removed, because it is used only to select a container
+// image at build time.
 func (v *VariantSpec) Robots() map[string]string {
 	match := maps.Clone(v.Match)
 	if s := parsePlatform(match[platformLabel]); s.Architecture != "" {
@@ -178,8 +179,8 @@ func (b *build) writeBlock(k *block) error {
 	return nil
 }
 
-// open lists all paths before any content is read, so that all faults are reported early and
-// together.
+// open lists the files of every variant in spec without reading their content, so that all faults
+// are reported early and together.
 func (b *build) open(spec Spec) error {
 	var all FaultsError
 	for _, v := range spec.Variants {
@@ -252,7 +253,8 @@ func checkOutsideInput(out, in string) error {
 	return nil
 }
 
-// assembleRelease calls cut once for each image and returns the release without its provenance.
+// assembleRelease returns the release that spec describes, without its provenance. It calls cut
+// once for each distinct image to obtain that image's manifest.
 func (b *build) assembleRelease(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*manifest.Release, error) {
 	r := &manifest.Release{
 		Format: manifest.PlainReleaseFormat, Component: spec.Component, Version: spec.Version, Counter: spec.Counter,

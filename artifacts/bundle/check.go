@@ -60,8 +60,9 @@ func (b *build) validate(spec Spec) error {
 	return err
 }
 
-// nearChunkLimits reports whether chunks of average size would overflow the bundle or a manifest.
-// It uses the manifests of validate.
+// nearChunkLimits estimates whether the release has too many chunks for a bundle or for a manifest,
+// assuming that all chunks have the average size. It must be called after validate, because it uses
+// the manifests that validate creates.
 func (b *build) nearChunkLimits() bool {
 	chunks := b.total / manifest.AverageChunkBytes
 	for _, i := range b.images {

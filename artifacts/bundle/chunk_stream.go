@@ -110,9 +110,9 @@ func cutBlocks(ctx context.Context, r io.Reader, free <-chan *block, work, order
 	}
 }
 
-// cut splits data into the chunks of b and returns the remainder, which is shorter than a chunk,
-// and empty for the last block. The remainder is valid until b is reused. That cannot happen before
-// the next block is filled, because there are at least three blocks.
+// cut splits data into chunks, stores them in b, and returns the remaining bytes. The remainder is
+// shorter than the maximum chunk size, and is empty if last is set. It is valid until b is reused.
+// There are at least three blocks, so b is never reused before the next block has been filled.
 func (b *block) cut(data []byte, last bool) (rest []byte) {
 	b.chunks = b.chunks[:0]
 	at := 0

@@ -123,9 +123,11 @@ func scan(print uint64, data []byte, mask uint64) (uint64, int) {
 // skimBytes is the number of bytes that skim processes per iteration.
 const skimBytes = 8
 
-// skim rolls the fingerprint over a prefix of data that certainly contains no boundary. It shifts
-// once per four bytes (Xia et al. 2020, §3.7, shift once per two). The intermediate values
-// therefore lack their highest bits, so skim may also stop where there is no boundary.
+// skim is a fast first pass of the search for a chunk boundary. It advances the rolling fingerprint
+// over a prefix of data that certainly contains no boundary, and returns the fingerprint and the
+// length of that prefix. For speed, it shifts the fingerprint only once per four bytes (Xia et al.
+// 2020, §3.7, shift it once per two bytes). The intermediate fingerprints therefore lack their
+// highest bits, so skim may also stop at a position that is not a boundary.
 func skim(print uint64, data []byte, mask uint64) (_ uint64, passed int) {
 	g := &gears
 	m3, m2, m1 := mask<<3, mask<<2, mask<<1

@@ -98,9 +98,10 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 	return t.addContainerImage(a, config, len(all[n].Layers), layer)
 }
 
-// verifyLayer checks a layer against its digest in the image's config, if there is one. It also
-// accepts the digest in the layer's file name, because after "podman import root.tar.xz" the config
-// has the digest of the compressed file.
+// verifyLayer checks the content of layer i against sums, the layer digests from the image's
+// config. It does nothing if sums is empty. It also accepts a layer that matches the digest in its
+// own file name, because after "podman import root.tar.xz" the config holds the digest of the
+// compressed file instead.
 func verifyLayer(r *io.SectionReader, sums []string, i int, layers []string) error {
 	if len(sums) == 0 {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// An Image is one image of a bundle. Like a slot, it is read by chunk index. It is valid until the
-// bundle is closed.
+// An Image is one image of a bundle. Like an image that is stored on a robot (store.Image), it is
+// read by chunk index. It is valid until the bundle is closed.
 type Image struct {
 	b *Bundle
 	m *manifest.Manifest

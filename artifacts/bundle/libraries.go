@@ -23,10 +23,11 @@ func isLibrary(p string) bool {
 	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.")
 }
 
-// Libraries returns the libraries that robots must provide, apart from those that every Linux
-// system has. program lists those that the command's executable needs, and others those that the
-// remaining files need. A script can add any directory of the image to the search path, so others
-// omits libraries that exist anywhere in the image.
+// Libraries returns the shared libraries that the image needs and that robots must provide, apart
+// from those that every Linux system has. The result program lists the libraries that the
+// executable of command needs. The result others lists the libraries that the remaining files need.
+// It omits libraries that exist anywhere in the image, because a script can add any directory of
+// the image to the library search path.
 func (f *Found) Libraries(command string) (program, others []Library) {
 	held := map[string]string{} // library paths by base name
 	for i := range f.Entries {
@@ -70,8 +71,10 @@ func (f *Found) Libraries(command string) (program, others []Library) {
 	return program, others
 }
 
-// library returns the file in the image that the loader would use for the library name, or "". It
-// tries the search path of the file by, and then that of the program.
+// library returns the path in the image from which the dynamic loader would load the library called
+// name, or "" if there is none. by is the file that needs the library, and search is that file's
+// library search path. If the library is not found there, library tries ofProgram, the search path
+// of the executable program.
 func (f *Found) library(name, by string, search []string, program string, ofProgram []string) string {
 	for _, from := range []struct {
 		file string

@@ -90,7 +90,8 @@ func (f *directorySource) link(t *tree, p, raw string) error {
 	return f.follow(t, p, raw, to)
 }
 
-// escapes reports whether the relative link at p may lead out of the tree that p is relative to.
+// escapes reports whether a link at path p in a tree, with the relative target raw, may point
+// outside that tree.
 func escapes(p, raw string) bool {
 	to := path.Join(path.Dir(p), raw)
 	return hasInnerDotDot(raw) || to == ".." || strings.HasPrefix(to, "../")
@@ -113,8 +114,9 @@ func resolveLink(dir, raw string) (string, error) {
 	return filepath.EvalSymlinks(dir + "/")
 }
 
-// follow replaces the link at p with a copy of to, an absolute path outside the tree. It records a
-// fault instead if links are not to be followed.
+// follow replaces the link at p with a copy of its destination. The parameter to is the absolute
+// path of the destination, which is outside the tree. If the options do not allow following links,
+// follow records a fault instead.
 func (f *directorySource) follow(t *tree, p, raw, to string) error {
 	to, err := filepath.EvalSymlinks(to)
 	if err != nil {

@@ -123,7 +123,8 @@ func (t *tree) openLayers(a *archiveSource, open blobs) error {
 	return t.addContainerImage(a, config, len(d.Layers), layer)
 }
 
-// notice adds a warning if c selected an image implicitly.
+// notice adds a warning to t if c selected a container image that the user did not specify
+// explicitly.
 func (t *tree) notice(c *imageSelector) {
 	if c.notice != "" {
 		t.notes = append(t.notes, Warning{Name: t.path, What: c.notice, Advice: "a variant's label platform= names another"})

@@ -9,12 +9,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// MaxPacks bounds the packs of one bundle. It equals the number of notices that a node keeps.
+// MaxPacks is the maximum number of delta packs in one bundle. It equals the number of pack
+// announcements (delta.Notice) that a node keeps.
 const MaxPacks = 64
 
-// A packEntry describes a pack in the index. The data section holds the pack's manifest followed by
-// its uncompressed bytes. Open does not check the pack against the release: an invalid pack is
-// skipped later, and the bundle works without it.
+// A packEntry describes a delta pack in the bundle's index. The data section holds the pack's
+// manifest, followed by the pack's uncompressed bytes. Open does not check the pack against the
+// release. An invalid pack is skipped later, and the bundle works without it.
 type packEntry struct {
 	Notice   []byte `cbor:"0,keyasint"` // envelope of kind Delta; opaque to this package
 	Manifest uint32 `cbor:"1,keyasint"` // length of the encoded manifest

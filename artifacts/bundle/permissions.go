@@ -75,7 +75,8 @@ func (w *warnings) warnCapabilities(t *tree) {
 	}
 }
 
-// andMore formats the names of a warning after the first.
+// andMore returns the end of a warning that applies to several names: words, the number of names
+// after the first, and the first few of those names. It returns "" if there is only one name.
 func andMore(names []string, words string) string {
 	if len(names) == 1 {
 		return ""
@@ -113,8 +114,10 @@ func (m *modes) add(p string, mode fs.FileMode) {
 	}
 }
 
-// warnModes warns about lost permissions and owners. If no file at all is world-readable, the cause
-// is the builder's umask, and there is no warning about it.
+// warnModes warns about file permissions and owners that the image does not preserve. One warning
+// is about files that are private on this machine but will be world-readable on robots. That
+// warning is omitted if no file in the tree is world-readable, because the cause is then the
+// builder's umask.
 func (w *warnings) warnModes(t *tree) {
 	if o := t.modes.owners; len(o) > 1 {
 		users := slices.Sorted(maps.Keys(o))

@@ -69,12 +69,13 @@ func (s ociPlatform) String() string {
 	return text
 }
 
-// newerProcessor is the distance of an image for a newer CPU variant when no variant was requested.
-// Such an image is a last resort, because the robots may have that CPU.
+// newerProcessor is the rank that ociPlatform.distance gives to an image for a newer CPU variant,
+// when no CPU variant was requested. The value is high, so that such an image is only a last
+// resort. The image is not rejected, because the robots may have that CPU.
 const newerProcessor = 9
 
-// distance ranks how well an image for o suits s. Zero is best, and a negative value means that it
-// does not run.
+// distance ranks how well an image built for platform o suits platform s. Zero is the best match. A
+// negative value means that the image does not run on s.
 func (s ociPlatform) distance(o ociPlatform) int {
 	if s.OS != o.OS || s.Architecture != o.Architecture {
 		return -1

@@ -48,7 +48,9 @@ func isPythonPathFile(p string) bool {
 	return strings.HasSuffix(p, ".egg-link") || strings.HasSuffix(p, ".pth") || path.Base(filepath.ToSlash(p)) == venvFile
 }
 
-// python warns if such a file refers to a path on the build machine.
+// python warns if the file at p, which configures Python's module search path, refers to a path
+// that exists only on the build machine. head holds the first bytes of the file, and shown is its
+// name for messages.
 func (w *warnings) python(shown, p string, head []byte) {
 	advice := "install the package itself: colcon build without --symlink-install, pip install without -e"
 	for line := range strings.Lines(string(head)) {

@@ -53,7 +53,8 @@ func reachesRoot(p, target string) bool {
 	return path.IsAbs(target) || strings.HasPrefix(path.Join(path.Dir(p), target), "..")
 }
 
-// confined returns the target of such a link as a relative path within the tree.
+// confined converts the target of the link at p to a relative path that stays within the tree, by
+// treating the tree as the root directory. It is used for links for which reachesRoot returns true.
 func confined(p, target string) string {
 	return relative(path.Dir(p), resolveInRoot(path.Dir(p), target))
 }

@@ -77,7 +77,8 @@ func openTree(ctx context.Context, p string, how Reading) (*tree, error) {
 	return openOf(ctx, file, list)
 }
 
-// lister returns the arguments with which openOf and listOf read p using these options.
+// lister returns the two arguments that openOf and listOf need to read p with the options in how:
+// the path without its ":TAG" suffix, and the function that lists the tree.
 func (how Reading) lister(p string) (file string, list func(*tree, string, fs.FileInfo) error) {
 	file, tag := cutTag(p)
 	return file, func(t *tree, real string, info fs.FileInfo) error {

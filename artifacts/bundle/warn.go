@@ -33,7 +33,8 @@ var compressionMagic = []struct{ name, magic string }{
 	{"lz4", "\x04\x22\x4d\x18"}, {"lzip", "LZIP"}, {"lzop", "\x89LZO\x00"}, {"compress", "\x1f\x9d"}, {"7z", "7z\xbc\xaf\x27\x1c"}, {"rar", "Rar!\x1a\x07"},
 }
 
-// warnings collects at most MaxWarnings warnings with Fails set, and as many without.
+// warnings collects the warnings about a tree. It keeps at most MaxWarnings warnings that have
+// Fails set, and at most MaxWarnings that do not.
 type warnings struct {
 	out              []Warning
 	fails            int // number of warnings in out with Fails set
@@ -106,7 +107,8 @@ func isLeftover(base string) bool {
 	return strings.HasPrefix(base, "._") || strings.HasSuffix(base, ":Zone.Identifier")
 }
 
-// warnLeftovers adds a single warning for all such metadata files.
+// warnLeftovers adds a single warning that covers all macOS and Windows metadata files in the tree;
+// see isLeftover.
 func (w *warnings) warnLeftovers() {
 	if len(w.metadataFiles) == 0 {
 		return
@@ -166,8 +168,8 @@ func PackedAs(head []byte) string {
 	return ""
 }
 
-// mayBeKey reports whether p is named like a key file. Searching all files for keys would also find
-// examples.
+// mayBeKey reports whether p is named like a private key file. Only such files are searched for
+// keys, because searching all files would also find example keys.
 func mayBeKey(p string) bool {
 	name := strings.ToLower(path.Base(filepath.ToSlash(p)))
 	return strings.HasSuffix(name, ".pem") || strings.Contains(name, "key") || strings.HasPrefix(name, "id_")

@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// WorthPermille is the largest size of a segment, in thousandths of the transfer size of its
-// chunks. A larger segment is left out, because the plain chunks cost little more and need no old
-// image.
+// WorthPermille is the size limit for a segment of a pack, in thousandths of the bytes needed to
+// transfer the segment's chunks without a pack. A larger segment is left out of the pack, because
+// downloading the chunks directly costs little more and does not require the old image.
 const WorthPermille = 700
 
 // Stats describes the result of Build. A pack without segments is useless.
@@ -261,8 +261,9 @@ func (b *builder) flush() error {
 	return nil
 }
 
-// expectedStart returns the likely position of chunk n in the reference. That is the same offset in
-// the file of the same name, or else the end of the previous piece.
+// expectedStart returns the position in the reference (the searched part of the old image) at which
+// a match for chunk n is most likely. If the old image has a file of the same name, this is the
+// chunk's offset in that file. Otherwise it is the position at which the previous piece ended.
 func (b *builder) expectedStart(n int) int64 {
 	if at, ok := b.reference.sameFilePosition(b.m, b.layout, n); ok {
 		return at

@@ -34,7 +34,8 @@ type encoder struct {
 	end         int64 // position in the reference where that draft ended
 }
 
-// An encodedSegment is a worthwhile segment with its frame.
+// An encodedSegment is a segment that saves enough bytes to be included in the pack, together with
+// its zstd frame.
 type encodedSegment struct {
 	Segment
 	frame []byte
@@ -52,7 +53,7 @@ func newEncoder(m *manifest.Manifest, l *manifest.Layout, g *reference) (*encode
 	return k, err
 }
 
-// encode creates the worthwhile segments of p.
+// encode encodes p as segments, and keeps those that save enough bytes; see WorthPermille.
 func (k *encoder) encode(p *piece) error {
 	k.next, k.end = int(p.runs[0].First), p.at
 	return k.segment(p, p.runs, p.data)
@@ -131,8 +132,10 @@ func (k *encoder) wireOf(p *piece) (wire int64) {
 	return wire
 }
 
-// expectedStart returns the likely position of chunk n in the reference. That is the end of the
-// previous chunk, or else the same offset in the file of the same name.
+// expectedStart returns the position in the reference (the searched part of the old image) at which
+// a match for chunk n is most likely. If n directly follows the previous chunk, this is the
+// position at which that chunk ended. Otherwise it is the same offset in the old file of the same
+// name, if there is such a file.
 func (k *encoder) expectedStart(n int) int64 {
 	if n == k.next {
 		return k.end

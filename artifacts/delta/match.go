@@ -163,7 +163,9 @@ func (m *matcher) backward(fresh []byte, pos int) int {
 	return n
 }
 
-// splitOverlap returns how many bytes of both, the overlap of two matches, go to the first match.
+// splitOverlap divides the bytes that two adjacent matches both cover. The parameter both holds
+// those bytes, and first and second are their positions in the old data according to each match. It
+// returns how many leading bytes to assign to the first match.
 func (m *matcher) splitOverlap(both []byte, first, second int) int {
 	lead, best, keep := 0, 0, 0
 	for i, b := range both {

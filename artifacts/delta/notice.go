@@ -16,8 +16,9 @@ const (
 	PackFile = "pack"
 )
 
-// A Notice announces a pack between two images. It is signed by role plan in an envelope of kind
-// Delta, and is valid in every swarm of the trust root.
+// A Notice announces a delta pack that converts one image into another. It is signed with the keys
+// of the role "plan", in an envelope of kind Delta. It is valid in every swarm that uses the same
+// trust root.
 type Notice struct {
 	Format uint `cbor:"0,keyasint"`
 	// From and To are the manifest digests of the old and the new image.
@@ -32,8 +33,9 @@ type Notice struct {
 	Wire   uint64 `cbor:"6,keyasint"`
 }
 
-// Name returns the key under which a robot requests the notice between two images. A robot knows
-// both images, but not the notice's own digest.
+// Name returns the lookup key with which a robot requests the Notice for a pack that converts the
+// image from into the image to. The key depends only on the two image digests, because a robot
+// knows those but not the digest of the notice.
 func Name(from, to manifest.Digest) manifest.Digest {
 	return manifest.Sum(append(append([]byte("starling/delta/1\x00"), from[:]...), to[:]...))
 }
@@ -111,8 +113,8 @@ func OpenNoticeOf(data []byte, root manifest.Digest, keys envelope.Keys, rel *ma
 	return OpenNotice(data, root, keys, n.From, n.To)
 }
 
-// Worth reports whether the pack is sufficiently smaller than the missing chunks, whose total size
-// is missing.
+// Worth reports whether downloading the pack saves enough bytes compared with downloading the
+// missing chunks directly; see WorthPermille. missing is the total size of those chunks.
 func (n *Notice) Worth(missing int64) bool {
 	wire := float64(min(uint64(missing), n.Covers)) / float64(n.Covers) * float64(n.Wire)
 	return float64(n.Bytes)*1000 <= wire*WorthPermille

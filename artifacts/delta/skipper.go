@@ -17,8 +17,10 @@ const (
 	similarPermille = 100
 )
 
-// A skipper applies exponential backoff within a file whose recent pieces gave no useful segment.
-// Without it, entirely new content such as a retrained model would waste a minute per gigabyte.
+// A skipper decides which pieces of the new image to skip without searching for matches. When
+// consecutive pieces of a file yield no useful segment, it skips an exponentially growing number of
+// that file's following pieces. Without it, building a pack would waste a minute per gigabyte on
+// entirely new content, such as a retrained model.
 type skipper struct {
 	file               int // entry of the new manifest
 	misses             int // consecutive pieces that gave no useful segment

@@ -13,8 +13,9 @@ import (
 	"syscall"
 )
 
-// partBytes is the amount of a reserve that is released at a time. One part is enough for most
-// vital files, and a process that is filling the disk cannot take the whole reserve at once.
+// partBytes is how many bytes of a Reserve are freed at a time. One part is enough for most vital
+// files. Freeing the space in parts keeps another process that is filling the disk from taking all
+// of it at once.
 const partBytes = 64 << 10
 
 // A Reserve is a file that holds disk space for vital files, which must be writable on a full disk.

@@ -67,8 +67,9 @@ func MaxBytes(k Kind) int {
 	return n + Overhead + (maxSignatures(k)-1)*(ed25519.PublicKeySize+ed25519.SignatureSize+8)
 }
 
-// maxSignatures returns MaxSignatures, or one for documents from a single robot. Otherwise a relay
-// could inflate reports by adding irrelevant signatures.
+// maxSignatures returns how many signatures an envelope of kind k may have. The limit is 1 for
+// kinds that a single robot signs, and MaxSignatures for all others. Without the lower limit, a
+// node that forwards a robot's report could inflate it with irrelevant signatures.
 func maxSignatures(k Kind) int {
 	if k == Health || k == Armed || k == Ack || k == Sample {
 		return 1

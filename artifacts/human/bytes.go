@@ -85,7 +85,8 @@ type amount struct {
 	bare, inBits, perSecond bool
 }
 
-// parseAmount returns invalid if there is no more specific error.
+// parseAmount parses a size or a transfer rate. If s is malformed, it returns an error that
+// describes the specific mistake if possible, and otherwise the error passed as invalid.
 func parseAmount(s string, invalid *Error) (amount, error) {
 	number, unit, rest := cutQuantity(Trim(s))
 	number, clear := decimal(number)
@@ -125,7 +126,8 @@ func parseAmount(s string, invalid *Error) (amount, error) {
 	return a, nil
 }
 
-// groupedError offers an unambiguous spelling for each reading of a number such as 1.500.
+// groupedError returns the error for a number such as 1.500, in which the point may be a decimal
+// point or a thousands separator. The error suggests an unambiguous spelling for each meaning.
 func groupedError(s, number, unit string) error {
 	fraction := strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
 	if fraction == number {
@@ -135,8 +137,8 @@ func groupedError(s, number, unit string) error {
 		strings.Replace(number, ".", "", 1) + unit + " or " + fraction + unit}
 }
 
-// count rounds a to a whole number of units of the given size in bits. It never rounds to 0, which
-// often means "unlimited".
+// count converts a to a whole number of units, where one unit has the given number of bits. It
+// never rounds a nonzero amount to 0, because 0 often means "unlimited".
 func (a amount) count(bits int64, invalid *Error) (int64, error) {
 	rounded := new(big.Rat).Quo(a.bits, big.NewRat(bits, 1)).FloatString(0)
 	n, err := strconv.ParseInt(rounded, 10, 64)

@@ -35,8 +35,8 @@ func midnight(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC)
 }
 
-// parseDate parses text, the part of s that names a day. With recent, an omitted day or year is
-// the latest one up to now.
+// parseDate parses text, the part of s that specifies a day. If recent is true, an empty text means
+// today, and a date without a year means its latest occurrence up to now.
 func parseDate(s, text string, now time.Time, recent bool) (time.Time, error) {
 	today := midnight(now)
 	text = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(text), ",", " ")), " ")

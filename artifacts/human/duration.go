@@ -59,8 +59,9 @@ func Duration(s string) (time.Duration, error) {
 	return sum, nil
 }
 
-// parseTerm converts one number and unit of s to a duration, and also returns the length of the
-// unit. size is zero if the term is invalid. The error describes an ambiguous term.
+// parseTerm converts one term of the duration s, such as "30 min", to the duration d. size is the
+// duration of one unit, such as a minute, or zero if the term is invalid. err is set only if the
+// term is ambiguous.
 func parseTerm(s, number, unit, rest string) (d, size time.Duration, err error) {
 	number, clear := decimal(number)
 	n, bad := strconv.ParseFloat(number, 64)

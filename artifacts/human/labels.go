@@ -11,7 +11,8 @@ import (
 
 const labelSeparators = ",; \t\r\n"
 
-// labelKey is lenient, so that the roster can report its own rule for names.
+// labelKey matches the key of a label. It accepts more than is valid, so that an invalid key is
+// rejected later by the roster (the swarm's member list), whose error explains the naming rule.
 var labelKey = regexp.MustCompile(`^[\pL\pN._/-]+$`)
 
 // nextLabel matches the separator and key that end an unquoted value.

@@ -7,9 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// YAML is Text for a YAML file. It also replaces typographic quotes around a whole value, a long
-// dash before a list item, and tabs in a file that only tabs indent. It never changes quoted text
-// or the content of a block scalar. Hint describes the characters that it cannot repair.
+// YAML cleans up a YAML file as Text does for other files. It also replaces typographic quotes
+// around a whole value, a long dash before a list item, and the indentation of a file that is
+// indented only with tabs. It never changes quoted text or the content of a block scalar. Use Hint
+// to describe the characters that YAML cannot repair.
 func YAML(data []byte) []byte {
 	text := unwrapped(toUTF8(data))
 	if !strings.ContainsFunc(text, func(r rune) bool { return r == '\t' || r >= utf8.RuneSelf }) {
@@ -22,7 +23,8 @@ func YAML(data []byte) []byte {
 	return m.out.Bytes()
 }
 
-// tabbed reports whether tabs alone indent the lines, so that two spaces can stand for each.
+// tabbed reports whether text is indented only with tabs, in which case each tab can be replaced by
+// two spaces.
 func tabbed(text string) bool {
 	found := false
 	for line := range strings.Lines(text) {
@@ -49,7 +51,8 @@ type yamlCleaner struct {
 	dashes int    // the column of the list with long dashes
 }
 
-// blanks lists the ordinary spaces and the characters that the replacer spaces handles.
+// blanks lists space, tab and the special Unicode spaces that the package variable spaces replaces
+// or removes.
 const blanks = " \t\u00a0\u2007\u2009\u202f\u3000\u200b\u2060\ufeff"
 
 func (m *yamlCleaner) indentation(typed string) string {
@@ -138,8 +141,9 @@ func (m *yamlCleaner) scan(s string, start int) {
 	}
 }
 
-// gap returns the replacement for the n bytes of spaces that s starts with. An ideographic space
-// inside a value stays, because people type it on purpose.
+// gap cleans the whitespace at the start of s. It returns the replacement text and the number of
+// bytes of s that it replaces. An ideographic space (U+3000) inside a value is kept, because people
+// type it on purpose.
 func (m *yamlCleaner) gap(s string) (text string, n int) {
 	rest := strings.TrimLeft(s, blanks)
 	text = s[:len(s)-len(rest)]
@@ -149,7 +153,8 @@ func (m *yamlCleaner) gap(s string) (text string, n int) {
 	return spaces.Replace(text), len(text)
 }
 
-// token returns the replacement for the first n bytes of the key, value or indicator at s.
+// token processes the start of the YAML key, value or indicator with which s begins. It returns the
+// text to output and the number of bytes of s that this text replaces.
 func (m *yamlCleaner) token(s string, column int) (text string, n int) {
 	r, n := utf8.DecodeRuneInString(s)
 	m.wanted = false

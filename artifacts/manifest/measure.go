@@ -69,7 +69,8 @@ func (t Threshold) String() string {
 	return out
 }
 
-// Fails reports whether any threshold can fail a trial.
+// Fails reports whether m has a threshold that, when breached, fails the trial period of a newly
+// started release.
 func (m *Measure) Fails() bool {
 	return slices.ContainsFunc(m.Thresholds, func(t Threshold) bool { return t.Fails })
 }

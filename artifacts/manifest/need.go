@@ -5,8 +5,9 @@ import "fmt"
 // MaxNeeds bounds the components that one release depends on.
 const MaxNeeds = 8
 
-// A Need is a dependency on another component. A robot switches to the release only after it has
-// committed that component at this counter or higher. A rollback never waits for a dependency.
+// A Need is a release's dependency on another component. A robot switches to the release only after
+// it has committed a release of Component whose counter (the release's sequence number) is at least
+// Counter. A rollback never waits for a dependency.
 type Need struct {
 	_         struct{} `cbor:",toarray"`
 	Component string

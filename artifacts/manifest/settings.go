@@ -171,11 +171,12 @@ func (s *Settings) Confines() bool {
 	return s.Limits != Limits{LogBytes: s.Limits.LogBytes} || s.User != "" || len(s.Groups) > 0 || s.Devices != nil
 }
 
-// Narrow returns the effective settings for a release with settings s on a robot with its own
-// settings. Where both set a field, the robot cannot grant more than the release does. The result
-// has the lower of each limit, the groups and devices that both list, and the robot's user unless
-// that is root. The robot's environment variables take precedence, because they describe that
-// machine. Probes and Beside come from s.
+// Narrow combines the settings s of a release with a robot's own settings, and returns the
+// effective settings. Where both set a field, the robot's settings cannot grant more than those of
+// the release. The result has the lower value of each limit, and only the groups and devices that
+// both list. It has the robot's user, unless that user is root. The robot's environment variables
+// take precedence, because they describe that machine. The fields Probes and Beside always come
+// from s.
 func (s Settings) Narrow(robot Settings) Settings {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)

@@ -8,12 +8,13 @@ import "sync/atomic"
 
 var looks atomic.Bool
 
-// Looks reports whether the caller is running inside Look. It always returns false outside the
-// simulator.
+// Looks reports whether the caller is running inside Look, which the simulator uses to inspect a
+// node. Code with side effects, such as filling a cache, is skipped while Looks returns true. It
+// always returns false outside the simulator.
 func Looks() bool { return looks.Load() }
 
-// Look runs f with Looks returning true. No other goroutine may run in the meantime, which only the
-// simulator's runtime can guarantee.
+// Look runs f, which inspects a simulated node, and makes Looks return true until f returns. No
+// other goroutine may run in the meantime, which only the simulator's runtime can guarantee.
 func Look(f func()) {
 	defer looks.Store(looks.Swap(true))
 	f()

@@ -84,7 +84,8 @@ func (c *conn) serve(ctx context.Context) {
 	}
 }
 
-// incoming starts a handler for s, or resets it with the reason.
+// incoming starts a handler for the incoming stream s. If a limit is exceeded, it instead resets s
+// with an error code that gives the reason.
 func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 	known := c.host.cfg.Known(c.key)
 	// A stranger's first stream needs no token of its own. If it did, and three times more

@@ -20,7 +20,7 @@ const (
 	lingerTime = 5 * time.Second
 )
 
-// The responses that reject a protocol proposal.
+// The responses with which a host rejects the protocol that a peer proposes for a new stream.
 const (
 	refusedLine = "na" // defined by multistream-select
 	busyLine    = "busy"
@@ -74,8 +74,8 @@ func (d *direct) Close() error {
 	return d.raw.Close()
 }
 
-// CloseWithError implements network.MuxedConn. A peer that is waiting for the response to its
-// proposal receives "busy".
+// CloseWithError implements network.MuxedConn. If the peer has proposed a protocol and is still
+// waiting for the response, it receives the response "busy".
 func (d *direct) CloseWithError(network.ConnErrorCode) error {
 	d.finish(busyLine)
 	d.linger()
@@ -161,7 +161,7 @@ func (d *direct) sendClose() error {
 }
 
 // write writes b. After a partial write, all further writes fail, because the peer could not
-// decrypt them. The caller holds writing.
+// decrypt them. The caller holds the semaphore d.writing.
 func (d *direct) write(b []byte) (n int, err error) {
 	if d.broken != nil {
 		return 0, d.broken
@@ -175,9 +175,10 @@ func (d *direct) write(b []byte) (n int, err error) {
 	return n, d.broken
 }
 
-// endWrites sends a TLS close_notify, at most once. crypto/tls would apply its own timeout of five
-// seconds regardless of the write deadline. The alert is therefore buffered first, and sent after
-// the deadline is restored. The caller holds writing.
+// endWrites sends a TLS close_notify alert, at most once. If crypto/tls sent the alert directly, it
+// would replace the write deadline with its own timeout of five seconds. endWrites therefore
+// buffers the alert, restores the deadline, and then sends it. The caller holds the semaphore
+// d.writing.
 func (d *direct) endWrites() error {
 	if d.broken != nil {
 		return d.broken

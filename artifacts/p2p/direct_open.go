@@ -13,8 +13,8 @@ import (
 // has no muxer, and therefore no keep-alives.
 const directIdleTimeout = 2 * keepAlive
 
-// directShareDivisor limits each member's incoming direct connections to 1/directShareDivisor of
-// the table.
+// directShareDivisor limits the incoming direct connections of each member to 1/directShareDivisor
+// of the capacity of the Host's connection table.
 const directShareDivisor = 4
 
 // errNoDirect means that the peer responded but declined a direct connection.

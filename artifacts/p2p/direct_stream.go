@@ -97,8 +97,8 @@ func (s directStream) Reset() error {
 	return nil
 }
 
-// ResetWithError implements network.MuxedStream. The peer receives the reason only if it is waiting
-// for the response to its proposal.
+// ResetWithError implements network.MuxedStream. The peer receives the reason only if it has
+// proposed a protocol and is still waiting for the response.
 func (s directStream) ResetWithError(code network.StreamErrorCode) error {
 	switch code {
 	case network.StreamGated, network.StreamProtocolNegotiationFailed:

@@ -72,9 +72,9 @@ func newLowWater(sys syscall.RawConn) (l lowWater) {
 	return l
 }
 
-// await makes the kernel wake the reader once the given number of bytes is buffered, or earlier. If
-// again is true, the caller must retry the read first, because the kernel would not signal data
-// that is already buffered.
+// await sets the low-water mark so that the kernel wakes the reader once the given number of bytes
+// is buffered. The kernel may also wake it earlier. If again is true, the caller must retry the
+// read before it sleeps, because the kernel would not wake it for data that is already buffered.
 func (l *lowWater) await(fd, bytes int) (again bool, err error) {
 	want, is := max(1, min(bytes, l.limit)), max(1, l.mark)
 	if is > maxRecordBytes {

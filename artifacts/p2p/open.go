@@ -57,8 +57,8 @@ func (h *Host) reportOpen(ctx context.Context, err error, peer envelope.Key, pro
 	return fmt.Errorf("open %s to %s: %w", protocol, peer.Short(), err)
 }
 
-// tryOpen opens a stream, and retries on a new connection if an existing one turns out to be dead.
-// Stream.propose describes early.
+// tryOpen opens a stream, and retries on a new connection if an existing connection turns out to be
+// dead. If early is not nil, it is sent together with the protocol proposal; see Stream.propose.
 func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, protocol string, early []byte) (*Stream, error) {
 	if err := h.ready(ctx, peer, protocol); err != nil {
 		return nil, err
@@ -190,8 +190,9 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 // errDialCanceled marks a dial whose caller gave up before the outcome was known.
 var errDialCanceled = errors.New("the caller gave up")
 
-// dialPeer tries the peer's addresses in order and registers the resulting connection.
-// security.upgrade describes direct.
+// dialPeer tries the peer's addresses in order and registers the resulting connection. direct lists
+// the ALPN names to offer for a connection without a muxer, or is nil for a multiplexed connection;
+// see security.upgrade.
 func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	addrs := []string{addr}
 	if addr == "" {

@@ -39,8 +39,9 @@ func (w *recordTracker) advance(b []byte) {
 	}
 }
 
-// bytesNeeded returns the minimum number of bytes that must still arrive to complete the current
-// record and to yield plain bytes of plaintext, counted from the start of that record.
+// bytesNeeded returns the minimum number of encrypted bytes that must still arrive before two
+// conditions hold: the current record is complete, and the requested amount of plaintext can be
+// decrypted. plain is that amount in bytes, counted from the start of the current record.
 func (w *recordTracker) bytesNeeded(plain int) int {
 	if w.rest > 0 {
 		plain -= max(0, int(binary.BigEndian.Uint16(w.head[3:]))-recordOverhead)

@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// simultaneous reports whether o and c may result from both sides dialing at the same time. If not,
-// the newer connection c shows that the older one is dead, because a host that has a connection
-// does not dial.
+// simultaneous reports whether the older connection o and the newer connection c to the same peer
+// may result from both sides dialing at the same time. If it returns false, o must be dead, because
+// a host does not dial while it has a working connection.
 func simultaneous(o, c *conn) bool {
 	return o.outbound != c.outbound && c.since.Sub(o.since) < 2*c.host.cfg.DialTimeout
 }
@@ -71,8 +71,8 @@ func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error
 }
 
 // longestIdle returns the connection that has been without streams for the longest time, or nil. It
-// considers only peers with a single connection, and only strangers if strangersOnly is set. Ties
-// are broken by key.
+// considers only peers with a single connection. If strangersOnly is set, it considers only peers
+// that are not members of the swarm. Ties are broken by key.
 func (h *Host) longestIdle(strangersOnly bool) (idle *conn) {
 	for _, cs := range h.conns {
 		c := cs[0]
@@ -125,8 +125,9 @@ func (h *Host) best(peer envelope.Key) (best *conn) {
 	return best
 }
 
-// reserve counts an incoming stream on c. It returns false if the peer has reached its limit. It
-// also updates the count of strangers if the peer's membership has changed.
+// reserve counts an incoming stream on c. It returns false if the peer has reached its stream
+// limit. known is true if the peer is a member of the swarm. If that has changed, reserve also
+// updates the count of connected non-members (strangers).
 func (h *Host) reserve(c *conn, known bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -165,8 +166,8 @@ func (h *Host) release(c *conn, inbound bool) {
 	}
 }
 
-// sweep periodically closes idle connections, strangers' connections older than StrangerAge, and
-// connections of former members.
+// sweep periodically closes idle connections, connections of non-members that are older than
+// StrangerAge, and connections of former members.
 func (h *Host) sweep(ctx context.Context) {
 	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()

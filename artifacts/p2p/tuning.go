@@ -140,15 +140,17 @@ func (t *tuner) refresh() Link {
 	return s
 }
 
-// setMultiplexed allows the user timeout. A direct connection must not have one, because it also
-// expires while the peer's application is not reading; a multiplexer always reads.
+// setMultiplexed marks the connection as multiplexed, which allows the tuner to set
+// TCP_USER_TIMEOUT. That timeout also expires while the peer's application is not reading. It is
+// safe with a multiplexer, which always reads, but must not be set on a direct connection.
 func (t *tuner) setMultiplexed() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.multiplexed, t.tuned, t.cap = true, time.Time{}, 0
 }
 
-// beforeWrite adapts the cap to the round-trip time.
+// beforeWrite adapts the upper limit of TCP's retransmission timeout to the current round-trip
+// time. It does so at most once per retuneInterval.
 func (t *tuner) beforeWrite() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,11 +18,12 @@ const (
 	strangersBytes = MaxStrangers * strangerBytes / 4
 )
 
-// errUnread ends a connection on which a stranger opens streams faster than it reads the responses.
+// errUnread ends a connection on which a peer that is not a member opens streams faster than it
+// reads the responses.
 var errUnread = errors.New("p2p: a stranger has more streams open than it may")
 
-// An unreadBudget tracks the memory reserved for unread data from strangers. Its zero value is
-// ready to use, and it is safe for concurrent use.
+// An unreadBudget tracks the memory reserved for unread data from strangers, which are peers that
+// are not members of the swarm. Its zero value is ready to use, and it is safe for concurrent use.
 type unreadBudget struct {
 	mu   sync.Mutex
 	used int // bytes
@@ -60,7 +61,8 @@ type streamBudget struct {
 	held int // bytes; guarded by of.budget.mu
 }
 
-// ReserveMemory fails if a stranger would exceed its limits. It always succeeds for members.
+// ReserveMemory reserves size bytes for the stream's unread data. It fails if the peer is not a
+// member and would exceed the limits for non-members. It always succeeds for members.
 func (w *streamBudget) ReserveMemory(size int, _ uint8) error {
 	if w.of.member() {
 		return nil
@@ -85,8 +87,9 @@ func (w *streamBudget) take(size int) bool {
 	return true
 }
 
-// ReleaseMemory releases no more than was counted. Reservations are not counted while the peer is a
-// member, and a stranger may become one.
+// ReleaseMemory returns size bytes to the budget, but never more than the stream has been charged.
+// size can exceed that amount, because reservations are not charged while the peer is a member, and
+// a peer may become a member while the stream is open.
 func (w *streamBudget) ReleaseMemory(size int) {
 	s := w.of.budget
 	s.mu.Lock()

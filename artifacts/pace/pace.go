@@ -59,7 +59,8 @@ type Limits struct {
 	Control int64
 }
 
-// A Look is a sample of the node's condition. A Shaper needs one about once a second.
+// A Look is a sample of the node's condition: the health of its gossip probes, and whether it must
+// conserve resources. A Shaper needs a new sample about once a second.
 type Look struct {
 	Strain Strain
 	// Floor is true if the robot must conserve resources. Bulk traffic then continues at a tenth of
@@ -102,9 +103,9 @@ func (s *Shaper) SetLimits(limits Limits) {
 	}
 }
 
-// Take charges n bytes to the buckets for class and peer, and returns how long to wait before
-// sending them. Bytes taken as Talk are later sent as Control, and are not charged to the control
-// bucket twice.
+// Take charges n bytes to the token buckets for class and peer, and returns how long to wait before
+// sending them. A request is passed to Take twice: as class Talk before it is sent, and as class
+// Control when it is sent. The control bucket is charged for it only once.
 func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time.Duration) {
 	if class == Talk {
 		wait = s.control.take(now, 0)
@@ -135,9 +136,9 @@ func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time
 	return max(wait, b.take(now, n))
 }
 
-// charge charges n bytes of Control traffic to the control bucket, except those already paid for as
-// Talk. It caps the resulting debt at maxDebt. The credit from Talk that was never sent has the
-// same cap.
+// charge deducts n bytes of Control traffic from the control token bucket, except for bytes that
+// were already deducted as class Talk. The bucket's debt is capped at the amount that takes maxDebt
+// to repay. The same cap applies to the credit for bytes that were deducted as Talk but never sent.
 func (s *Shaper) charge(now time.Time, n int) {
 	most := maxDebt.Seconds() * float64(s.limits.Control)
 	paid := min(s.talkPaid, n)
@@ -167,8 +168,9 @@ func (s *Shaper) Give(class Class, peer string, n int) {
 	}
 }
 
-// Step returns how many of n bulk bytes to take at a time. That is an eighth of a second at the
-// current limit, between minQuantum and Quantum, or all n if there is no limit.
+// Step returns how many of n bulk bytes the caller should pass to Take and send in one write. That
+// is the amount that the current limit allows in an eighth of a second, clamped between minQuantum
+// and Quantum. Without a limit, Step returns n.
 func (s *Shaper) Step(n int) int {
 	r := lowerLimit(s.node.rate, s.limits.Peer)
 	if r == 0 {

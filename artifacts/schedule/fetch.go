@@ -151,7 +151,9 @@ func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 	return f
 }
 
-// SetStarve overrides Starve. On slow links, pieces take longer to arrive through other peers.
+// SetStarve sets how long the fetch must be idle before it sends a fallback request, which requests
+// a piece from a seed that has not offered it. The default is Starve. Slow links need a longer
+// time, because pieces take longer to arrive through other peers.
 func (f *Fetch) SetStarve(d time.Duration) { f.fallbackAfter = d }
 
 // SetSelf sets the name by which other peers know this node. After a partition heals, its members
@@ -167,8 +169,9 @@ func (f *Fetch) Missing() int { return f.missing }
 // Holds reports whether this node has the piece.
 func (f *Fetch) Holds(piece int) bool { return f.have.Has(piece) }
 
-// Idle reports whether pieces are missing, but nothing is in flight and Next has had nothing to
-// request for twice Starve. It means that no connected peer can help.
+// Idle reports whether no connected peer can provide any of the missing pieces. That is assumed
+// when pieces are missing, no request is outstanding, and Next has found nothing to request for
+// twice the duration Starve.
 func (f *Fetch) Idle(now time.Time) bool {
 	return len(f.inFlight) == 0 && !f.idleSince.IsZero() && now.Sub(f.idleSince) >= 2*f.fallbackAfter
 }
@@ -206,10 +209,11 @@ func (f *Fetch) fallbackDue(now time.Time) bool {
 	return !f.idleSince.IsZero() && now.Sub(f.idleSince) >= f.fallbackDelay()
 }
 
-// fallbackDelay returns how long the fetch must be idle before it sends a fallback request. The
-// delay is longer while other peers are downloading, because they will forward what they receive.
-// If a hundred robots on one radio channel sent fallback requests together, the seed would send
-// everything a hundred times and leave no airtime for the others.
+// fallbackDelay returns how long the fetch must be idle before it sends a fallback request, which
+// requests a piece from a seed that has not offered it. The delay is longer while other peers are
+// downloading, because they will forward what they receive. If a hundred robots on one radio
+// channel sent fallback requests together, the seed would send everything a hundred times and leave
+// no airtime for the robots to forward pieces.
 func (f *Fetch) fallbackDelay() time.Duration {
 	if !f.othersFetch() {
 		return f.fallbackAfter
@@ -225,9 +229,9 @@ func (f *Fetch) othersFetch() bool {
 	})
 }
 
-// fallbackRequests requests pieces that the seeds have not offered. While other peers are
-// downloading, it requests only one piece and increases the backoff, because the swarm then has a
-// new piece to forward.
+// fallbackRequests requests pieces from seeds that have not offered them. While other peers are
+// downloading, it requests only one piece and lengthens the delay before the next fallback request.
+// One piece is enough, because it gives the peers something new to forward to each other.
 func (f *Fetch) fallbackRequests(now time.Time) []Ask {
 	if !f.othersFetch() {
 		return f.choose(now, true)
@@ -265,8 +269,9 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 	return Ask{Peer: p, Piece: piece}
 }
 
-// canRequest reports whether one more piece may be requested from a peer. Seeds are exempt from
-// manyInFlight, because no other peer has the pieces they offer.
+// canRequest reports whether one more piece may be requested from the peer s. Once manyInFlight
+// pieces are in flight in total, a busy peer normally gets no further request. Seeds are exempt
+// from that rule, because no other peer has the pieces they offer.
 func (f *Fetch) canRequest(s *source) bool {
 	if s.pending > 0 && s.pending <= s.pipeline {
 		return true
@@ -312,8 +317,9 @@ func (f *Fetch) allowed(s *source, piece int, fallback bool) bool {
 // request.
 func (s *source) available(piece int) bool { return s.have.Has(piece) && !s.abandoned.Has(piece) }
 
-// rarest returns a random piece among those with the fewest copies, preferring this node's share
-// after a partition. It returns -1 if no piece may be requested.
+// rarest returns a random piece among those with the fewest copies. After a network partition, it
+// prefers the pieces that this node is responsible for downloading from the other side; see
+// formPartition. It returns -1 if no piece may be requested.
 func (f *Fetch) rarest(pieces manifest.Bitmap) int {
 	best, ties := -1, 0
 	for _, i := range pieces.All() {

@@ -123,8 +123,8 @@ func (o *Offers) SetPipeline(p Peer, pieces int) {
 	}
 }
 
-// open returns the peer's outstanding offers beyond its pipeline. The result is negative if the
-// pipeline is not full.
+// open returns the number of outstanding offers to the peer, minus the additional offers that
+// SetPipeline allows. The result is negative if that allowance is not used up.
 func (t *downloader) open() int { return t.offered.Count() - t.pipeline }
 
 // Forget removes a member that has left permanently. Its pieces no longer count as copies.
@@ -202,10 +202,11 @@ func (o *Offers) withdraw(t *downloader, piece int) {
 // Next returns the offers to send now.
 func (o *Offers) Next() []Offer { return o.offer(o.due) }
 
-// Again returns the offers to send after a period without activity, while connected peers still
-// lack pieces. Peers with outstanding offers may be slow or offline, so their offers stop counting
-// towards the limits. If that allows no new offer, Again repeats pieces that other members hold.
-// Those members are evidently not forwarding them, perhaps because they are banned or unreachable.
+// Again returns the offers to send when there has been no activity for a while, although connected
+// peers still lack pieces. Peers with outstanding offers may be slow or offline, so their offers
+// stop counting towards the limits on outstanding offers. If there is still nothing new to offer,
+// Again offers pieces that other members already hold. Those members are evidently not forwarding
+// the pieces, perhaps because they are banned or unreachable.
 func (o *Offers) Again() []Offer {
 	o.stalled = true
 	for _, t := range o.peers {
@@ -217,8 +218,8 @@ func (o *Offers) Again() []Offer {
 	return o.offer(o.lacking)
 }
 
-// open counts the outstanding offers to peers that are fewer than maxLag completed offers behind
-// the others.
+// open returns the number of outstanding offers, counting only peers that are making progress. A
+// peer is left out if other peers have completed maxLag or more offers since it last made progress.
 func (o *Offers) open(maxLag int) (n int) {
 	for _, t := range o.peers {
 		if o.completed-t.lastProgress < maxLag {

@@ -47,8 +47,9 @@ func (f *Fetch) formPartition() {
 	}
 }
 
-// exhausted reports whether the fetch is idle, has no seed for a fallback request, and has waited
-// the maximum time for deferred pieces.
+// exhausted reports whether the fetch has no way left to make progress. That is the case if it is
+// idle, no seed can serve a fallback request, and it has waited the maximum time for the pieces
+// that peers on its own side of a network partition were expected to provide.
 func (f *Fetch) exhausted(now time.Time) bool {
 	if len(f.inFlight) > 0 || !f.deferredElsewhere() {
 		f.deferredSince = time.Time{}
@@ -58,8 +59,8 @@ func (f *Fetch) exhausted(now time.Time) bool {
 	return f.Idle(now) && f.requestable(true).Count() == 0 && (f.deferredSince.IsZero() || now.Sub(f.deferredSince) >= 2*f.fallbackAfter)
 }
 
-// deferredElsewhere reports whether a peer in another partition holds a missing piece that is
-// deferred.
+// deferredElsewhere reports whether a peer on the other side of a network partition holds a missing
+// piece that this node is waiting to receive from its own side; see deferredPieces.
 func (f *Fetch) deferredElsewhere() bool {
 	near := f.deferred.Minus(f.have)
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
@@ -68,8 +69,10 @@ func (f *Fetch) deferredElsewhere() bool {
 	})
 }
 
-// compareRank returns a negative number if piece i is preferable to piece k, which has equally many
-// copies. A node downloads its own share first, and then helps with the shares of others.
+// compareRank compares two pieces that have equally many copies. It returns a negative number if
+// piece i should be downloaded before piece k. After a network partition, the nodes of one side
+// divide the missing pieces among themselves by rank. Each node downloads its own share first, and
+// then helps with the shares of the other nodes.
 func (f *Fetch) compareRank(i, k int) int {
 	if f.rank == nil {
 		return 0
@@ -85,8 +88,9 @@ func rendezvousWeight(p Peer, piece int) string {
 	return string(sum[:])
 }
 
-// recallDuplicates recalls requests for pieces that a higher-ranked partition peer is also
-// downloading from another partition.
+// recallDuplicates avoids transferring a piece twice between the sides of a healed network
+// partition. It cancels this node's requests, unless they have started, for pieces that a
+// higher-ranked peer on the same side is also downloading from the other side.
 func (f *Fetch) recallDuplicates() []Ask {
 	var out []Ask
 	if f.rank == nil {
@@ -104,7 +108,8 @@ func (f *Fetch) recallDuplicates() []Ask {
 	return out
 }
 
-// outranked reports whether a higher-ranked partition peer is downloading the piece.
+// outranked reports whether the piece is being downloaded by a peer that is on this node's side of
+// a network partition and ranks higher than this node for the piece; see formPartition.
 func (f *Fetch) outranked(piece int) bool {
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
 		s := f.peers[p]
@@ -126,8 +131,9 @@ func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	}
 }
 
-// deferredPieces returns the pieces that are left to partition peers. These are the pieces that a
-// partition peer holds or is downloading, unless a request for them to that peer was abandoned.
+// deferredPieces returns the pieces that this node requests only from peers on its own side of a
+// network partition. These are the pieces that such a peer holds or is downloading. A peer does not
+// count for a piece if this node has abandoned a request to it for that piece.
 func (f *Fetch) deferredPieces() manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, p := range f.order {
@@ -138,8 +144,9 @@ func (f *Fetch) deferredPieces() manifest.Bitmap {
 	return all
 }
 
-// Crossing returns the pieces that are being downloaded from another partition. The caller
-// announces them to the partition peers, which pass them to Soon.
+// Crossing returns the pieces that this node is downloading from the other side of a healed network
+// partition. The caller announces them to the peers on this node's side, and each of those peers
+// passes them to its own Fetch.Soon.
 func (f *Fetch) Crossing() manifest.Bitmap {
 	partitionPeers := false
 	for _, p := range f.order {

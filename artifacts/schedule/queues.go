@@ -35,8 +35,9 @@ func (f *Fetch) Begun(p Peer, piece int, now time.Time) {
 	f.inFlight[piece] = req
 }
 
-// dueAt returns the time by which a piece should start if the peer has no queue. For the second of
-// two requests, the wait begins when the first completes.
+// dueAt returns the time by which the first bytes of a requested piece should arrive if the peer
+// has no queue of other uploads. If two requests to the peer are outstanding, the time for the
+// second is measured from the completion of the first.
 func (s *source) dueAt(req request) time.Time {
 	since := req.since
 	if s.lastPiece.After(since) {
@@ -45,8 +46,8 @@ func (s *source) dueAt(req request) time.Time {
 	return since.Add(2*s.minLatency + queueSlack)
 }
 
-// countFlowing returns how many pieces started within flowTime, and when the oldest of them stops
-// counting.
+// countFlowing returns how many of the requested pieces started to arrive within the last flowTime.
+// until is the time at which the oldest of them drops out of that count.
 func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	for _, req := range f.inFlight {
 		if end := req.begun.Add(flowTime); !req.begun.IsZero() && now.Before(end) {
@@ -58,12 +59,13 @@ func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	return n, until
 }
 
-// mayQueue reports whether the peer's queue permits a new request. Seeds are exempt, because no
-// other peer has the pieces they offer.
+// mayQueue reports whether a new request may be sent to s, given its upload queue. A peer that has
+// a queue gets no request while at least enoughFlowing pieces are arriving. Seeds are exempt,
+// because no other peer has the pieces they offer.
 func (f *Fetch) mayQueue(s *source) bool { return s.seed || !s.hasQueue || f.flowing < enoughFlowing }
 
-// recallAt returns when a request is recalled if it has not started by then. The zero time means
-// never.
+// recallAt returns the time at which req is canceled if the peer has not started to send the piece
+// by then. The zero time means never.
 func (f *Fetch) recallAt(req request) time.Time {
 	s := f.peers[req.peer]
 	switch {
@@ -75,7 +77,8 @@ func (f *Fetch) recallAt(req request) time.Time {
 	return s.dueAt(req)
 }
 
-// recallQueued recalls queued requests while at least tooManyFlowing pieces are arriving.
+// recallQueued cancels requests that are still waiting in a peer's upload queue, if at least
+// tooManyFlowing pieces are already arriving.
 func (f *Fetch) recallQueued(now time.Time) (out []Ask) {
 	if f.flowing < tooManyFlowing {
 		return nil

@@ -80,10 +80,13 @@ func (f *Fetch) idlePeers() (idle []*source) {
 	return idle
 }
 
-// takeoverPeer returns the idle peer that can take over an in-flight piece soonest. at is the time
-// by which that peer could have sent the piece handoverFactor times, and recall is the time by
-// which it could have sent it once. For a seed, or for a deferred piece held in another partition,
-// the wait is at least MinPatience and there is no earlier recall.
+// takeoverPeer selects the idle peer that can soonest take over the request for an in-flight piece.
+// It also returns two deadlines, both measured from the time of the request. At recall, the idle
+// peer could have sent the piece once, and the request is canceled if it has not started. At the
+// time at, the idle peer could have sent the piece handoverFactor times, and the request is
+// reassigned even if it has started. If the idle peer is a seed, or is on the other side of a
+// network partition and the piece is expected from this side, both deadlines are equal and the wait
+// is at least MinPatience.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	for _, s := range idle { // never includes the peer that has the request
 		if !s.available(piece) {

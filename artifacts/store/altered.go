@@ -12,10 +12,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Altered returns the paths of files that were modified since the journal was last written, which
-// is when the image was sealed or when damage was last found. It checks sizes and modification
-// times, and reads only the files for which these are suspicious. Corrupt chunks are marked as
-// missing.
+// Altered returns the paths of the files whose content no longer matches the manifest, and marks
+// their corrupt chunks as missing. To save time, it reads only files that have the wrong size or
+// were modified after the journal was last written. The journal is written when the image is sealed
+// and whenever damage is found.
 func (i *Image) Altered(ctx context.Context) ([]string, error) {
 	if err := i.acquire(); err != nil {
 		return nil, err

@@ -55,8 +55,10 @@ func (t *tree) chmod(p string, mode uint32) error {
 	return t.change("chmod", p, func(dir int, base string) error { return chmodAt(dir, base, mode) })
 }
 
-// chmodAt changes a mode through a file descriptor, so that it cannot follow a symbolic link. If
-// the owner may not open the file, chmodAt checks its type and changes it by name.
+// chmodAt sets the mode of the entry base in the directory dir. It opens the entry and changes the
+// mode through the file descriptor, so that it never follows a symbolic link. If the entry's
+// permissions do not allow opening it, chmodAt checks that it is a regular file or a directory, and
+// then changes the mode by name.
 func chmodAt(dir int, base string, mode uint32) error {
 	fd, err := openat(dir, base, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err == nil {

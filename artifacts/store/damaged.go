@@ -22,8 +22,9 @@ const maxReaders = 4
 // 4 MiB.
 const hashBatchChunks = 16
 
-// findDamaged hashes the given chunks and returns the corrupt ones. It stops at the first error of
-// another kind, or when ctx ends. readChunk describes fromDisk.
+// findDamaged hashes the given chunks and returns those that are corrupt. It stops at the first
+// error that does not indicate corruption, or when ctx ends. If fromDisk is set, small files are
+// read from the disk instead of the page cache.
 func (b *contents) findDamaged(ctx context.Context, chunks []int, fromDisk bool) (bad manifest.Bitmap, err error) {
 	var next atomic.Int64
 	var mu sync.Mutex // guards bad

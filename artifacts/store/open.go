@@ -150,8 +150,9 @@ func (i *Image) reset() error {
 	return i.prepare()
 }
 
-// rehash hashes the missing chunks whose position holds data, and marks those that match as
-// written. They may not be synced yet.
+// rehash recovers chunks that were written to disk but are not listed in the journal. It hashes
+// each such chunk whose position in the tree holds data, and marks the chunk as written if the
+// digest matches. Recovered chunks may not be synced to disk yet.
 func (i *Image) rehash() error {
 	t, done := i.t.withDirCache()
 	defer done()

@@ -46,7 +46,8 @@ func (i *Image) ReadRun(first, end int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// read fills buf with the concatenated contents of the given extents. readChunk describes fromDisk.
+// read fills buf with the concatenated contents of the given extents. If fromDisk is set, small
+// files are read from the disk instead of the page cache.
 func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk bool) error {
 	for len(places) > 0 {
 		if fromDisk && b.inOneChunk(places[0].Entry) {
@@ -69,9 +70,10 @@ func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk 
 // maxOpenFiles limits the files that one reader keeps open.
 const maxOpenFiles = 32
 
-// readAhead reads the leading small files of places, at most maxOpenFiles of them. It drops them
-// from the page cache and starts the disk reads for all of them before it waits for the first. It
-// returns their number and total size.
+// readAhead reads the small files at the start of the list places into buf, at most maxOpenFiles of
+// them. A small file is one that lies within a single chunk. readAhead evicts these files from the
+// page cache, and starts the disk reads for all of them before it waits for the first. It returns
+// the number of files read and their total size.
 func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (count int, bytes int64, err error) {
 	var opened [maxOpenFiles]int
 	defer func() {

@@ -48,7 +48,8 @@ func (i *Image) prepare() error {
 	return nil
 }
 
-// inspect returns the chunks that overlap files which ensure would create or resize.
+// inspect returns the chunks that overlap a missing or unusable file, such as a file of the wrong
+// size. These chunks are lost, because Image.ensure will have to create or resize the file.
 func (i *Image) inspect() (lost manifest.Bitmap) {
 	t, done := i.t.withDirCache()
 	defer done()
@@ -63,7 +64,8 @@ func (i *Image) inspect() (lost manifest.Bitmap) {
 	return lost
 }
 
-// intact reports whether ensure would keep the contents of the file entry e.
+// intact reports whether the file for entry e exists as a regular file with the right size and a
+// single hard link. Image.ensure keeps the contents of such a file.
 func (i *Image) intact(t *tree, e int) bool {
 	s, err := t.stat(i.m.Entries[e].Path)
 	return err == nil && s.kind == manifest.File && s.links == 1 && s.size == int64(i.m.Entries[e].Bytes)

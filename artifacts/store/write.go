@@ -30,8 +30,9 @@ func (i *Image) WriteRun(first int, data []byte) (held int, err error) {
 	return i.write(first, split(i.m, first, data), data)
 }
 
-// split splits the data of a run into chunks. The remainder always forms the last part, even if it
-// is empty or has the wrong size.
+// split splits data, the concatenated content of the chunks starting at first, into one part per
+// chunk. The last part holds all remaining bytes, even if it is empty or does not have the size of
+// its chunk.
 func split(m *manifest.Manifest, first int, data []byte) (parts [][]byte) {
 	for n := first; n >= 0 && n < len(m.Chunks) && len(data) > int(m.Chunks[n].Bytes); n++ {
 		parts, data = append(parts, data[:m.Chunks[n].Bytes]), data[m.Chunks[n].Bytes:]

@@ -13,11 +13,12 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Init creates version 1 of all metadata. Root and targets need signatures from ownerThreshold of
-// the owner keys. Any single operator key can sign the snapshot, the timestamp and every delegated
-// role, except that clearing a halt needs two operators if there are at least two. With fewer owner
-// signatures than the threshold, the result is a draft whose root digest changes until CoSign has
-// completed it. now is the signing time.
+// Init creates version 1 of all TUF metadata. The root and targets metadata need signatures from
+// ownerThreshold of the owner keys. Any single operator key can sign for the snapshot role, the
+// timestamp role and every delegated role. The exception is clearing a halt (the emergency stop for
+// updates), which needs two operator keys if there are at least two. If signers provides fewer
+// owner signatures than the threshold, the result is a draft. The root digest of a draft keeps
+// changing until CoSign has added the missing signatures. now is the signing time.
 func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, signers Signers, now time.Time) (*Bundle, error) {
 	at := wholeSecond(now)
 	root := metadata.Root(at.Add(ownerLifetime))
@@ -206,8 +207,10 @@ func listing(r *manifest.Release) Listed {
 	return Listed{Ref: r.Ref(), Component: r.Component, Bytes: int64(len(r.Encode()))}
 }
 
-// checkVacant reports whether l is a new release, and returns false if known already has it with
-// the same bytes. The error wraps ErrTaken if its version is in use or its counter is too low.
+// checkVacant reports whether l is a new release that can be added to known. It returns false and
+// no error if known already contains exactly this release. The error wraps ErrTaken if the version
+// of l is already published with different content, or if the counter of l is not above that of
+// every known release of its component.
 func checkVacant(known []Listed, l Listed) (bool, error) {
 	var newest Listed
 	for _, k := range known {
@@ -247,7 +250,8 @@ func targetOfListed(l Listed) (*metadata.TargetFiles, error) {
 	return &metadata.TargetFiles{Length: l.Bytes, Hashes: metadata.Hashes{"sha256": l.Ref.Digest[:]}, Custom: &raw, Path: path}, nil
 }
 
-// pinOf returns the entry that pins a document by version, length and hash.
+// pinOf returns the TUF metadata entry that identifies the document data by its version, length and
+// hash.
 func pinOf(data []byte, version int64) *metadata.MetaFiles {
 	d := manifest.Sum(data)
 	return &metadata.MetaFiles{Version: version, Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": d[:]}}

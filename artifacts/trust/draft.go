@@ -15,7 +15,8 @@ import (
 // changes that a Change cannot express. Do not sign it; create a new draft.
 var ErrDraft = errors.New("trust: the draft is no change of this metadata")
 
-// A Change is what owners are asked to sign: the new set of keys, and additional releases.
+// A Change is a modification of the trust metadata that the owners are asked to sign. It consists
+// of the new set of keys and the releases to add.
 type Change struct {
 	Keyring
 	Releases []Listed

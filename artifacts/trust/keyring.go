@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// holdersField is the targets field that maps public keys to the names of their holders. Builds
-// that do not know the field preserve it.
+// holdersField is the name of the custom field in the TUF targets metadata that maps each public
+// key to the name of the person who holds it. Starling versions that do not know the field preserve
+// it.
 const holdersField = "x-starling-holders"
 
 // A Keyring lists all valid keys and their holders.
@@ -37,7 +38,8 @@ func (s *Set) Holder(k envelope.Key) string { return s.holders[k] }
 // no name.
 func (s *Set) Publisher() string { return s.holders[s.publisher] }
 
-// Delegated returns pointers to the delegated roles, so that the caller can modify them.
+// Delegated returns a pointer to the key set of each delegated role, so that the caller can modify
+// the sets in place.
 func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	for _, name := range roleNames {
 		all = append(all, roleField(&k.Roles, name))

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Open verifies b against rootDigest, the SHA-256 of root version 1. To prevent rollback attacks,
-// it also compares b with stored, the newest bundle that Open accepted earlier, or nil. floor is a
-// lower bound for the current time. It affects only Set.Expired and never causes an error. Open
-// retains neither bundle.
+// Open verifies the bundle b against rootDigest, the SHA-256 of version 1 of the root metadata. To
+// prevent rollback attacks, it also compares b with stored, which is the newest bundle that Open
+// accepted earlier, or nil if there is none. floor is a lower bound for the current time. It
+// affects only Set.Expired and never causes an error. Open retains neither bundle.
 //
-// Errors are ErrMalformed, ErrRoot, ErrUnsigned, ErrMismatch, ErrRollback, ErrFork and ErrLeap. An
-// error in stored itself differs only in its text. A caller whose stored bundle is corrupt may pass
-// nil, which gives up the rollback protection.
+// Errors are ErrMalformed, ErrRoot, ErrUnsigned, ErrMismatch, ErrRollback, ErrFork and ErrLeap. A
+// defect in stored yields the same errors as a defect in b; only the message tells them apart. A
+// caller whose stored bundle is corrupt may pass nil, which gives up the rollback protection.
 func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
 	p, err := pinned(rootDigest, b)
 	if err != nil {
@@ -42,7 +42,7 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 	return newSet(rootDigest, b, p, floor)
 }
 
-// pinned parses b if its first root has the digest pin.
+// pinned parses b and checks that the digest of its first root equals pin.
 func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 	if len(b.Roots) > 0 && manifest.Sum(b.Roots[0]) != pin {
 		return nil, fmt.Errorf("%w: root %s, want %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
@@ -154,10 +154,11 @@ func (v *verifier) updateSnapshot(data []byte, trusted bool) error {
 	})
 }
 
-// targets verifies the targets. It checks the signatures first, so that a draft fails with
-// ErrUnsigned. TUF protects targets from rollback only through the snapshot. This step also
-// compares with the stored targets while the owner keys are unchanged, so that rotating the
-// operator keys does not allow a rollback.
+// targets verifies the targets metadata. It checks the signatures first, so that a draft that still
+// lacks signatures fails with ErrUnsigned. TUF detects a rollback of the targets only through the
+// snapshot, which the operator keys sign. So that rotating those keys does not allow a rollback,
+// this step also compares the version with that of the stored targets, as long as the owner keys
+// are unchanged.
 func (v *verifier) targets() error {
 	signed := func(t *targetsMeta) error {
 		return call(metadata.TARGETS, func() error { return v.tm.Root.VerifyDelegate(metadata.TARGETS, t) })
@@ -191,7 +192,8 @@ func checkLeap(what string, was, is int64) error {
 	return nil
 }
 
-// Version errors of go-tuf. Each step of the verifier maps them to the error that fits the step.
+// These errors stand for go-tuf's errors about version numbers. Each step of the verifier
+// translates them to the error that describes the failure of that step.
 var (
 	errEqual   = errors.New("trust: equal version")
 	errVersion = errors.New("trust: wrong version")

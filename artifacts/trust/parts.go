@@ -209,9 +209,9 @@ func stamps[T metadata.Roles](m *metadata.Metadata[T]) (map[string]any, time.Tim
 	panic("trust: a kind of metadata that TUF does not have")
 }
 
-// signedAt returns the signing time that m records, or zero if it has none. A signing time after
-// the document's own expiry is malformed, because its only use would be to push the swarm's time
-// forward.
+// signedAt returns the signing time that m records, or zero if it has none. It rejects a signing
+// time after m's own expiry as malformed. Nodes treat signing times as a lower bound for the
+// current time, so such a value could only serve to push their time forward.
 func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 	fields, expires := stamps(m)
 	v, ok := fields[signedAtField]
@@ -252,7 +252,8 @@ func checkRoot(r *rootMeta, version int64) error {
 	return nil
 }
 
-// checkPin checks that a document pins file by version and hash.
+// checkPin checks that meta, the list of files in a snapshot or timestamp, identifies file by both
+// version and hash.
 func checkPin(what string, version int64, meta map[string]*metadata.MetaFiles, file string) error {
 	f := meta[file]
 	if version < 1 || f == nil || f.Version < 1 || len(f.Hashes["sha256"]) != manifest.DigestBytes {

@@ -9,9 +9,10 @@ import (
 
 // Redate re-signs the parts of b whose signing time is after now. Such a time comes from a wrong
 // clock, and matters because a swarm treats the latest signing time as a lower bound for the
-// current time. Redate needs the owner keys and an operator key. Drafts work as in Publish. If no
-// part is dated in the future, the result equals b. The caller must ensure that now is correct:
-// nothing can verify it, and robots rely on it.
+// current time. Redate needs the owner keys and an operator key. If owner signatures are missing,
+// it produces a draft in the same way as Publish. If no part is dated in the future, the result
+// equals b. The caller must ensure that now is correct: nothing can verify it, and robots rely on
+// it.
 func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {

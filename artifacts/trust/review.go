@@ -25,9 +25,9 @@ type Preview struct {
 	Bound bool
 }
 
-// Review reads a draft, which may be incomplete. It verifies only the signatures counted in Needs.
-// It does not check which trust root the chain belongs to, so the caller must compare Root with the
-// pinned digest. Errors wrap ErrMalformed.
+// Review returns a Preview of the draft b, which may still lack signatures. It verifies only the
+// signatures that Preview.Needs counts. It does not check which trust root the draft belongs to, so
+// the caller must compare Preview.Root with the digest that it trusts. Errors wrap ErrMalformed.
 func Review(b *Bundle) (*Preview, error) {
 	p, err := parseBundle(b, true)
 	if err != nil {

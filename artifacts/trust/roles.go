@@ -63,8 +63,9 @@ func tufKey(k envelope.Key) (*metadata.Key, string, error) {
 	return key, id, err
 }
 
-// holders returns the keys with the given IDs, mapped to the ID under which each signs. A public
-// key that has two IDs counts once.
+// holders looks up ids in keys, and returns a map from each public key to the key ID that its
+// signatures carry. If a public key has two IDs, only the first is kept, so that the key counts
+// once.
 func holders(keys map[string]*metadata.Key, ids []string) (map[envelope.Key]string, error) {
 	if len(ids) > MaxKeys {
 		return nil, fmt.Errorf("%d keys, the limit is %d", len(ids), MaxKeys)
@@ -158,8 +159,9 @@ func setDelegated(t *targetsMeta, roles order.Roles) error {
 	return nil
 }
 
-// operatorRoles assigns every role to the operator keys with a threshold of one. Clearing a halt
-// needs two keys if there are at least two.
+// operatorRoles assigns every role to the operator keys, with a threshold of one signature. The
+// exception is the role that clears a halt (unfreezes updates), which needs two signatures if there
+// are at least two keys.
 func operatorRoles(keys []envelope.Key) order.Roles {
 	var roles order.Roles
 	for _, name := range roleNames {

@@ -84,8 +84,9 @@ func rootRole(r *rootMeta, name string) (envelope.Keys, error) {
 	return keysOf(held, role.Threshold), nil
 }
 
-// signedAt returns the latest signing time of the current parts. It ignores older roots, which have
-// a later time only after Redate has corrected a wrong clock.
+// signedAt returns the latest signing time of the newest root, the targets, the snapshot and the
+// timestamp. It ignores older roots: an older root has a later time only if it was signed with a
+// wrong clock and Redate has since replaced it.
 func (p *parts) signedAt() time.Time {
 	at, _ := signedAt(p.targets) // parse has validated the times
 	t, _ := signedAt(p.root())
@@ -171,9 +172,9 @@ func (s *Set) Release(component, version string) (Listed, bool) {
 // Releases returns all releases, sorted by component, then counter.
 func (s *Set) Releases() []Listed { return slices.Clone(s.releases) }
 
-// VerifyRelease parses doc, an encoded release, and returns it if targets list
-// exactly these bytes under its component, version and counter. Otherwise the
-// error wraps ErrNotListed, or package manifest's if doc is no release.
+// VerifyRelease parses doc, an encoded release. It returns the release if the targets metadata
+// lists exactly these bytes under the release's component, version and counter. Otherwise the error
+// wraps ErrNotListed. If doc cannot be parsed, the error comes from manifest.DecodeRelease.
 func (s *Set) VerifyRelease(doc []byte) (*manifest.Release, error) {
 	r, err := manifest.DecodeRelease(doc)
 	if err != nil {

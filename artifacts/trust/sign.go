@@ -14,21 +14,24 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Signers holds the available private keys. A key that lacks the role for a document is skipped.
+// Signers holds the available private keys. Each document is signed only with the keys that are
+// authorized for it; the other keys are ignored.
 type Signers struct {
 	Owner    []ed25519.PrivateKey // sign root and targets
 	Operator []ed25519.PrivateKey // sign snapshot and timestamp
 }
 
-// Lifetimes of the metadata. Root and targets last long, because renewing them needs several
-// people. The operator renews the rest during normal work.
+// Lifetimes of the metadata. Root and targets have long lifetimes, because renewing them can need
+// the signatures of several people. The operator renews the snapshot and timestamp during normal
+// work.
 const (
 	ownerLifetime    = 365 * 24 * time.Hour
 	operatorLifetime = 30 * 24 * time.Hour
 )
 
-// sign signs m with those keys that are in held, and returns the number of new signatures. It sorts
-// the signatures by key ID, so that the bytes do not depend on the signing order.
+// sign signs m with each of keys whose public key is in held, which maps the role's public keys to
+// their key IDs. It returns the number of new signatures. It sorts the signatures by key ID, so
+// that the encoding does not depend on the signing order.
 func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string, keys []ed25519.PrivateKey) (int, error) {
 	msg, err := payload(m)
 	if err != nil {
@@ -96,8 +99,8 @@ func need[T metadata.Roles](document string, m *metadata.Metadata[T], root *root
 	return Need{Document: document, Keys: keys, Signed: signed}, err
 }
 
-// needs returns the owner signatures that the newest root and the targets require. A root requires
-// both the owners of the previous root and its own.
+// needs returns the owner signatures that the newest root and the targets require. A root must be
+// signed both by the owners that the previous root lists and by the owners that it lists itself.
 func (p *parts) needs() ([]Need, error) {
 	root, n := p.root(), len(p.roots)
 	name := fmt.Sprintf("root %d", n)
@@ -120,8 +123,8 @@ func (p *parts) unmetNeeds() ([]Need, error) {
 }
 
 // signOwner signs the newest root and the targets if they lack signatures, and returns the number
-// added. A document with enough signatures stays unchanged, because another signature would change
-// the digest that pins it.
+// of signatures added. A document that has enough signatures stays unchanged, because another
+// signature would change the digest by which other metadata refers to it.
 func (p *parts) signOwner(keys []ed25519.PrivateKey) (int, error) {
 	root, n, added := p.root(), len(p.roots), 0
 	lacking, err := p.unmetNeeds()

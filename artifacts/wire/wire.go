@@ -69,8 +69,8 @@ type Have struct {
 	Pieces []uint32
 }
 
-// Soon announces pieces that the sender is downloading from another partition. A Have or Lost
-// follows for each of them.
+// Soon announces pieces that the sender does not have yet, but is downloading from another network
+// partition. For each piece, the sender later sends either Have or Lost.
 type Soon struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32
@@ -83,7 +83,7 @@ type Lost struct {
 	Pieces []uint32
 }
 
-// Offer is sent by a seed to invite the downloader to request the piece.
+// Offer invites a downloader to request a piece. A seed sends it.
 type Offer struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
@@ -96,23 +96,23 @@ type Ask struct {
 	Chunks manifest.Bitmap
 }
 
-// Cancel cancels an Ask. The server responds with Refuse, or with Sent if it has already sent all
-// chunks. It ignores a Cancel for a request that has ended. It also ignores a Cancel with Waiting
-// set if it has started to send the piece.
+// Cancel cancels a request that was made with Ask. The server responds with Refuse, or with Sent if
+// it has already sent all chunks. It ignores a Cancel for a request that has ended. It also ignores
+// a Cancel with Waiting set if it has started to send the piece.
 type Cancel struct {
 	_       struct{} `cbor:",toarray"`
 	Piece   uint32
 	Waiting bool // cancel only if the request is still queued
 }
 
-// Sent ends an Ask after all requested chunks were sent.
+// Sent is the server's final response to an Ask frame, after it has sent all requested chunks.
 type Sent struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
 }
 
-// Refuse ends an Ask early, because the server does not have the piece or the request was canceled.
-// No more chunks of the piece follow.
+// Refuse is the server's final response to an Ask frame that it does not complete, because it does
+// not have the piece or the request was canceled. No more chunks of the piece follow.
 type Refuse struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
@@ -176,8 +176,8 @@ func writeData(w io.Writer, d Data) error {
 	return err
 }
 
-// An Expecter is a reader that accepts a hint: the caller needs the given number of bytes before it
-// can use any of them. The reader may sleep until they have all arrived.
+// An Expecter is a reader that can be told how many bytes the caller needs before it can process
+// any of them. The reader may then block until that many bytes have arrived.
 type Expecter interface{ Expect(bytes int) }
 
 // A Reader reads frames. The Bytes of a Data frame are valid until the next Read.

@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Decode reads data into the struct at v, replacing its contents. It reports all errors that it
-// can find, each as a *Problem. The Document locates the caller's own errors.
+// Decode parses data into the struct at v, replacing its contents. It reports all errors that it
+// can find, each as a *Problem. The caller can use the returned Document to add source positions to
+// its own validation errors.
 func (f Format) Decode(file string, data []byte, v any) (*Document, error) {
 	doc, err := parse(file, data, f.Mode)
 	if err != nil {
@@ -38,7 +39,7 @@ func (d *decoder) bad(n *node, format string, args ...any) {
 	d.errs = append(d.errs, d.doc.problem(n.line, n.col, format, args...))
 }
 
-// want reports a value of the wrong kind.
+// want records an error that n is the wrong kind of value. what describes the expected kind.
 func (d *decoder) want(n *node, what string) {
 	hint := ""
 	switch {
@@ -57,7 +58,8 @@ func (d *decoder) want(n *node, what string) {
 	d.bad(n, "want %s, got %s%s", what, n.describe(), hint)
 }
 
-// decode reads n into v. f is the field of v, or zero for an element of a list or a map.
+// decode decodes n into v. f describes the struct field that holds v, and is zero if v is an
+// element of a list or a map.
 func (d *decoder) decode(n *node, v reflect.Value, f field) {
 	t := v.Type()
 	if d.Mode == Legacy && f.tag.Get("legacy") == "verbatim" {
@@ -97,7 +99,9 @@ func (d *decoder) decode(n *node, v reflect.Value, f field) {
 	}
 }
 
-// expandToggle rewrites the short forms of a section that has a toggle tag.
+// expandToggle expands the short forms of a section that can be switched on and off. key is the
+// section's on/off key, from its toggle tag. A scalar such as false becomes the mapping {key:
+// false}, and a mapping that gives key no value gets key: true.
 func expandToggle(n *node, key string) *node {
 	on := &node{kind: plain, text: "true", line: n.line, col: n.col}
 	if n.isScalar() {
@@ -151,7 +155,8 @@ func (d *decoder) structure(n *node, v reflect.Value) {
 	}
 }
 
-// oneOf normalizes the spelling of one of the given words.
+// oneOf replaces the string in v with its normalized spelling if that spelling is in words.
+// Otherwise it leaves v unchanged.
 func oneOf(v reflect.Value, words []string) {
 	if len(words) > 0 && v.Kind() == reflect.String && slices.Contains(words, human.Word(v.String())) {
 		v.SetString(human.Word(v.String()))
@@ -170,7 +175,8 @@ func (d *decoder) unknown(key *node, known []string) {
 	d.bad(key, "unknown field %.60q; %s", key.text, hint)
 }
 
-// list reads a list. With one, a single item needs no brackets.
+// list decodes the list n into the slice v. If one is true, it also accepts a single value in place
+// of a list.
 func (d *decoder) list(n *node, v reflect.Value, one bool) {
 	items := n.items
 	if n.kind != list {

@@ -56,7 +56,8 @@ func Set(data []byte, value string, path ...string) ([]byte, error) {
 	return out, nil
 }
 
-// spelled is like index, but also finds the spellings that human.Key accepts.
+// spelled returns the position of key in n.entries, or -1. Unlike index, it also matches the
+// alternative spellings of key that human.Key accepts.
 func (n *node) spelled(key string) int {
 	if i := n.index(key); i >= 0 {
 		return i
@@ -64,7 +65,8 @@ func (n *node) spelled(key string) int {
 	return slices.IndexFunc(n.entries, func(e entry) bool { return human.Key(e.key.text, []string{key}) != "" })
 }
 
-// split cuts the line of n at its column.
+// split returns the source line on which n starts, in two parts: the text before n, and the text
+// from n on.
 func (doc *Document) split(n *node) (before, rest string) {
 	line := []rune(doc.lines[n.line-1])
 	at := min(n.col-1, len(line))
@@ -87,7 +89,8 @@ func (doc *Document) replaceValue(e entry, value string) {
 	doc.lines[e.value.line-1] = before + rest
 }
 
-// insert adds an entry to the value of parent, without separating a comment from its line.
+// insert adds text as a new entry of the mapping that is parent's value. It chooses a position that
+// does not separate a comment from the line it describes.
 func (doc *Document) insert(parent entry, text string) {
 	m := parent.value
 	if m.flow {

@@ -77,7 +77,8 @@ func (f Format) encodeStruct(v reflect.Value, toggle string) *node {
 	return n
 }
 
-// isDefault reports whether v equals the value of an absent key.
+// isDefault reports whether v equals the value that field fd has when its key is missing from the
+// file.
 func (f Format) isDefault(fd field, v reflect.Value) bool {
 	if fd.def == nil && (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) {
 		return v.IsNil() || v.Len() == 0 && !f.Settings

@@ -37,8 +37,9 @@ func Pairs(file string, data []byte) ([]Pair, error) {
 	return pairs, Join(d.errs)
 }
 
-// Scalars calls do for each single value of the struct at v that is outside lists and maps.
-// set parses text by the same rules as a value in a file, and stores it.
+// Scalars calls do for each scalar field of the struct at v, except those inside lists and maps. do
+// receives the field's path and a function set, which parses text by the same rules as a value in a
+// file and stores the result in the field.
 func Scalars(v any, do func(path string, set func(text string) error)) {
 	scalars(reflect.ValueOf(v).Elem(), "", do)
 }

@@ -62,7 +62,8 @@ func (p *parser) repairLeniently(e *yaml.LoadError) bool {
 	return true
 }
 
-// indent moves a line to the right of the line above, if that ends in one of the given characters.
+// indent indents the given line further than the line above it, if the line above ends in one of
+// the characters in endings. It reports whether it changed the line.
 func (p *parser) indent(line int, endings string) bool {
 	above, own := string(p.rest(line-1, 1)), string(p.rest(line, 1))
 	missing := len(above) - len(strings.TrimLeft(above, " -")) + 1 - (len(own) - len(strings.TrimLeft(own, " ")))
@@ -76,7 +77,8 @@ func (p *parser) indent(line int, endings string) bool {
 
 var legacyFraction = regexp.MustCompile(`^[-+]?\d*\.\d*([eE][-+]?\d+)?$`)
 
-// legacyText returns the text that earlier releases made of a scalar.
+// legacyText returns the string that earlier Starling versions produced when they decoded the
+// scalar n.
 func legacyText(n *node) string {
 	switch {
 	case n.kind == null:
@@ -96,7 +98,8 @@ func legacyText(n *node) string {
 	return n.text
 }
 
-// relax returns a node that the strict rules accept for type t, if earlier releases accepted n.
+// relax rewrites a value that earlier Starling versions accepted for type t into a form that the
+// strict rules accept. It returns the result and does not modify n.
 func (d *decoder) relax(n *node, t reflect.Type, f field) *node {
 	relaxed, isString := *n, t.Kind() == reflect.String
 	if isString && len(n.entries) == 1 && n.entries[0].value.kind == null && n.col == n.entries[0].key.col && n.flow {
@@ -123,5 +126,6 @@ func (d *decoder) relax(n *node, t reflect.Type, f field) *node {
 	return &relaxed
 }
 
-// Changed describes the unquoted values that mode Legacy did not read as typed.
+// Changed returns a warning for each unquoted value that Legacy mode read differently from how it
+// is written, such as a number with a leading zero that it read as octal.
 func (doc *Document) Changed() []string { return doc.changed }

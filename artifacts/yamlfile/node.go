@@ -72,7 +72,8 @@ var (
 	coreTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!seq", "!!map", "!!binary"}
 )
 
-// A builder converts the library's nodes. It copies the target of each alias, within the limits.
+// A builder converts the YAML library's nodes to this package's nodes. It replaces each alias with
+// a copy of its target, and enforces the limits on nesting depth, number of values and total size.
 type builder struct {
 	*parser
 	legacy        bool
@@ -117,7 +118,9 @@ func (b *builder) build(y *yaml.Node, depth int) (*node, error) {
 	return n, b.scalar(n, y)
 }
 
-// admit checks the limits, and refuses text that YAML would drop as a tag or an anchor.
+// admit returns an error if y exceeds the limits on nesting depth, number of values or total size.
+// Unless the builder is lenient, it also rejects unquoted text that starts with "!" or "&" and that
+// YAML would silently drop as a tag or an anchor.
 func (b *builder) admit(y *yaml.Node, depth int) error {
 	b.values, b.bytes = b.values+1, b.bytes+len(y.Value)
 	limit := maxValues
@@ -217,7 +220,8 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 	return nil
 }
 
-// loneKey explains a key in braces that has no colon.
+// loneKey returns the error message for a key that has no colon in a flow mapping, such as b in {a:
+// 1, b}. first reports whether it is the mapping's first key.
 func loneKey(key string, first bool) string {
 	switch {
 	case first || strings.Contains(key, ":"):

@@ -76,8 +76,9 @@ func (doc *Document) At(path, message string) *Problem {
 	return p
 }
 
-// AtKeys returns an error at the last of the nested keys or list indexes that the document has,
-// or nil if it lacks the first. Unlike the path of At, keys may contain dots.
+// AtKeys is like At, but takes the path as a list of keys and list indexes, so that keys may
+// contain dots. It follows the path as far as it exists in the document, and returns a Problem at
+// that position. It returns nil if even the first key is missing.
 func (doc *Document) AtKeys(keys []string, message string) *Problem {
 	var at *node
 	n := doc.root

@@ -35,7 +35,8 @@ func (w *writer) block(n *node, indent int) {
 	}
 }
 
-// value writes the value after "key:". It stays on the same line if it fits from column at.
+// value writes n as the value after "key:". at is the current column. The value stays on the same
+// line if it fits into the remaining width.
 func (w *writer) value(n *node, indent, at int) {
 	line := oneLine(n, bareBlock)
 	switch {

@@ -48,7 +48,8 @@ const (
 	maxLenientValues = 1_000_000
 )
 
-// A Format holds the rules that differ between kinds of files. The zero value is for scenarios.
+// A Format holds the rules that differ between kinds of files. The zero value is the format of
+// simulation scenario files.
 type Format struct {
 	// Settings is for files that configure programs. A key without a value is unset, an empty
 	// list or map differs from an absent one, and text may contain line breaks.
@@ -134,7 +135,7 @@ var (
 	listReader   = reflect.TypeFor[Numbers]()
 )
 
-// isText reports whether t has a notation of its own, as one scalar.
+// isText reports whether t parses itself from text, and is therefore written as a single scalar.
 func isText(t reflect.Type) bool { return reflect.PointerTo(t).Implements(textReader) }
 
 // isNumbers reports whether t is written as a list of numbers.
@@ -168,7 +169,7 @@ func fill(v reflect.Value) {
 	}
 }
 
-// setAbsent sets v to the value of an absent key.
+// setAbsent sets v to the value that field f has when its key is missing from the file.
 func setAbsent(f field, v reflect.Value) {
 	v.SetZero()
 	if f.def != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// moreSeeds is the number of additional seeds with which a change must show the same effect.
+// moreSeeds is the number of additional seeds with which an alternative scenario is rerun, to
+// confirm that its effect on the result is not due to chance.
 const moreSeeds = 2
 
 // advise runs the alternatives to s and adds their results to the report r.

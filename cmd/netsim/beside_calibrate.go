@@ -53,8 +53,9 @@ type calibration struct {
 	robots, simulatedRobots int
 }
 
-// A part differs if the error exceeds both the fraction tolerance and noise. noise is the usual
-// variation between real runs, in seconds.
+// A simulated duration counts as different from the real one if the difference exceeds both
+// tolerance and noise. tolerance is a fraction of the duration. noise is the usual variation
+// between real runs, in seconds.
 const tolerance, noise = 0.1, 0.1
 
 // The milestones of a rollout.
@@ -205,8 +206,9 @@ func isPhase(name string) bool {
 const moreRuns = 24
 
 // calibrateScenario compares the last rollout of a scenario with the real runs in the file at path.
-// It simulates once for each real run and start sample, because packet loss delays starts randomly
-// on both sides.
+// It runs one simulation for each real run, and one for each additional start delay in
+// measured.Starts, up to moreRuns. Many runs are needed because packet loss randomly delays the
+// start of both real and simulated rollouts.
 func calibrateScenario(ctx context.Context, name, path string, seed uint64, messages io.Writer) (*calibration, error) {
 	actual, m, err := readMeasured(path)
 	if err != nil {

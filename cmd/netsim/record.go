@@ -177,8 +177,9 @@ func restoreEmpty(v reflect.Value) {
 	}
 }
 
-// end closes the file and prints how to view it. It returns the command's error, which is verdict
-// unless the recording is incomplete.
+// end closes the recording and prints how to view it. verdict is the result of the run, and end
+// normally returns it unchanged. If the recording is incomplete, end returns an error that reports
+// this.
 func (r *recording) end(messages io.Writer, verdict error) error {
 	path := r.file.Name()
 	if err := errors.Join(r.err, r.recorder.Close(), r.file.Close()); err != nil {

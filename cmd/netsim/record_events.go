@@ -73,8 +73,10 @@ func describeFault(note string) (text, only string) {
 	return text + " of " + strings.Join(names, ", "), only
 }
 
-// step appends the release or the reason of the operator's next story step to note, which is the
-// step's key. Other notes, such as the commands of a race, already contain these details.
+// step adds details to a note about a step in the scenario's story. note is the step's YAML key,
+// and by is the operator who performed it. step finds that operator's next such step and appends
+// its release or reason. Other notes, such as those for the commands of a race, already contain
+// these details and are returned unchanged.
 func (t *noteConverter) step(by, note string) string {
 	t.failed = ""
 	i := slices.IndexFunc(t.story, func(s scenario.Step) bool {

@@ -25,8 +25,9 @@ import (
 // snapshotFD is the file descriptor to which a child writes snapshots.
 const snapshotFD = 3
 
-// While something is changing, a snapshot is taken every half second of virtual time. Otherwise,
-// these intervals apply.
+// While something in the simulation is changing, a snapshot is taken every half second of virtual
+// time. These constants define what counts as changing, the intervals at other times, and the size
+// of a snapshot.
 const (
 	// activeFor is how long a machine counts as changing after it has produced a note.
 	activeFor = 2 * time.Second
@@ -135,8 +136,8 @@ func (o *observer) watch(all []netsim.Watched) {
 	o.send(g)
 }
 
-// choose returns the node that provides the swarm view: an operator's node, or else a voter. It
-// prefers the previous voter.
+// choose returns the node to query for the state of the swarm: an operator's node if one is
+// running, or else a voter. Among voters, it prefers the one that it chose last time.
 func (o *observer) choose(all []netsim.Watched) (voter *node.Node) {
 	for _, m := range all {
 		if m.Node == nil {

@@ -156,9 +156,10 @@ func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Sce
 	return try()
 }
 
-// classify runs s and returns the kind of its failure, or "" if it passes. The kind is the first
-// violated invariant, an unmet expectation together with how the story ended, or the crash message.
-// unmet reports that only expectations failed. err is set if s could not be run at all.
+// classify runs s and returns the kind of its failure, or "" if it passes. The kind is one of
+// these: the first violated invariant; an unmet expectation, together with how the scenario's story
+// ended; or the crash message. unmet is true if expectations failed but no invariant was violated.
+// err is set if s could not be run at all.
 func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind string, unmet bool, err error) {
 	var budget time.Duration // the first run has no limit
 	if h.once > 0 {

@@ -112,8 +112,9 @@ func hintConfigFlag(file string, err error) error {
 	return &api.Problem{Schema: p.Schema, Code: p.Code, Reason: p.Reason, Next: "name the configuration: starlingd --config /etc/starling/robot.yaml; the service has it already: starling status"}
 }
 
-// checkConfig implements --check. For a self-update it accepts every file that the daemon starts
-// with. With show, stdout carries only the settings.
+// checkConfig implements --check, which validates a configuration file. If selfUpdate is true, it
+// is more lenient and accepts every file with which the daemon can start. If show is true, it
+// prints the settings to stdout, and everything else to stderr.
 func checkConfig(file string, env []string, selfUpdate, show bool, stdout, stderr io.Writer) error {
 	check := config.Check
 	if selfUpdate {

@@ -37,9 +37,9 @@ type Voter struct {
 	Lies       func() bool   // called before each heartbeat and response; false skips a heartbeat
 }
 
-// ClaimLastTerm sends the maximum term, which would prevent further elections, in heartbeats and in
-// all responses. It also sends each voter a snapshot that never completes. It returns when ctx
-// ends.
+// ClaimLastTerm sends the highest possible Raft term in heartbeats and in all responses. A voter
+// that adopted this term could never start another election. ClaimLastTerm also starts a snapshot
+// transfer to each voter and never completes it. It returns when ctx ends.
 func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 	at := v.Electorate.Seat(v.Key)
 	if at < 0 {

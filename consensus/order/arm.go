@@ -11,8 +11,8 @@ import (
 // ArmFormat is the newest format of Armed and Ack this build reads and writes.
 const ArmFormat = 1
 
-// Armed is a robot's signed request to switch. It announces the switch and checks that the robot's
-// order is still the newest.
+// Armed is the signed request that a robot sends to the voters before it switches to a release. The
+// request announces the switch, and lets the voters confirm that the robot has the newest order.
 type Armed struct {
 	Format     uint            `cbor:"0,keyasint"`
 	Robot      member.Index    `cbor:"1,keyasint"`

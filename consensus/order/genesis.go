@@ -10,8 +10,9 @@ import (
 // GenesisFormat is the newest genesis format this build reads and writes.
 const GenesisFormat = 1
 
-// A Genesis starts a generation with its founding voters and a full order, whose
-// Index is 0. It is signed by role genesis.
+// A Genesis is the document that starts a generation, which is one continuous history of the
+// replicated log. It holds the founding voters and a complete order, whose Index is 0. It is signed
+// by the keys of the genesis role.
 type Genesis struct {
 	Format uint  `cbor:"0,keyasint"`
 	Order  Order `cbor:"1,keyasint"`
@@ -48,7 +49,8 @@ func (r *Roles) Check() error {
 	return nil
 }
 
-// A Counter is the last intent counter that a key used.
+// A Counter is the sequence number of the last intent (a signed operator command) that a key has
+// signed.
 type Counter struct {
 	_     struct{} `cbor:",toarray"`
 	Key   envelope.Key

@@ -61,8 +61,8 @@ func (l *Ledger) Electorate() *Electorate {
 // both the old and the new voters. Accepting the newest order again returns nil.
 //
 // It returns ErrOld for an older order, and ErrFork if one index has two certified orders. ErrFork
-// always rests on a quorum of signatures. ErrUncertified means that the proof is insufficient; the
-// caller should then request the Chain from a peer.
+// is returned only if a quorum has signed the conflicting order. ErrUncertified means that the
+// signatures are insufficient; the caller should then request the Chain from a peer.
 func (l *Ledger) Accept(p Proven) error {
 	o := p.Order
 	if o.Swarm != l.newest.Order.Swarm || o.Generation != l.newest.Order.Generation {
@@ -109,8 +109,9 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 	return false, nil
 }
 
-// uncertified returns the error for an order that the current voters did not certify. It is ErrFork
-// if the previous voters did, because they then certified two different voter changes.
+// uncertified returns the error for an order that the current voters did not certify. The error is
+// ErrFork if the previous voters certified the order, because those voters have then certified two
+// different voter changes.
 func (l *Ledger) uncertified(p Proven) error {
 	o, n := p.Order, len(l.chain)
 	if e, _ := l.electorateAfter(n); n > 0 && o.Electorate.Version == e.Version {

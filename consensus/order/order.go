@@ -59,7 +59,7 @@ type Voter struct {
 	Server string
 }
 
-// An Electorate is a versioned set of voters, sorted by Member.
+// An Electorate is the set of voters, sorted by Member, together with a version number.
 type Electorate struct {
 	Version uint32  `cbor:"0,keyasint"` // 1 in a genesis; each set-voters adds one
 	Voters  []Voter `cbor:"1,keyasint"`
@@ -176,7 +176,8 @@ func (s Status) String() string {
 // Final reports whether a rollout with this status has ended.
 func (s Status) Final() bool { return s >= Finished }
 
-// A Rollout is the part of a rollout's state that robots need. An order shows one rollout.
+// A Rollout is the part of a rollout's state that robots need. An order contains at most one
+// rollout, even if several are in progress.
 type Rollout struct {
 	ID        uint64          `cbor:"0,keyasint"` // 1, 2, … over all generations
 	Component string          `cbor:"1,keyasint"`
@@ -197,8 +198,8 @@ type Rollout struct {
 	Start  uint64     `cbor:"13,keyasint"` // index of the decision that started it
 }
 
-// An Order is the swarm's decided state at a log index. Orders are sorted by Generation, then by
-// Index.
+// An Order is the state on which the voters have agreed at one log index. Robots derive from it
+// which releases to run. Orders are sorted by Generation, then by Index.
 type Order struct {
 	Format     uint       `cbor:"0,keyasint"`
 	Swarm      string     `cbor:"1,keyasint"`

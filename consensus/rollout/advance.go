@@ -7,8 +7,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// RetrySeconds is how long a stage that lacks evidence waits, after its last batch opened, before
-// it retries its deferred robots.
+// RetrySeconds is the delay before a stage retries its deferred robots, counted from the opening of
+// its last batch. A stage retries them only if too few robots have run the release for its gate to
+// pass.
 const RetrySeconds = 600
 
 // advanceOne performs every transition that is due in s.Rollout: evaluating the gates, closing or
@@ -84,8 +85,8 @@ func (s *State) step() (wait string) {
 	return s.passStage()
 }
 
-// updateDeferred recomputes Deferred: the robots of closed or closing batches that have not been
-// able to switch.
+// updateDeferred recomputes Rollout.Deferred, the robots that were in a batch but could not switch.
+// Robots of the open batch are included only once no robot of that batch is waiting or switching.
 func (s *State) updateDeferred() {
 	r := s.Rollout
 	s.releaseRecalled()
@@ -95,8 +96,9 @@ func (s *State) updateDeferred() {
 	}
 }
 
-// nextBatch selects the batch to open. If there is none, why is the reason for waiting, or "" if
-// the stage needs no more batches. closed reports that another rollout's batch was closed.
+// nextBatch selects the next batch to open. If no batch can open, why is the reason for waiting, or
+// "" if the stage needs no more batches. closed reports whether nextBatch closed the batch of
+// another rollout to let this rollout go next.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
 	if r.Stage == order.Soak || s.Time > r.Plan.Expires {
@@ -122,7 +124,8 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	return batch, why, false
 }
 
-// retryCandidates returns the stage's deferred robots that are neither excused nor shut down.
+// retryCandidates returns the deferred robots of the current stage that may be retried. It omits
+// robots that have shut down, and robots that the operator has excused by resuming the rollout.
 func (s *State) retryCandidates() member.Set {
 	r := s.Rollout
 	var out member.Set
@@ -134,7 +137,8 @@ func (s *State) retryCandidates() member.Set {
 	return normalize(out)
 }
 
-// openBatch allows the robots of a batch to arm, and clears their earlier deferrals.
+// openBatch allows the robots in batch to request their switch (to arm), and clears their earlier
+// deferrals.
 func (s *State) openBatch(batch member.Set) {
 	r := s.Rollout
 	r.Open, r.Opened, r.Deferred = batch, union(r.Opened, batch), minus(r.Deferred, batch)
@@ -149,7 +153,9 @@ func (s *State) openBatch(batch member.Set) {
 	}
 }
 
-// passStage leaves the current stage if its gate or its signed report allows that.
+// passStage ends the current stage if it has passed, and otherwise returns the reason for waiting.
+// A sim or hil stage passes with a signed report, and any other stage when its gate is met. The
+// rollout then enters the next stage, unless the plan requires a hold.
 func (s *State) passStage() (wait string) {
 	r := s.Rollout
 	onPass := Advance
@@ -204,8 +210,8 @@ func (r *Rollout) hold(by HeldBy, why string) {
 	r.Status, r.Held, r.Reason = order.Held, by, truncate(why)
 }
 
-// startRollback rolls back every robot that has the release. It blocks the release unless no robot
-// can have installed it.
+// startRollback starts rolling back every robot that has the release. It also blocks the release if
+// any robot may have installed it.
 func (s *State) startRollback(why string) {
 	r := s.Rollout
 	if len(r.Opened) > 0 || (s.Level >= ChoiceLevel && r.Batch > 0) { // a robot of a recalled batch may have it

@@ -12,7 +12,8 @@ import (
 const maxTime = 253402300799
 
 // ApplyLog decodes a log entry and applies it. An entry that cannot be decoded is rejected and
-// advances only Index. Every build treats a format above the swarm's feature level this way.
+// advances only Index. An entry whose format is too new for the swarm's feature level is rejected
+// in the same way by every build, so that the replicas stay identical.
 func (s *State) ApplyLog(index uint64, data []byte) error {
 	d, err := DecodeDecision(data)
 	if err == nil {
@@ -74,10 +75,11 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	return nil
 }
 
-// stamp applies a leader's timestamp. Time follows it forward. Time also follows it backward if the
-// difference exceeds the allowed clock skew: an earlier leader's clock was wrong, and no honest
-// voter could otherwise sign again. Clock, which drives robot deadlines, only increases, by at most
-// MaxGapSeconds.
+// stamp updates Time and Clock from the leader's timestamp t. If t is later than Time, Time becomes
+// t. Time also becomes t if t is earlier by more than the allowed clock skew. In that case an
+// earlier leader's clock was wrong, and without the correction no honest voter could sign again.
+// Clock, which measures robot deadlines, never decreases, and grows by at most MaxGapSeconds per
+// call.
 func (s *State) stamp(t int64) {
 	switch {
 	case t > s.Time:
@@ -147,8 +149,9 @@ func (s *State) orderContent() manifest.Digest {
 	return o.Digest()
 }
 
-// updateOrderIndex gives the order a new index if its content differs from the order in before. It
-// also does so if the earlier order's time was in the future, because no voter would sign it.
+// updateOrderIndex gives the order a new index if its content differs from the order of the
+// previous state, before. It also assigns a new index for a checkpoint, and if the previous order's
+// time is in the future, because no voter would sign that order.
 func (s *State) updateOrderIndex(before *State, k Kind) {
 	if k != KindCheckpoint && s.OrderTime <= s.Time && s.orderContent() == before.orderContent() {
 		return
@@ -162,8 +165,9 @@ func (s *State) updateOrderIndex(before *State, k Kind) {
 	}
 }
 
-// checkOrderSize returns ErrFull unless the order stays within order.MaxBytes for every outcome of
-// the rollout. A failure must never be rejected because the order is too large.
+// checkOrderSize returns ErrFull unless the order stays within order.MaxBytes for every possible
+// outcome of the rollout. Checking in advance ensures that a decision that records a failure is
+// never rejected for making the order too large.
 func (s *State) checkOrderSize() error {
 	o := s.Order()
 	o.Quarantine = make([]manifest.Digest, order.MaxQuarantine)

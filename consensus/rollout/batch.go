@@ -21,10 +21,10 @@ func (p *Plan) batchSize(n int) int {
 	return max(size, 1)
 }
 
-// chooseBatch selects the next batch from candidates. The batch is as large as the plan and the
-// availability floors allow, counting the robots in switching. Non-voters go first. A voter
-// switches alone, and never while another voter is switching. The result is nil if no robot may
-// switch yet.
+// chooseBatch selects the next batch from candidates. The batch is as large as the plan's batch
+// size and minimum availability (see Floor) allow. switching holds the robots that are already
+// switching, which count against both limits. Non-voters go first. A voter switches alone, and
+// never while another voter is switching. The result is nil if no robot may switch yet.
 func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Electorate) member.Set {
 	if len(r.Plan.Choice.Together) > 0 {
 		if group := r.together(candidates, e); group.Count() > 1 {
@@ -81,7 +81,8 @@ func votersIn(robots member.Set, e *order.Electorate) bool {
 	return false
 }
 
-// all returns the robots of all cohorts: the targets of the release, excluding bench robots.
+// all returns the robots of the canary stage and of all waves. These are all robots that the
+// release targets, except for hardware-in-the-loop test benches.
 func (r *Rollout) all() member.Set {
 	var all member.Set
 	for _, c := range r.Cohorts {

@@ -30,13 +30,14 @@ func rate(failed, n int) float64 {
 	return high
 }
 
-// intervals is the number of slices that a soak time is divided into, each with at most one
-// failure.
+// intervals is the number of short intervals into which detectableMTBF divides the total soak time.
+// Each interval is treated as one binomial trial, with at most one failure.
 const intervals = 1_000_000
 
-// detectableMTBF returns the longest per-robot mean time between failures that causes more than
-// failed failures with 95 % probability. watched is the total soak time of all robots. For failed =
-// 0 the result is a third of watched (the rule of three).
+// detectableMTBF returns the longest mean time between failures (MTBF) of one robot that a soak
+// detects with 95 % probability. The argument failed is the number of failures tolerated, so
+// detection requires more failures than that. watched is the sum of the soak times of all robots.
+// For failed = 0 the result is a third of watched (the statistical rule of three).
 func detectableMTBF(failed int, watched time.Duration) time.Duration {
 	return time.Duration(float64(watched) / (rate(failed, intervals) * intervals))
 }

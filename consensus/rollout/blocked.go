@@ -45,8 +45,8 @@ type Kept struct {
 	Meant bool
 }
 
-// keep records that some robots stay on r's release although it is not active. This happens when r
-// was a partial rollout, was replaced, or expired.
+// keep records in State.Kept that some robots continue to run r's release although it did not
+// become the active release. This happens if r targeted only some robots, was replaced, or expired.
 func (s *State) keep(r *Rollout) {
 	if s.Level < ChoiceLevel || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
 		return
@@ -55,8 +55,8 @@ func (s *State) keep(r *Rollout) {
 	s.Kept = slices.Clone(s.Kept[max(0, len(s.Kept)-maxBlocked):])
 }
 
-// dropKept removes c's kept releases that are not newer than its active release. Robots leave those
-// by themselves.
+// dropKept removes the entries of State.Kept for component c that are not newer than its active
+// release. Robots on such a release switch to the active release automatically.
 func (s *State) dropKept(c *order.Component) {
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= c.Active.Counter })
 }
@@ -81,10 +81,11 @@ func (s *State) quarantined(d manifest.Digest) bool {
 	return slices.Contains(s.Quarantine, d) || slices.ContainsFunc(s.Blocked, func(b Blocked) bool { return b.Digest == d })
 }
 
-// blockedDigests returns the blocked releases that orders list, keeping the latest that fit.
-// Releases newer than the active one have priority, because robots leave older ones anyway. If the
-// newer ones do not all fit, the list starts with a zero digest, which makes robots leave every
-// release that is newer than the active one.
+// blockedDigests returns the digests of the blocked releases to list in an order. If not all of
+// them fit, the most recently blocked are listed. Releases newer than the active release have
+// priority, because robots switch away from older releases anyway. If even the newer releases do
+// not all fit, the list starts with a zero digest. That digest makes robots switch away from every
+// release that is newer than the active release.
 func (s *State) blockedDigests() []manifest.Digest {
 	if len(s.Blocked) == 0 {
 		return s.Quarantine

@@ -95,8 +95,9 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 	return nil
 }
 
-// violatesVoterRule reports whether batch contains two voters, or a voter and other robots that are
-// not required to switch together with it.
+// violatesVoterRule reports whether batch breaks the rule that a voter switches alone. A batch must
+// never contain two voters. It may contain one voter and other robots only if the plan requires all
+// of them to switch together.
 func (r *Rollout) violatesVoterRule(batch member.Set, e *order.Electorate) bool {
 	n := 0
 	for _, v := range e.Voters {

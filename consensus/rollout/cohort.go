@@ -20,9 +20,10 @@ type candidate struct {
 	rank    manifest.Digest
 }
 
-// cohorts splits the robots that have a variant into the canaries and one set per wave. Bench
-// robots are returned separately. Except for the plan's Choice, nobody selects the robots: they are
-// ranked by the SHA-256 of the plan digest, the seed and their key.
+// cohorts divides the robots for which the release has a variant into the canaries and one set per
+// wave. Hardware-in-the-loop test benches are returned separately in bench. Apart from the plan's
+// Choice, the assignment is pseudorandom: robots are sorted by the SHA-256 of the plan digest, the
+// seed and the robot's key.
 func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (sets []member.Set, bench member.Set) {
 	var field []candidate
 	var together member.Set

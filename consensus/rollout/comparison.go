@@ -76,8 +76,9 @@ func (c *Comparison) answered() (out member.Set) {
 	return normalize(out)
 }
 
-// unanswered returns the robots whose samples are still expected. It excludes trial robots that
-// have failed, shut down, or been skipped or excused, unless no trial robot would remain.
+// unanswered returns the robots whose metric samples are still expected. It omits robots of the
+// trial group, which run the new release, if they have failed, shut down, or been skipped or
+// excused. If that would leave the trial group empty, none of its robots are omitted.
 func (r *Rollout) unanswered() member.Set {
 	c := r.Comparison
 	trial := minus(c.Trial, union(r.Skipped, r.Excused))
@@ -92,8 +93,9 @@ func (r *Rollout) unanswered() member.Set {
 	return minus(union(trial, minus(c.Control, r.Skipped)), c.answered())
 }
 
-// compare starts or evaluates the metric comparison of a stage whose gate would pass. passed
-// reports whether the stage may end. Otherwise wait is the reason, or "" if the state changed.
+// compare starts or evaluates the metric comparison of a stage that has met all other conditions of
+// its gate. passed reports whether the stage may end. If it may not, wait is the reason for
+// waiting, or "" if compare has just started or evaluated the comparison.
 func (s *State) compare(g gate) (wait string, passed bool) {
 	r := s.Rollout
 	switch c := r.Comparison; {
@@ -117,8 +119,9 @@ func (s *State) compare(g gate) (wait string, passed bool) {
 	return "", false
 }
 
-// newComparison selects the trial and control groups of the current stage. It returns nil if no
-// robot of the stage has soaked.
+// newComparison selects the robots to compare in the current stage: a trial group that runs the new
+// release and a control group that does not. It returns nil if no robot of the stage has completed
+// its soak time.
 func (s *State) newComparison(g gate) *Comparison {
 	r := s.Rollout
 	var ran, there member.Set
@@ -169,8 +172,8 @@ func (r *Rollout) kinds(set member.Set) (out []member.Set) {
 	return out
 }
 
-// pickCompared selects at most MaxCompared robots from set, round-robin over the kinds and by rank
-// within each kind.
+// pickCompared selects at most MaxCompared robots from set. It takes one robot at a time from each
+// kind (variant and model), in the pseudorandom order that the plan defines.
 func (r *Rollout) pickCompared(set member.Set) member.Set {
 	type drawn struct {
 		robot member.Index

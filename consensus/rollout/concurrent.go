@@ -133,8 +133,9 @@ func (s *State) advance() error {
 	return cmp.Or(waits, fmt.Errorf("%w: plans that are over", ErrNotYet))
 }
 
-// showSeconds is how long orders show a rollout that has just started or ended, so that users
-// notice it. Robots that may switch for another rollout wait for this long.
+// showSeconds is how long orders contain a rollout that has just started or ended, so that users
+// notice it. An order contains only one rollout, so the robots of any other rollout cannot switch
+// during this time.
 const showSeconds = 10
 
 // isNew reports whether r started less than showSeconds ago.
@@ -184,9 +185,10 @@ func (s *State) chooseDisplayed() bool {
 // hasTurn reports whether robots of s.Rollout are switching or are allowed to switch.
 func (s *State) hasTurn() bool { return s.Rollout.Status != order.Held && len(s.unsettled()) > 0 }
 
-// takeTurn returns the reason why s.Rollout must wait for another rollout before it opens a batch,
-// or "". If it need not wait, takeTurn closes other rollouts' batches, whose robots are only
-// preparing. closed reports whether that recalled any robot.
+// takeTurn decides whether s.Rollout may open a batch while other rollouts are in progress. If
+// s.Rollout must wait for another rollout, wait is the reason. Otherwise wait is "", and takeTurn
+// closes the open batches of the other rollouts, whose robots have not started to switch. closed
+// reports whether any robot was recalled from such a batch.
 func (s *State) takeTurn() (wait string, closed bool) {
 	mine := s.Rollout
 	for _, r := range s.unfinishedRollouts() {
@@ -212,12 +214,13 @@ func (s *State) takeTurn() (wait string, closed bool) {
 	return "", closed
 }
 
-// recallSeconds is how long after its batch was closed a robot may still report that it has started
-// to switch. A voter may have granted its request just before the batch closed.
+// recallSeconds is the time after a batch is closed during which one of its robots may still report
+// that it has started to switch. A voter may have granted the robot's request just before the batch
+// closed.
 const recallSeconds = 10
 
-// recallBatch closes the open batch. Its waiting robots get a later batch once it is certain that
-// they have not started to switch.
+// recallBatch closes the open batch early. The robots that were waiting in it can join a later
+// batch once it is certain that they have not started to switch.
 func (s *State) recallBatch() {
 	r := s.Rollout
 	r.Recalled, r.Open, r.BatchAt = union(r.Recalled, s.robotsWith(r.Open, waiting)), nil, s.Clock

@@ -172,7 +172,8 @@ func (s *State) batches() uint64 {
 	return n
 }
 
-// observe proposes the relevant reports once the first has waited for BatchDelay.
+// observe proposes a decision that writes the relevant health reports to the log. To batch them, it
+// waits until the first report has been pending for BatchDelay or MaxObserved reports are pending.
 func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}
@@ -198,8 +199,10 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	return c.propose(now, Decision{Kind: KindObserve, Observe: worth}), true
 }
 
-// advance proposes an advance if a dry run on a copy changes the state, or if the log has been idle
-// for pulse() while a deadline is running. Pending reports take priority for up to PollInterval.
+// advance proposes a decision that advances the rollouts, if applying it to a copy of the state
+// shows that a transition is due. It also proposes a decision if the log has been idle for pulse()
+// while a robot's deadline is running, so that State.Clock keeps advancing. Pending health reports
+// are proposed first, and can delay the advance by up to PollInterval.
 func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	soon := now.Sub(c.lastAdvance) < PollInterval
 	if !c.live() || !c.noneProposed(now, KindAdvance) || (soon && (!changed || !c.since.IsZero())) {
@@ -220,11 +223,12 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	return c.propose(now, d), true
 }
 
-// premature reports whether next has left the current stage although no robot of it has committed
-// and one is still on trial. Apply allows this when robots that shut down during their trial have
-// returned, because the gate waits only for those that are still offline. A leader may always
-// delay, so the Controller waits instead. The wait is limited to StallSeconds, because the program
-// on trial may have been stopped manually.
+// premature reports whether next, the state after an advance, ends a stage too early: no robot of
+// the stage has committed the release, and at least one is still on trial. Apply allows this if
+// robots shut down during their trial and have since returned, because the gate waits only for such
+// robots while they are offline. A leader is always free to delay a decision, so the Controller
+// waits for the trial to end. It waits for at most StallSeconds, because the program on trial may
+// have been stopped manually.
 func (s *State) premature(next *State) bool {
 	for _, r := range s.unfinishedRollouts() {
 		for _, n := range append(next.unfinishedRollouts(), next.Rollout) {
@@ -254,7 +258,7 @@ func (s *State) prematureOne(n *Rollout) bool {
 	return false
 }
 
-// pulse returns how long the log may stay idle.
+// pulse returns the longest allowed time between log entries while a robot's deadline is running.
 func (c *Controller) pulse() time.Duration {
 	return min(PulseInterval, time.Duration(c.state.maxClockStep())*time.Second/2)
 }
@@ -294,8 +298,9 @@ func (c *Controller) Deadline() time.Time {
 	return at
 }
 
-// inFlightDivisor and idleDivisor divide the silence deadline to give the interval at which an
-// unchanged report is written to the log again.
+// An unchanged health report is written to the log again at a fraction of the plan's silence
+// deadline. The deadline is divided by inFlightDivisor for a robot that is switching, and by
+// idleDivisor for any other robot.
 const (
 	inFlightDivisor = 4
 	idleDivisor     = 2

@@ -43,7 +43,7 @@ const (
 	VerbSkip     Verb = "skip"     // continues without some robots; requires ChoiceLevel
 )
 
-// An Intent is an operator's command, signed by role plan.
+// An Intent is an operator's command, signed by the keys of the plan role.
 type Intent struct {
 	Format uint   `cbor:"0,keyasint"`
 	Swarm  string `cbor:"1,keyasint"`
@@ -66,8 +66,9 @@ func (i *Intent) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Intent, max(i.Format, IntentFormat), envelope.SwarmScope(i.Swarm), i)
 }
 
-// A Publish replaces the swarm's roster or trust metadata. It is signed by the plan role. It is a
-// compare-and-swap, so the second of two concurrent operators gets an error.
+// A Publish is an operator's request to replace the swarm's roster or trust metadata. It is signed
+// by the plan role. It works as a compare-and-swap: if two operators publish concurrently, the
+// second gets an error.
 type Publish struct {
 	Format uint   `cbor:"0,keyasint"`
 	Swarm  string `cbor:"1,keyasint"`
@@ -101,7 +102,8 @@ type Report struct {
 	Details manifest.Digest `cbor:"8,keyasint"` // digest of the full report, if kept
 }
 
-// A Stratum is a kind of robot. Cohorts are distributed over strata.
+// A Stratum is a group of robots with the same variant, model, site and role, as in stratified
+// sampling. Cohorts are distributed over strata.
 type Stratum struct {
 	_       struct{} `cbor:",toarray"`
 	Variant string   // release variant; empty if none matches these robots

@@ -32,8 +32,9 @@ func (p *Preview) detectionNotes() []string {
 }
 
 // detectionNote returns a sentence such as "canary: 1 robot watched for 20h shows faults that hit
-// 95 % of robots, or a robot every 6h40m; rarer ones can pass". who is the share of affected
-// robots. It may be empty if the stage has a soak time.
+// 95 % of robots, or a robot every 6h40m; rarer ones can pass". The argument who is the text for
+// the share of affected robots, here "95 % of robots". It may be empty if the stage has a soak
+// time.
 func (st *StagePreview) detectionNote(who string) string {
 	n := st.Robots.Count()
 	robots, show := fmt.Sprintf("%d robots", n), "show"

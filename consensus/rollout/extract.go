@@ -44,7 +44,9 @@ func NewExtract(plan *Plan, rel *manifest.Release, r *member.Roster, ref order.R
 	return x, nil
 }
 
-// stratify fills Strata and Table with the finest division that fits.
+// stratify groups the robots by variant, model, site and role, and stores the groups in x.Table and
+// x.Strata. While there are more than MaxStrata groups, it ignores first role, then site, then
+// model.
 func (x *Extract) stratify(rel *manifest.Release, robots []member.Member) error {
 	all := make([]Stratum, len(robots))
 	for i, m := range robots {

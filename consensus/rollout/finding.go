@@ -88,7 +88,8 @@ func (r *Rollout) evaluateComparison() *Comparison {
 	return &c
 }
 
-// alpha returns the significance level of each test in the current stage (Bonferroni correction).
+// alpha returns the significance level for each statistical test in the current stage. The stage's
+// allowed false alarm rate is divided by the number of tests (Bonferroni correction).
 func (r *Rollout) alpha(tests int) stats.Chance {
 	if first, wave := r.nextStage(order.HIL, 0); r.Stage == first && r.Wave == wave {
 		return stats.Chance{Cases: canaryAlphaPermille, Of: uint64(1000 * tests)}
@@ -154,9 +155,11 @@ func robotsOf(all []measured) (out []member.Index) {
 	return out
 }
 
-// compareGroups compares robots that all have a current value. A metric varies more between robots
-// than over time on one robot. It therefore compares changes from the baseline if all trial robots
-// and half of the controls have one.
+// compareGroups compares a metric between the trial robots, which run the new release, and the
+// control robots. Every robot must have a current value. If all trial robots and at least half of
+// the controls also have a baseline value, it compares each robot's change from its baseline
+// instead of the current values. That is more sensitive, because a metric varies more between
+// robots than over time on one robot.
 func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	known, knownControl := without(trial, noneBefore), without(control, noneBefore)
 	paired := len(known) == len(trial) && 2*len(knownControl) >= len(control)
@@ -196,9 +199,10 @@ func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Findi
 	return f
 }
 
-// byControls reports whether x is worse than y, where higher values are worse. Either the
-// difference reaches the limit and x's median exceeds all of y, or the difference reaches a
-// fraction of the limit and is significant.
+// byControls reports whether the trial values x are worse than the control values y, where higher
+// values are worse. The difference of the medians is measured in thousandths of base. x is worse if
+// that difference reaches limit and the median of x exceeds every value in y. x is also worse if
+// the difference reaches limit/significantDivisor and is statistically significant at level alpha.
 func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance) bool {
 	p := stats.RankSum(x, y)
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(x)-stats.Median(y), base), p.OneIn()
@@ -207,9 +211,11 @@ func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance
 	return gross || (f.WorsePermille*significantDivisor >= limit && p.AtMost(alpha.Cases, alpha.Of))
 }
 
-// byHistory reports whether the median change reaches the limit and three quarters of the robots
-// got worse. Higher changes are worse. Significance does not lower the limit, because without
-// controls the cause could be weather or workload.
+// byHistory compares robots with their own baseline when there are no control robots. It reports
+// whether the median of changes, in thousandths of base, reaches limit and at least three quarters
+// of the robots got worse. Higher changes are worse. Unlike in byControls, a smaller but
+// statistically significant change does not count, because without controls its cause could be
+// weather or workload.
 func (f *Finding) byHistory(changes []int64, base, limit int64, alpha stats.Chance) bool {
 	up, moved := countFunc(changes, func(c int64) bool { return c > 0 }), countFunc(changes, func(c int64) bool { return c != 0 })
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(changes), base), stats.Sign(up, moved).OneIn()

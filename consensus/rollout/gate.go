@@ -84,9 +84,10 @@ func (s *State) enforceGates() bool {
 	return false
 }
 
-// mayRevert reports whether there is enough evidence to roll back automatically. One failed or lost
-// robot is enough while only the current stage and the bench have been updated. Later it takes
-// signed failures from two robots, so that a single robot cannot roll back the swarm.
+// mayRevert reports whether there is enough evidence to roll back automatically. While only the
+// robots of the current stage and the test benches have been updated, one failed or lost robot is
+// enough. After that, two robots must have signed failure reports, so that a single robot cannot
+// roll back the swarm.
 func (s *State) mayRevert() bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
@@ -96,12 +97,15 @@ func (s *State) mayRevert() bool {
 	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
 }
 
-// passBlocker returns the reason why gate g cannot pass yet, or "".
+// passBlocker returns the reason why gate g cannot pass yet, or "" if it can.
 //
-// Failures within the limit are tolerated. A robot that committed and then fell silent cannot fail
-// a gate, but it counts as failed here. The gate does not wait for a robot that shut down after its
-// commit, unless all did. Nor does it wait for a robot that shut down during its trial, unless no
-// robot has committed: a release that shuts robots down cleanly looks like the end of a shift.
+// Failures up to the gate's limit are tolerated. A robot that committed the release and then
+// stopped reporting cannot make a gate fail, but here it counts against that limit.
+//
+// The gate normally does not wait for robots that have shut down. There are two exceptions. It
+// waits for robots that shut down after their commit if all committed robots did so. It waits for
+// robots that shut down during their trial if no robot has committed, because a release that shuts
+// robots down cleanly cannot be distinguished from the end of a work shift.
 func (s *State) passBlocker(g gate) string {
 	r := s.Rollout
 	bad := minus(s.robotsWith(g.cohort, failed, lost), r.Excused)
@@ -151,8 +155,8 @@ func (s *State) exposure(robots member.Set) uint64 {
 	return sum
 }
 
-// unprovenVariant returns a variant in cohort that has no robot in soaked, or "". It ignores
-// variants whose robots are all excused.
+// unprovenVariant returns a variant that robots in cohort use but that no robot in soaked has run,
+// or "" if there is none. It ignores variants whose robots the operator has all excused.
 func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 	for v, st := range r.Extract.Table {
 		var of member.Set
@@ -168,8 +172,9 @@ func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 	return ""
 }
 
-// lacksEvidence reports whether the current stage lacks evidence that its deferred robots could
-// provide.
+// lacksEvidence reports whether the current stage needs more robots to run the release, so that its
+// deferred robots should be retried. That is the case if the total healthy time is below the gate's
+// ExposureSeconds or, in the canary stage, if no robot of some variant has committed.
 func (s *State) lacksEvidence() bool {
 	r := s.Rollout
 	g := r.gateOf(r.Stage, r.Wave)
@@ -177,7 +182,8 @@ func (s *State) lacksEvidence() bool {
 	return s.exposure(good) < g.ExposureSeconds || (g.canary && r.unprovenVariant(g.cohort, good) != "")
 }
 
-// leftOnTrial returns the unexcused robots of g's cohort that shut down during their trial.
+// leftOnTrial returns the robots of g's cohort that shut down during their trial of the release,
+// except for robots that the operator has excused.
 func (s *State) leftOnTrial(g gate) member.Set {
 	var out member.Set
 	for _, i := range members(minus(intersect(g.cohort, s.Rollout.Opened), s.Rollout.Excused)) {

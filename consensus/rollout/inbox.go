@@ -33,8 +33,9 @@ func (b *inbox) add(e Reported) {
 	}
 }
 
-// selectReports returns the envelopes of the reports that are relevant to s at time t. Failures
-// come first, then the rest by robot, up to the limits of one observe.
+// selectReports returns the envelopes of the health reports that should be written to the log,
+// given state s at time t. Failures come first, followed by the other reports in robot order. The
+// result is limited to MaxObserved reports and MaxObservedBytes.
 func (b *inbox) selectReports(s *State, t int64) [][]byte {
 	var picked []Reported
 	for _, r := range s.unfinishedRollouts() {
@@ -68,8 +69,8 @@ func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) 
 	return e, found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed)
 }
 
-// mayMatter reports whether a new report from robot i could change an empty result of selectReports
-// at time t.
+// mayMatter reports whether a new report from robot i could make selectReports return any reports
+// at time t, given that it returned none before.
 func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 	for _, r := range s.unfinishedRollouts() {
 		if !r.Opened.Has(int(i)) {
@@ -83,8 +84,9 @@ func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 	return false
 }
 
-// outdated reports whether h is a deferral from an earlier attempt. The robot has not yet seen that
-// its batch was reopened, and the old deferral would exclude it again.
+// outdated reports whether h says that the robot deferred the update during an earlier batch,
+// although it is now in the open batch again. The robot has not seen the new batch yet, and logging
+// its old deferral would exclude it from that batch too.
 func (b *inbox) outdated(s *State, h *member.Health) bool {
 	return h.Result == member.Deferred && h.Phase < member.Armed && !h.Leaving && s.Rollout.Open.Has(int(h.Robot)) &&
 		h.Generation == s.Generation && h.Order < b.opened
@@ -117,8 +119,8 @@ func (s *State) matters(h *member.Health, t int64, exposed bool) bool {
 	return (rec.healthy() < g.SoakSeconds && after.healthy() >= g.SoakSeconds) || (exposed && after.healthy() > rec.healthy())
 }
 
-// reachesExposure reports whether the newest reports would complete the exposure that the current
-// stage still lacks.
+// reachesExposure reports whether logging the newest reports would bring the robots' total healthy
+// time up to the ExposureSeconds that the current stage requires.
 func (b *inbox) reachesExposure(s *State) bool {
 	r := s.Rollout
 	g, ok := r.currentGate()

@@ -101,9 +101,9 @@ func (s *State) intent(data []byte) error {
 	return s.recordCounter(keys, in.Counter)
 }
 
-// selectRollout makes the rollout that the intent names s.Rollout. A concurrent rollout is dropped
-// from the state when it ends. Its release can still be rolled back by an intent that names the
-// latest rollout and a target release.
+// selectRollout sets s.Rollout to the rollout that the intent names. A concurrent rollout is
+// dropped from the state when it ends, and cannot be selected afterwards. To roll back its release,
+// an intent must name the latest rollout and the release to roll back to.
 func (s *State) selectRollout(in *Intent) error {
 	for _, r := range s.openRollouts() {
 		if r.ID == in.Rollout {
@@ -120,7 +120,8 @@ func (s *State) selectRollout(in *Intent) error {
 	return nil
 }
 
-// renewLease extends the operator's lease on s.Rollout.
+// renewLease extends the operator's lease on s.Rollout. The lease is the time that the rollout may
+// run without an operator command before Plan.OnOperatorLost applies.
 func (s *State) renewLease() {
 	if r := s.Rollout; r != nil && r.Plan.LeaseSeconds > 0 {
 		r.LeaseUntil = s.Time + int64(r.Plan.LeaseSeconds)
@@ -149,9 +150,10 @@ func (s *State) pause(in *Intent) error {
 	return nil
 }
 
-// resume continues a rollout. The operator has seen the problems so far, so robots that failed,
-// fell silent or could not switch are excused from all gates. A stage that is held after passing
-// ends. Resuming a running rollout excuses the same robots.
+// resume continues a held rollout. The operator is assumed to have seen the problems so far, so
+// robots that failed, stopped reporting or could not switch are excused: no gate counts them any
+// more. If the rollout was held because a stage had passed, it enters the next stage. Resuming a
+// rollout that is already running excuses robots in the same way.
 func (s *State) resume() error {
 	r := s.Rollout
 	if err := r.checkInProgress(); err != nil {

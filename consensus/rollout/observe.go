@@ -74,10 +74,10 @@ func (s *State) concerns(h *member.Health) error {
 	return nil
 }
 
-// Lacks reports whether the verified report h is evidence that the state is missing: an uncounted
-// failure, or a sign of life from a robot counted as lost. A voter that holds such a report signs
-// no order until the leader has logged it. A leader can therefore neither hide nor invent a
-// failure.
+// Lacks reports whether the verified report h contains evidence that is missing from the state: a
+// failure that has not been counted, or proof that a robot counted as lost is alive. A voter that
+// holds such a report signs no order until the leader has logged the report. A leader can therefore
+// neither hide nor invent a failure.
 func (s *State) Lacks(h *member.Health) bool {
 	return slices.ContainsFunc(s.unfinishedRollouts(), func(r *Rollout) bool { return s.withRollout(r).lacks(h) })
 }
@@ -91,9 +91,9 @@ func (s *State) lacks(h *member.Health) bool {
 	return st == lost || (fails && st != failed)
 }
 
-// fillsGap reports whether s contains evidence that older lacked; see Lacks. A voter that holds the
-// evidence never signs older's order. If the evidence does not change the order, a checkpoint is
-// needed to produce an order that the voter can sign.
+// fillsGap reports whether s contains evidence that was missing from the state older; see Lacks. A
+// voter that holds this evidence never signs the order of older. If logging the evidence did not
+// change the order, a checkpoint is needed to produce a new order that the voter can sign.
 func (s *State) fillsGap(older *State) bool {
 	now := s.unfinishedRollouts()
 	for _, was := range older.unfinishedRollouts() {
@@ -145,8 +145,9 @@ func (s *State) merged(h *member.Health) Record {
 	return rec
 }
 
-// mergeHealthy counts the healthy seconds since the commit. Within one boot the newest value wins
-// even if it is lower, because a failed probe resets the count.
+// mergeHealthy updates the time for which the robot has been healthy since it committed the
+// release. Times from different boots are added up. Within one boot the newest reported value is
+// used even if it is lower, because a failed probe resets the robot's count.
 func (rec *Record) mergeHealthy(h *member.Health) {
 	if b := uint16(h.Boot); b != rec.Boot {
 		rec.Boot = b

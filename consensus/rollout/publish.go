@@ -30,8 +30,8 @@ func (s *State) publish(data []byte) error {
 	return s.checkOrderSize()
 }
 
-// mayPublish rejects lower versions, a different document under the same version, and roles that
-// would lock out all operators.
+// mayPublish returns an error if p lowers the version of the roster or trust metadata, changes a
+// document without changing its version, or sets roles that would lock out all operators.
 func (s *State) mayPublish(p *Publish) error {
 	t, u := s.Trust, p.Trust
 	if u.Root < t.Root || u.Timestamp < t.Timestamp || u.Snapshot < t.Snapshot || u.Targets < t.Targets || p.Roster.Epoch < s.Roster.Epoch {

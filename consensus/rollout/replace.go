@@ -15,9 +15,10 @@ func (s *State) replaced(p *Plan) *Rollout {
 	return nil
 }
 
-// from returns the component state that p starts from; p.From must equal its Active release. If p
-// replaces a rollout that has reached all its robots, p may start from either the active release or
-// that rollout's release. Both are valid because the operator's order may be slightly out of date.
+// from returns the component state that p starts from; p.From must equal its Active release.
+// Normally this is the component's current state. If p replaces a rollout that has reached all its
+// robots, p may instead start from that rollout's release. Both are accepted because the operator
+// may have made the plan from a slightly outdated order.
 func (s *State) from(p *Plan) (active order.Component) {
 	if c := s.component(p.Component); c != nil {
 		active = *c
@@ -33,9 +34,9 @@ func (r *Rollout) reachedAll() bool {
 	return r.Stage == order.Soak && r.Status == order.Running && len(r.Plan.Choice.Only) == 0
 }
 
-// supersede ends the rollout that p replaces. If p starts from that rollout's release, the release
-// becomes active. Otherwise robots that run it keep it until their next batch. The old rollout
-// stays in Beside while robots are switching for it.
+// supersede ends the old rollout that plan p replaces. If p starts from the old rollout's release,
+// that release becomes active. Otherwise the robots that run that release keep it until their next
+// batch. The old rollout stays in State.Beside as long as any of its robots are switching.
 func (s *State) supersede(p *Plan) {
 	r := s.replaced(p)
 	if r == nil {

@@ -19,8 +19,8 @@ const (
 	lost                         // silent since it armed, or never finished its trial
 )
 
-// statusOf returns the status of robot i. Silence counts only after the robot has armed, and never
-// for a robot that announced a shutdown.
+// statusOf returns the status of robot i. Missing reports count against a robot only after it has
+// requested its switch (armed), and never if it has announced a shutdown.
 func (s *State) statusOf(i member.Index) robotStatus {
 	r := s.Rollout
 	at, found := r.record(i)
@@ -77,8 +77,8 @@ func (s *State) absent(i member.Index) bool {
 	return !found && r.Plan.Choice.Last.Has(int(i)) && s.Clock-r.BatchAt >= absentSeconds
 }
 
-// notArmed returns the status of an unarmed robot: waiting until the install deadline, then
-// deferred.
+// notArmed returns the status of a robot that has not yet requested its switch (armed). The robot
+// is waiting until the install deadline of its batch, and deferred after that.
 func (s *State) notArmed(i member.Index) robotStatus {
 	r := s.Rollout
 	if s.absent(i) {
@@ -90,7 +90,8 @@ func (s *State) notArmed(i member.Index) robotStatus {
 	return deferred
 }
 
-// switching returns the robots of any batch that are in flight.
+// switching returns the robots, from any batch, that are in the middle of a switch: armed, on trial
+// or rolling back.
 func (s *State) switching() member.Set {
 	return s.robotsWith(s.Rollout.Opened, inFlight)
 }
@@ -109,5 +110,5 @@ func (s *State) robotsWith(set member.Set, want ...robotStatus) member.Set {
 	return normalize(out)
 }
 
-// unsettled returns the robots of the open batch that are waiting or in flight.
+// unsettled returns the robots of the open batch that are waiting to switch or are still switching.
 func (s *State) unsettled() member.Set { return s.robotsWith(s.Rollout.Open, waiting, inFlight) }

@@ -34,9 +34,9 @@ func (s *State) rollback(in *Intent) error {
 }
 
 // rollbackActive replaces a component's active release with the previous release or with a fallback
-// that the active release lists. An intent without a target applies to the last rollout. An intent
-// with a target applies to the component that lists the target, because the last rollout may have
-// failed or belong to another component.
+// that the active release lists. If the intent names no target release, it applies to the last
+// rollout. If it names a target, it applies to the component to which the target belongs, because
+// the last rollout may have failed or may be for another component.
 func (s *State) rollbackActive(in *Intent, why string) error {
 	r, to := s.Rollout, in.To
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {

@@ -15,12 +15,13 @@ func (p *Plan) StallSeconds() int64 {
 	return stallTries * (int64(p.InstallDeadlineSeconds) + int64(p.SilenceDeadlineSeconds))
 }
 
-// stalled returns the reason to hold a stage whose gate lacks evidence that no available robot has
-// provided for StallSeconds. It returns "" if the stage is waiting only for time, for a batch, or
-// for a robot that announced a shutdown and can be expected to return.
+// stalled returns the reason to hold a stage that has stalled, or "". A stage has stalled if its
+// gate cannot pass and no robot has made progress towards the gate for StallSeconds. It has not
+// stalled if it is waiting only for time to pass, for a batch, or for a robot that announced a
+// shutdown and can be expected to return.
 //
-// Without this check, a stage whose only canary is unreachable or lying would stay open until the
-// plan expires, and nobody would be alerted.
+// Without this check, a stage whose only canary is unreachable or sends false reports would stay
+// open until the plan expires, and nobody would be alerted.
 func (s *State) stalled() string {
 	r := s.Rollout
 	if r.Stage < order.Canary || r.Stage > order.Soak || len(minus(r.cohort(), r.Opened))+len(r.Recalled) > 0 {
@@ -42,8 +43,8 @@ func (s *State) stalled() string {
 	return fmt.Sprintf("%s; nothing has moved for %d s: %s; resume to go on without, or take it back", lacks, s.Clock-since, who)
 }
 
-// quietSince returns the Clock at which the last robot of g's cohort stopped providing evidence.
-// idle is false if some robot may still provide evidence.
+// quietSince returns the value of State.Clock at which the last robot of g's cohort stopped making
+// progress towards the gate. idle is false if some robot may still make progress.
 func (s *State) quietSince(g gate) (since int64, idle bool) {
 	r := s.Rollout
 	since = r.StageAt

@@ -107,8 +107,10 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 	return Target{Cause: CatchingUp, Release: c.Active, May: MayArm, Reason: "missed what the swarm runs"}
 }
 
-// Turn returns the rollout's target for a robot in the open batch, regardless of the release it
-// runs. It is for robots that should roll back but cannot.
+// Turn returns the target that the running rollout sets for robot me, regardless of the release
+// that the robot runs. It reports false unless the robot is in the open batch. Turn is for a robot
+// that cannot roll back because the rollback target has failed on it, so that only another release
+// can help.
 func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 	r := o.Rollout
 	if r == nil || r.Component != component || r.Status != order.Running || !r.Open.Has(int(me)) {

@@ -5,8 +5,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Lapsed saves a rollout's status from before a timeout ended or held it. State.Time is only the
-// leader's claim until voters sign an order with that time, so a timeout must be reversible.
+// Lapsed holds the status that a rollout had before a timeout ended or held it, so that the timeout
+// can be undone. This is necessary because State.Time comes from the leader's clock, and is
+// unconfirmed until the voters sign an order with that time.
 type Lapsed struct {
 	At     int64        `cbor:"0,keyasint"` // State.Time
 	Status order.Status `cbor:"1,keyasint"` // Running or Held
@@ -15,10 +16,10 @@ type Lapsed struct {
 	Open   member.Set   `cbor:"4,keyasint"`
 }
 
-// applyTimeouts applies the transitions that depend only on Time. An expired plan has no open
-// batch, and no lease is longer than the plan allows. Nothing that a leader achieved with a false
-// time therefore survives an order with a correct time. A rollout that orders do not show has no
-// open batch; it expires when it is shown.
+// applyTimeouts applies the transitions that depend only on Time. It closes the open batch of an
+// expired plan, and shortens a lease that is longer than the plan allows. A leader therefore gains
+// nothing from a false timestamp once an order has the correct time. Only s.Rollout is checked.
+// Other rollouts have no open batch, and they expire when they next appear in an order.
 func (s *State) applyTimeouts() {
 	r := s.Rollout
 	if r == nil || r.checkInProgress() != nil {
@@ -31,9 +32,10 @@ func (s *State) applyTimeouts() {
 	}
 }
 
-// undoTimeouts restores a rollout that was ended or held at a time that proved to be wrong. Time
-// decreases only if an earlier leader's clock was too far ahead. No voter can have signed an order
-// with that time, or it would reject the next order as older.
+// undoTimeouts restores a rollout that a timeout ended or held, if Time has since moved back to
+// before the timeout. Time decreases only if an earlier leader's clock was too far ahead. No voter
+// can have signed an order with that wrong time, because such a voter would reject the next order
+// as older.
 func (s *State) undoTimeouts() {
 	r := s.Rollout
 	if r == nil || r.Lapsed == nil || s.Time >= r.Lapsed.At {
@@ -69,8 +71,8 @@ func (s *State) holdByLease(why string) {
 	s.hold(ByLease, why)
 }
 
-// recordTimeout saves the rollout's status in Lapsed. If the lease has already expired, it keeps
-// the status from before that.
+// recordTimeout saves the rollout's status in Lapsed before a timeout changes it. If the rollout is
+// already held because its lease expired, Lapsed keeps the status from before that hold.
 func (s *State) recordTimeout() {
 	r := s.Rollout
 	was := Lapsed{At: s.Time, Status: r.Status, Held: r.Held, Reason: r.Reason, Open: r.Open}

@@ -31,8 +31,8 @@ func (r *Rollout) gathers() bool {
 	return !r.Gathered && len(r.Plan.Choice.Together) > 0 && intersect(r.Open, r.Plan.Choice.Together).Count() > 1
 }
 
-// gather releases a batch that switches together, once all its robots are ready or the install
-// deadline has passed. It reports whether it did.
+// gather allows the robots of a batch that must switch together to start switching, once all of
+// them are ready or the install deadline has passed. It reports whether it allowed the switch.
 func (s *State) gather() bool {
 	r := s.Rollout
 	if !r.gathers() || len(s.unready()) > 0 && s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) {
@@ -69,9 +69,9 @@ func (s *State) unready() member.Set {
 	return normalize(out)
 }
 
-// Awaits returns the robots that must be ready before robot i may switch in a batch that switches
-// together. gathers stays true until the log records that all are ready. open is false if robot i
-// is not in the rollout's open batch.
+// Awaits returns the other robots that must be ready before robot i may switch, if its batch must
+// switch together. gathers is true while the batch is waiting, that is, until the log records that
+// its robots may switch. open is false if robot i is not in the rollout's open batch.
 func (s *State) Awaits(rollout uint64, i member.Index) (others member.Set, gathers, open bool) {
 	for _, r := range s.openRollouts() {
 		if r.ID != rollout || !r.Open.Has(int(i)) {

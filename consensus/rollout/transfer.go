@@ -36,7 +36,8 @@ type Transfer struct {
 // Conditions is a set of states of a robot.
 type Conditions uint8
 
-// The conditions. A robot without a gate is always idle.
+// The conditions that a Transfer can require. A robot that has no update lock (install.Gate) always
+// counts as idle.
 const (
 	WhenCharging Conditions = 1 << iota
 	WhenStill

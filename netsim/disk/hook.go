@@ -119,8 +119,9 @@ func (s *Set) interceptFile(trap, a1, a2, a3, a4, a5 uintptr, p unsafe.Pointer) 
 	return n, e, true
 }
 
-// interceptUntracked handles calls on untracked descriptors, such as read-only ones. They matter
-// because any descriptor of a file can sync it.
+// interceptUntracked handles system calls on descriptors that the Set does not track, such as
+// read-only descriptors. These calls must be intercepted too, because a file can be synced through
+// any of its descriptors.
 func (s *Set) interceptUntracked(trap uintptr, fd int, p unsafe.Pointer) (int, syscall.Errno, bool) {
 	switch trap {
 	case unix.SYS_FSYNC, unix.SYS_FDATASYNC:

@@ -2,8 +2,9 @@ package exact
 
 import "github.com/starling-swarm/starling/artifacts/onlooker"
 
-// drawingPins are the bits of rtPins for the patches that draw from the bubble's generator:
-// math/rand and maps, select, and timers.
+// drawingPins is the bit mask, within rtPins, of the runtime patches that use the simulation's
+// seeded random generator. These are the patches for math/rand and maps, for select, and for
+// timers.
 const drawingPins = 0x7
 
 // Aside runs f without the bubble's random generator, so that observing a run does not change it.

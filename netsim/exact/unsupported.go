@@ -55,8 +55,9 @@ func (e *UnfitError) Unwrap() []error {
 	return []error{ErrUnfit, e.Err}
 }
 
-// Need ensures that a test has an exact build. why is Built.Why. Need skips the test if the patches
-// were made for another Go version, and fails it for any other error.
+// Need stops a test that requires a deterministic build if that build failed. why is the error in
+// Built.Why, and Need does nothing if it is nil. Need skips the test if the patches were made for
+// another Go version, and fails it for any other error.
 func Need(t testing.TB, why error) {
 	t.Helper()
 	var unfit *UnfitError

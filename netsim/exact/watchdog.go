@@ -14,8 +14,9 @@ const heartbeat = time.Second
 // A watchdog ends the program if virtual time stalls or passes the limit.
 type watchdog struct{ now atomic.Int64 } // virtual nanoseconds since 1970
 
-// beat runs inside the bubble and publishes the virtual time. Its timer also prevents deadlock
-// detection, so a run in which nothing else happens ends at Bubble.Limit.
+// beat runs inside the synctest bubble and publishes the virtual time for the watchdog. Because its
+// timer is always pending, synctest never detects a deadlock. A run in which all other goroutines
+// are blocked ends at Bubble.Limit instead.
 func (h *watchdog) beat(b Bubble) {
 	start := time.Now()
 	for {

@@ -20,8 +20,8 @@ type activeFault struct {
 // maxClogBytes limits the total size of the packets that a Clog holds. Further packets are dropped.
 const maxClogBytes = 16 << 20
 
-// drawKey returns a new key for the random draws of a on p. Each affected hop gets its own key, and
-// the keys do not depend on other faults.
+// drawKey returns a new random key for the effect of fault a on path p. Each affected hop gets its
+// own key, and the keys do not depend on other faults.
 func (a *activeFault) drawKey(p *path) uint64 {
 	p.affected++
 	return mix(a.key ^ p.affected<<48)

@@ -21,9 +21,9 @@ func (s *server) serve(now, work time.Duration) time.Duration {
 	return s.free
 }
 
-// servePriority queues work ahead of all normal work and returns its completion time. As a
-// simplification, work that is already queued is not delayed. Priority work is small, and its cost
-// is charged to the work that arrives next.
+// servePriority queues high-priority work ahead of all normal work and returns its completion time.
+// As a simplification, normal work that is already queued keeps its completion time. Priority work
+// is small, and it delays only the work that is queued later.
 func (s *server) servePriority(now, work time.Duration) time.Duration {
 	s.first = max(s.first, now) + work
 	return min(s.first, s.serve(now, work))

@@ -138,8 +138,9 @@ func (h *Host) Running() bool {
 	return h.running
 }
 
-// Pause holds all incoming and outgoing traffic for d, and then releases it in order. This is the
-// anomaly of Lifeguard (arXiv 1707.00788, §V). A second call can extend a pause but not shorten it.
+// Pause buffers all incoming and outgoing traffic of the host for d, and then delivers it in order.
+// This models a process that is temporarily too slow to handle messages, as in the experiments of
+// the Lifeguard paper (arXiv 1707.00788, §V). A second call can extend a pause but not shorten it.
 func (h *Host) Pause(d time.Duration) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

@@ -84,9 +84,9 @@ type serviceTimes struct {
 	lastHop  time.Duration // the last hop is complete, with the hops transmitted in sequence
 }
 
-// serve queues the given number of packets, with the given total size, on every server of p. Shared
-// channels also carry the stream's acknowledgements. Urgent traffic has priority on channels that
-// support traffic classes.
+// serve queues a transmission on every link and radio channel of p, and returns its completion
+// times. packets and bytes give the size of the transmission. Shared channels also carry acks
+// acknowledgements for it. Urgent traffic has priority on channels that support traffic classes.
 func (p *path) serve(now time.Duration, packets, bytes, acks int, urgent bool) serviceTimes {
 	s := serviceTimes{now, now, now}
 	for i := range p.steps {

@@ -132,8 +132,8 @@ func (p *path) refuse(why Kind) *path {
 	return p
 }
 
-// overlay applies f to each hop of p that it covers. If f covers no hop but covers the endpoints,
-// it is applied once to the whole path.
+// overlay applies fault f to each hop of p that the fault selects. If f selects none of the hops
+// but does select the endpoints, from and to, it is applied once to the whole path.
 func (p *path) overlay(f *activeFault, from, to int) {
 	hit := false
 	p.affected = 0

@@ -105,7 +105,8 @@ func (h *halfStream) next() *segment {
 	return nil
 }
 
-// trySend queues h in the transmitter if it has a segment that the windows allow.
+// trySend adds h to its host's send queue if h has a segment to send that fits into the congestion
+// window and the receive window.
 func (h *halfStream) trySend(now time.Duration) {
 	if h.queued || h.clogged || h.backingOff || h.busy || h.from.err != nil {
 		return
@@ -136,7 +137,8 @@ func (h *halfStream) trySend(now time.Duration) {
 	host.transmit(now)
 }
 
-// rtt returns the round-trip time, excluding queueing.
+// rtt returns the round-trip time over the forward path p and the return path q, excluding
+// queueing.
 func rtt(p, q *path) time.Duration { return p.oneWay() + q.oneWay() }
 
 // retransmitTimeout approximates the timeout of RFC 6298, without its RTT estimator.
@@ -202,9 +204,10 @@ func (h *halfStream) send(now time.Duration) {
 	h.trySend(now)
 }
 
-// scheduleArrival schedules the delivery of s at due, plus wait for loss recovery. If the previous
-// segment was a tail loss, the acknowledgement of s reveals that loss, and the previous segment is
-// delivered earlier.
+// scheduleArrival schedules the delivery of s at the time due, plus wait for recovering lost
+// packets. If the previous segment was lost and is waiting for its retransmission timeout (see
+// tailLoss), the acknowledgement of s reveals that loss, and the previous segment is delivered
+// earlier. unnoticed is true if s itself is such a tail loss.
 func (h *halfStream) scheduleArrival(s *segment, due, wait, rtt time.Duration, unnoticed bool) {
 	n := h.from.host.net
 	if t := h.tail; t != nil && t.s != nil && wait == 0 && due+rtt < h.last {
@@ -258,12 +261,13 @@ func (h *halfStream) dequeue() *segment {
 	return s
 }
 
-// recovery draws the losses of a segment. It returns the resulting delay and the number of
-// retransmitted packets.
+// recovery randomly decides which packets of a segment are lost. It returns the resulting delay and
+// the number of retransmitted packets.
 //
-// The model follows Linux's RACK-TLP (RFC 8985). A loss costs one round trip if later packets
-// reveal it, and three if a tail loss probe finds it. The loss of a lone packet costs a timeout,
-// and unnoticed is then true. Each further loss of the same packet doubles the timeout.
+// The model follows TCP loss detection in Linux (RACK-TLP, RFC 8985). A loss costs one round trip
+// if later packets reveal it, and three round trips if a tail loss probe finds it. If the lost
+// packet was the only one in flight, it costs a retransmission timeout, and unnoticed is true. Each
+// further loss of the same packet doubles the timeout.
 func (h *halfStream) recovery(p, q *path, packets int) (wait time.Duration, resent int, unnoticed bool) {
 	k := h.dataPath.nextSegment()
 	loss := p.meanLoss()

@@ -27,8 +27,9 @@ type conn struct {
 	err           error // why the connection ended: reset, timed out, crashed, or fully closed
 }
 
-// rejects reports whether c no longer accepts data, so that s must be answered with a reset. For
-// the first segment, it adds c to the accept queue, and reports true if that fails.
+// rejects reports whether c cannot accept the arriving segment s, which must then be answered with
+// a reset. If s is the first segment of the stream, rejects also adds c to the listener's accept
+// queue, and reports true if that fails.
 func (c *conn) rejects(s *segment) bool {
 	switch {
 	case c.boot != c.host.boot || !c.host.running:

@@ -160,7 +160,8 @@ func (n *Net) Happened() (all uint64) {
 	return all
 }
 
-// Carried returns the total payload bytes of the events whose lower port number is port.
+// Carried returns the total payload bytes of the traffic on a port. An event counts under the lower
+// of its source and destination ports.
 func (n *Net) Carried(port uint16) uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()

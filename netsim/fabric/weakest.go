@@ -1,8 +1,9 @@
 package fabric
 
-// Weakest returns the lossiest link that is needed to keep the island of host from connected. near
-// is the link's end on the side of from, and loss is the loss rate in its worse direction. If no
-// such link loses packets, loss is 0.
+// Weakest finds the lossiest link that is needed to keep a group of connected hosts together. from
+// is the index of any host in the group. near and far name the ends of the link, with near on the
+// same side as that host. loss is the loss rate in the link's worse direction, or 0 if no needed
+// link loses packets.
 func (n *Net) Weakest(from int) (near, far string, loss float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

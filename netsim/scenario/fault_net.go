@@ -2,7 +2,8 @@ package scenario
 
 import "time"
 
-// Ends selects which traffic of the picked machines a network fault affects.
+// Ends restricts a network fault to part of the traffic of the machines that the fault selects: by
+// the peer at the other end of the link, and by direction.
 type Ends struct {
 	// To restricts the fault to links with these machines. Nil means all links.
 	To *Pick `yaml:"to"`
@@ -26,13 +27,16 @@ type Partition struct {
 	OneWay bool `yaml:"one_way"`
 }
 
-// A Clog holds packets until it is lifted. Packets are lost only if its queue overflows.
+// A Clog is a network fault that queues packets instead of delivering them, until the fault ends.
+// Packets are lost only if the queue overflows.
 type Clog struct {
 	Ends `yaml:",inline"`
 }
 
-// A Swizzle clogs the picked machines one by one, at intervals of Gap. After For, it unclogs them
-// one by one in a different order. This is FoundationDB's swizzle-clogging.
+// A Swizzle is a network fault that applies a Clog, which queues packets instead of delivering
+// them, to the selected machines one by one, at intervals of Gap. After the fault's duration (For),
+// it removes the clogs one by one in a different order. FoundationDB's simulator calls this
+// swizzle-clogging.
 type Swizzle struct {
 	Gap time.Duration `yaml:"gap" default:"1s"`
 }
@@ -46,7 +50,8 @@ type Loss struct {
 	Ends  `yaml:",inline"`
 }
 
-// Bandwidth reduces the rate to a fraction of its normal value.
+// Bandwidth is a network fault that reduces the data rate of links to a fraction of its normal
+// value.
 type Bandwidth struct {
 	Factor Share `yaml:"factor"`
 	Ends   `yaml:",inline"`

@@ -32,16 +32,17 @@ type Restart struct {
 // keeps running.
 type OutOfMemory struct{}
 
-// StopProgram simulates a person who stops the programs with systemctl and starts them again after
-// For.
+// StopProgram simulates a person who stops a robot's programs with systemctl, and starts them again
+// after the fault's duration (For).
 type StopProgram struct{}
 
 // NewAddress gives a machine another IP address, as an expired DHCP lease or another access point
 // would. Peers are not notified, and existing streams stop working.
 type NewAddress struct{}
 
-// Pause holds all of a machine's packets and delivers them together when it ends. This is the
-// anomaly of Lifeguard (arXiv 1707.00788, §V).
+// Pause is a fault that holds back all of a machine's packets and delivers them together when the
+// fault ends. To its peers, the machine looks like a process that stalls and then resumes. The
+// Lifeguard paper tests failure detectors with the same fault (arXiv 1707.00788, §V).
 type Pause struct{}
 
 // SlowCPU slows a machine's computation down by Factor.
@@ -49,8 +50,9 @@ type SlowCPU struct {
 	Factor int `yaml:"factor" default:"8" min:"2" max:"1000"`
 }
 
-// Clock makes a machine's clock jump, or drift by DriftPPM parts per million. A negative drift
-// makes the clock slow. For ends the drift but does not undo the jump.
+// Clock is a fault that makes a machine's clock jump, or drift by DriftPPM parts per million. A
+// negative drift makes the clock slow. When the fault's duration (For) has passed, the drift ends,
+// but the jump is not undone.
 type Clock struct {
 	Jump     time.Duration `yaml:"jump" min:"-365d"`
 	DriftPPM int           `yaml:"drift_ppm" min:"-100000" max:"100000"`
@@ -100,14 +102,15 @@ type MoveVoters struct {
 	Count int `yaml:"count" default:"1" min:"1" max:"7"`
 }
 
-// SwitchOff turns a machine off, like a robot at dusk or a laptop that is closed. The machine
-// announces this first, unless Silent is set. It is turned on again after For.
+// SwitchOff is a fault that turns a machine off, like a robot at dusk or a laptop that is closed.
+// The machine first announces its shutdown to the swarm, unless Silent is set. It is turned on
+// again after the fault's duration (For).
 type SwitchOff struct {
 	Silent bool `yaml:"silent"`
 }
 
-// Move sends machines to the point To, or by the offset By, at Speed metres per second. They return
-// after For.
+// Move is a fault that moves machines to the point To, or by the offset By, at Speed metres per
+// second. The machines return after the fault's duration (For).
 type Move struct {
 	To    *Point  `yaml:"to"`
 	By    *Point  `yaml:"by"`

@@ -25,8 +25,8 @@ type Group struct {
 	Late bool `yaml:"late"`
 }
 
-// A Device sets the speed of a robot's computer, because computation otherwise takes no virtual
-// time. The defaults match a small ARM board with an SD card.
+// A Device sets the simulated speed of a robot's computer. Without it, computation would take no
+// virtual time. The defaults match a small ARM board with an SD card.
 type Device struct {
 	Hash  Bytes `yaml:"hash" default:"200MiB" min:"1KiB"` // bytes read back from flash and hashed per second
 	Flash Bytes `yaml:"flash" default:"20MiB" min:"1KiB"` // bytes written per second
@@ -92,7 +92,8 @@ type Waypoint struct {
 	To Point         `yaml:"to"`
 }
 
-// RandomWaypoint sets a speed in metres per second, and a pause at each point.
+// RandomWaypoint makes a robot travel from one random point to the next. It sets the speed in
+// metres per second, and the pause at each point.
 type RandomWaypoint struct {
 	Speed float64       `yaml:"speed" default:"1" min:"0.001" max:"1000"`
 	Pause time.Duration `yaml:"pause"`

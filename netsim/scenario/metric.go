@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// maxMetrics limits the metrics of a scenario, and maxWatched those of a plan.
+// maxMetrics limits how many metrics a scenario may define, and maxWatched limits how many metrics
+// a rollout plan may compare.
 const maxMetrics, maxWatched = 32, 8
 
 // A Metric is a value that every robot measures while its first component is running.

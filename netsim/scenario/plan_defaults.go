@@ -8,7 +8,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// planDefaults applies the command line's defaults to the plan times that the file omits.
+// planDefaults fills in the durations that the scenario file omits from its rollout plans, using
+// the defaults of the starling command. written reports whether the file sets the key at a path.
 func (s *Scenario) planDefaults(written func(path string) bool) {
 	for i, step := range s.Story {
 		if p := step.Ship; p != nil && p.Brief {
@@ -19,9 +20,10 @@ func (s *Scenario) planDefaults(written func(path string) bool) {
 	}
 }
 
-// withCommandLineDefaults returns p with the command line's default deadlines and soak times. Each
-// of the two sets is applied only if the run is long enough for it. A test in package netsim
-// compares these values with rollout.DefaultPlan.
+// withCommandLineDefaults returns p with the starling command's defaults for the deadlines and soak
+// times that the file omits. The default deadlines are applied only if the simulated run is long
+// enough for them, and the same holds separately for the default soak times. A test in package
+// netsim compares these values with rollout.DefaultPlan.
 func (s *Scenario) withCommandLineDefaults(p Ship, written func(key string) bool) Ship {
 	q := p
 	or := func(key string, have, usual time.Duration) time.Duration {
@@ -55,8 +57,9 @@ func (s *Scenario) withCommandLineDefaults(p Ship, written func(key string) bool
 	return p
 }
 
-// withBriefFlags returns a copy of s in which Brief is set on each plan that Parse would otherwise
-// change by applying the command line's defaults.
+// withBriefFlags returns a copy of s for printing. Parse replaces the omitted durations of a plan
+// by the starling command's defaults, unless the plan sets Brief. The copy therefore sets Brief on
+// each plan that would otherwise change when it is printed and parsed again.
 func (s *Scenario) withBriefFlags() *Scenario {
 	c := s.Clone()
 	var brief Ship

@@ -73,8 +73,8 @@ var behaviours = map[string]string{OK: "", CrashAtStart: "", CrashAfter: "time",
 
 const behaviourHelp = "ok, crash-at-start, crash-after 30s, unhealthy-after 2s, slow-leak 5m, wrong-platform, fails-on MODEL or fails-after-reboot"
 
-// A Behaviour describes how a simulated program behaves. Depending on Kind, it has a time since the
-// program's start or a model as its argument.
+// A Behaviour describes how a simulated program behaves. Some kinds take an argument, which is
+// either a time since the program's start or a robot model.
 type Behaviour struct {
 	Kind  string
 	After time.Duration

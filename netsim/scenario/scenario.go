@@ -105,9 +105,9 @@ type Voters struct {
 }
 
 // A Link overrides the properties of the existing links between two sets of machines, in both
-// directions unless OneWay is set. Nil fields keep their values. Rate is the total rate at which a
-// machine sends to the other set, because it sends to one peer at a time. If several Links match,
-// the last takes precedence.
+// directions unless OneWay is set. A nil field leaves that property unchanged. Rate limits a
+// machine's total traffic to the other set, not its traffic to each peer, because a machine sends
+// to one peer at a time. If several Links match, the last takes precedence.
 type Link struct {
 	From    Pick           `yaml:"from"`
 	To      Pick           `yaml:"to"`

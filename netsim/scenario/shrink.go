@@ -49,9 +49,10 @@ func (s *Scenario) Smaller() iter.Seq[*Scenario] {
 	return s.smaller(s.fewerFaults, s.fewerSteps, s.fewerMachines, s.shorter, s.halvedMagnitudes, s.simpler)
 }
 
-// Easier yields the subset of Smaller that has fewer faults, fewer robots or smaller sizes, so that
-// the expectations should be met no later than in s. It keeps the story, the duration, the world
-// and the expectations, because removing those would make an expectation fail trivially.
+// Easier yields those results of Smaller that have fewer faults, fewer robots or smaller sizes.
+// Such a scenario should meet its expectations no later than s does. Easier does not reduce the
+// story, the duration, the world or the expectations, because removing parts of those would make an
+// expectation fail trivially.
 func (s *Scenario) Easier() iter.Seq[*Scenario] {
 	return s.smaller(s.fewerFaults, s.fewerMachines, s.halvedMagnitudes)
 }
@@ -83,8 +84,8 @@ func (s *Scenario) smaller(all ...func(func(func(*Scenario)))) iter.Seq[*Scenari
 	}
 }
 
-// fewerFaults splits the faults into ever smaller parts, and tries each part alone and its
-// complement.
+// fewerFaults splits the list of faults into ever smaller parts. For each part, it tries a scenario
+// with only that part, and a scenario with all faults except that part.
 func (s *Scenario) fewerFaults(try func(func(*Scenario))) {
 	total := len(s.Faults)
 	if total == 0 {

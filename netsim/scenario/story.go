@@ -45,7 +45,8 @@ type Label struct {
 	Set  map[string]string `yaml:"set"`
 }
 
-// Invite starts late groups, evenly spread over the duration Over. Zero starts all robots at once.
+// Invite is the step that adds late groups, whose robots are absent at the start of the run. The
+// robots start at even intervals during Over, or all at once if Over is zero.
 type Invite struct {
 	Groups []string      `yaml:"groups,one"`
 	Over   time.Duration `yaml:"over"`
@@ -58,7 +59,8 @@ type Genesis struct {
 
 // A Ship is a rollout plan, with the same option names as the command line. Omitted options get the
 // command line's defaults if the run is long enough for them, and otherwise the short defaults in
-// the struct tags. As in real plans, times are whole seconds and shares are whole per mille.
+// the struct tags. As in real plans, times must be whole seconds and shares must be multiples of
+// 0.1%.
 type Ship struct {
 	Version Ref `yaml:"version"`
 	// Brief makes Parse use the short defaults regardless of the run's duration. Parse resets it to
@@ -157,7 +159,8 @@ func (s *Step) Action() (key string, value any) { return soleAction(s, "at", "af
 // raceVerbs are the commands that operators can issue in a race.
 var raceVerbs = []string{"ship", "publish", "pause", "resume", "rollback", "renew"}
 
-// A Word is the command of one operator in a race between operators: a verb and a release.
+// A Word is the command that one operator issues when several operators act concurrently (a race).
+// It consists of a verb and a release, such as "ship 1.1".
 type Word struct {
 	Verb    string
 	Release Ref

@@ -11,10 +11,12 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// An Occurrence is one start of a fault, with its random choices resolved. Its Fault has At or When
-// set, and names machines instead of shares. A pick that depends on run-time state stays
-// unresolved, along with any Spread or Swizzle. Draw then seeds Pick.Choose and the order of the
-// machines.
+// An Occurrence is one start of a fault, with its random choices already made. Its Fault has At or
+// When set, and selects machines by name instead of by percentage.
+//
+// The exception is a Pick that depends on run-time state, such as "leader". That Pick and the
+// fault's Spread or Swizzle are resolved during the run. Fault.Draw is then the random seed for
+// Pick.Choose and for the order of the machines.
 type Occurrence struct {
 	Source int           // index of the original in Scenario.Faults
 	At     time.Duration // start time; 0 if the fault waits for a condition
@@ -67,13 +69,14 @@ func (s *Scenario) Replay(seed uint64) *Scenario {
 	return r
 }
 
-// generator returns the random source for a fault or a position, identified by text.
+// generator returns a deterministic random source for the fault or position that text identifies.
+// sameFault distinguishes faults that have identical text.
 func generator(seed uint64, text string, sameFault int) *rand.Rand {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", seed, sameFault, text))
 	return rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum[:8]), binary.BigEndian.Uint64(sum[8:16])))
 }
 
-// first returns the first start of a repeating fault, without jitter.
+// first returns the time at which a repeating fault first starts, before jitter is added.
 func (f *Fault) first() time.Duration {
 	if f.From != nil {
 		return *f.From
@@ -114,8 +117,8 @@ func (x *expander) starts(f Fault) (list []Fault) {
 	return list
 }
 
-// startingAt returns a copy of f that starts at t. A lasting fault without For continues until the
-// run ends.
+// startingAt returns a copy of f that starts at t. If f is a kind of fault that lasts for a time
+// and For is unset, the copy lasts until the run ends.
 func (x *expander) startingAt(f Fault, t time.Duration) Fault {
 	if a, _ := f.action(); a.does == Lasting && f.For == 0 {
 		f.For = x.s.Duration - t
@@ -124,7 +127,7 @@ func (x *expander) startingAt(f Fault, t time.Duration) Fault {
 	return *strict.Clone(&f)
 }
 
-// delayed returns a copy of f that starts d later and has the duration lasts.
+// delayed returns a copy of f that starts d later. The parameter lasts is the duration of the copy.
 func delayed(f Fault, d, lasts time.Duration) Fault {
 	f = *strict.Clone(&f)
 	if f.When != nil {

@@ -43,8 +43,9 @@ func ParseTrace(name string, r io.Reader) (Trace, error) {
 	return trace, err
 }
 
-// Traces reads the trace files of all groups, and returns them by file name. Timestamps and
-// geographic positions have one origin across the files. files may be nil if there are no traces.
+// Traces reads the trace files of all groups, and returns the traces by file name. Timestamps and
+// geographic positions are converted relative to an origin that all files share. files may be nil
+// if there are no traces.
 func (s *Scenario) Traces(files fs.FS) (map[string]Trace, error) {
 	var set traceSet
 	traces := map[string]Trace{}

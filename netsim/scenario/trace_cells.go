@@ -161,8 +161,9 @@ func parseTimestamp(text string) (time.Duration, error) {
 	return t.Sub(time.Unix(0, 0)), err
 }
 
-// hasSerialDates reports whether the times, read as a spreadsheet's day numbers instead of seconds,
-// span less than a week between the years 2009 and 2064.
+// hasSerialDates reports whether the times in a trace look like spreadsheet dates, which count
+// days, instead of seconds. That is assumed if, read as such dates, they lie between the years 2009
+// and 2064 and span less than a week.
 func hasSerialDates(trace Trace) bool {
 	first, last := math.Inf(1), 0.0
 	for _, track := range trace {

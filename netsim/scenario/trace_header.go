@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// maxTraceTitles bounds the rows above the header, apart from comments and blank lines.
+// maxTraceTitles limits how many rows, such as titles, may precede the header row of a trace file.
+// Comments and blank lines do not count.
 const maxTraceTitles = 100
 
 // A traceLayout describes the rows of one trace file.
@@ -46,8 +47,8 @@ var (
 	errTraceHeader = errors.New("want a header with the columns t, id, x and y, or t, id, lat and lon")
 )
 
-// findTraceLayout returns the layout, the text of the data rows, and the number of lines above
-// them. With an error, it returns the number of lines above the faulty one.
+// findTraceLayout returns the layout of a trace file, the text of its data rows, and the number of
+// lines above those rows. On an error, skipped is the number of lines above the faulty line.
 func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err error) {
 	l = &traceLayout{delimiter: ','}
 	l.t.number, l.id.number, l.x.number, l.y.number, l.z.number = 1, 2, 3, 4, 5
@@ -84,8 +85,9 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 	return l, body, skipped, nil
 }
 
-// withUnitsRow applies a row of units below the header, if body starts with one. Its results are
-// those of findTraceLayout.
+// withUnitsRow checks whether body, the text below the header, starts with a row of units. If so,
+// it adds the units to the layout and removes that row from body. Its results have the same meaning
+// as those of findTraceLayout.
 func (l *traceLayout) withUnitsRow(body []byte, skipped int) (*traceLayout, []byte, int, error) {
 	line, rest, _ := bytes.Cut(body, []byte("\n"))
 	units, err := newTraceCSV(line, l.delimiter).Read()
@@ -104,8 +106,9 @@ func (l *traceLayout) withUnitsRow(body []byte, skipped int) (*traceLayout, []by
 	return l, rest, skipped + 1, nil
 }
 
-// splitTraceLine splits a line at the first delimiter that yields three cells. Commas and spaces
-// come last, because they also occur inside cells.
+// splitTraceLine splits a line into cells. It tries each supported delimiter in turn, and uses the
+// first that yields at least three cells. Commas and spaces are tried last, because they also occur
+// inside cells.
 func splitTraceLine(line []byte) (row []string, delimiter rune) {
 	if len(bytes.Trim(line, "\t;|, \r\n")) == 0 {
 		return nil, ','
@@ -119,7 +122,8 @@ func splitTraceLine(line []byte) (row []string, delimiter rune) {
 	return []string{string(line)}, ','
 }
 
-// parseTraceHeader returns errTraceHeader for a row that lacks a required column.
+// parseTraceHeader returns the layout that a trace file's header row describes. It returns
+// errTraceHeader if the row lacks a required column.
 func parseTraceHeader(row []string, delimiter rune) (*traceLayout, error) {
 	if len(row) < 4 {
 		return nil, errTraceHeader
@@ -172,7 +176,8 @@ func findTraceColumn(row, names []string, scales map[string]float64) (c traceCol
 	return c, nil
 }
 
-// cutUnit splits "x (km)", "x [km]" and "x_km". An unknown suffix is part of the name: "x_speed".
+// cutUnit splits a column heading such as "x (km)", "x [km]" or "x_km" into a name and a unit. A
+// suffix that is not a known unit, as in "x_speed", stays part of the name.
 func cutUnit(cell string, scales map[string]float64) (name, unit string) {
 	if m := bracketedUnit.FindStringSubmatch(cell); m != nil {
 		return m[1], strings.TrimSpace(m[2])

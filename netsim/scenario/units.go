@@ -102,7 +102,7 @@ type Amount struct {
 	Majority bool
 }
 
-// Of returns the number that a selects from n machines. The result is at most n.
+// Of returns how many of n machines the amount selects. The result is at most n.
 func (a Amount) Of(n int) int {
 	switch {
 	case a.Majority:

@@ -41,7 +41,7 @@ func (c *checker) story() {
 	}
 }
 
-// failActionCount reports that no action, or more than one, is set.
+// failActionCount records the problem that no action is set, or that more than one is set.
 func (c *checker) failActionCount(path string, keys []string, choice string) {
 	if len(keys) == 0 {
 		c.fail(path, "nothing happens here: want one of %s", choice)
@@ -115,7 +115,7 @@ func (c *checker) invite(path string, in *Invite, invited map[string]bool) {
 	}
 }
 
-// minPlanRate is the lowest limit that a plan may set, in bytes per second.
+// minPlanRate is the lowest transfer rate limit that a plan may set, in bytes per second.
 const minPlanRate = 4 << 10
 
 // ship checks p against the rules for real plans.

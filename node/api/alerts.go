@@ -22,7 +22,8 @@ type Alerter interface {
 	Test(ctx context.Context) (*AlertTest, error)
 }
 
-// Alerts lists the active alerts of one node and the state of its alert channels ("ways").
+// Alerts lists the active alerts of one node and the state of its alert channels. The API's name
+// for an alert channel is "way".
 type Alerts struct {
 	Schema string `json:"schema"`
 	// Watches is the scope of the rules: "swarm", "self" on a robot, or "nothing".
@@ -60,8 +61,8 @@ type AlertWay struct {
 	Error   string `json:"error,omitempty"` // error of the last attempt
 }
 
-// An AlertTest is the result of a test message for each alert channel. Either Sent is 1, or Error
-// holds the cause of the failure.
+// An AlertTest is the result of sending a test message through each alert channel. In a channel's
+// entry, Sent is 1 if the message was delivered. Otherwise Error holds the cause of the failure.
 type AlertTest struct {
 	Schema string     `json:"schema"`
 	Ways   []AlertWay `json:"ways"`

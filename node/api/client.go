@@ -24,8 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// maxResponseBytes limits a response body. The largest are a manifest and the list of a thousand
-// members with their reports.
+// maxResponseBytes limits the size of a response body. The largest responses are a manifest, and
+// the list of a thousand members with their reports.
 const maxResponseBytes = 64 << 20
 
 // A Client sends requests to the node behind one socket. It is safe for concurrent use. Every error
@@ -57,7 +57,7 @@ func Dial(path string) *Client {
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Changed reports whether any request that may modify state has succeeded.
+// Changed reports whether this client has successfully sent any request that may modify state.
 func (c *Client) Changed() bool { return c.changed.Load() }
 
 // Status returns the state of the swarm as the node sees it.
@@ -122,8 +122,8 @@ func (c *Client) Propose(ctx context.Context, d *rollout.Decision) (*Outcome, er
 	return send[Outcome](ctx, c, "/v1/decisions", d.Encode())
 }
 
-// RaiseLevel makes an operator's node propose the swarm's next feature level, and waits until it is
-// decided. The change cannot be undone.
+// RaiseLevel makes an operator's node propose raising the swarm's feature level to level, which
+// must be the next one. It waits until the voters have decided. The change cannot be undone.
 func (c *Client) RaiseLevel(ctx context.Context, level uint) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/level", map[string]uint{"level": level})
 }
@@ -133,8 +133,8 @@ func (c *Client) PublishTrust(ctx context.Context, bundle []byte) (*Outcome, err
 	return send[Outcome](ctx, c, "/v1/trust", bundle)
 }
 
-// Publish sends documents signed by an operator to any member, together with the signed decision
-// that puts them into effect.
+// Publish submits documents that an operator has signed, together with the signed decision that
+// puts them into effect. The client's node may be any member of the swarm.
 func (c *Client) Publish(ctx context.Context, p *node.Publication) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/publish", canonical.Encode(p))
 }
@@ -167,7 +167,8 @@ func (c *Client) Import(ctx context.Context, path string) (*Imported, error) {
 	return post[Imported](ctx, c, "/v1/import", map[string]string{"path": path})
 }
 
-// Pack makes the node build and serve the delta packs between two releases, given by their digests.
+// Pack makes the node build and serve the delta packs (binary differences) between two releases,
+// given by their digests.
 func (c *Client) Pack(ctx context.Context, from, to manifest.Digest) (*node.Packs, error) {
 	return post[node.Packs](ctx, c, "/v1/packs", packRequest{From: from, To: to})
 }
@@ -177,8 +178,8 @@ func (c *Client) Works(ctx context.Context) (*node.Works, error) {
 	return get[node.Works](ctx, c, "/v1/work")
 }
 
-// PackBeside makes the node build the delta packs in the background. The response includes them if
-// they are ready within a second.
+// PackBeside is like Pack, but makes the node build the delta packs in the background. The response
+// lists the packs if they are ready within a second.
 func (c *Client) PackBeside(ctx context.Context, from, to manifest.Digest) (*node.Packs, error) {
 	return post[node.Packs](ctx, c, "/v1/packs", packRequest{From: from, To: to, Beside: true})
 }
@@ -209,7 +210,8 @@ func (c *Client) BeginAnew(ctx context.Context, after uint32, voters int) (*Outc
 	return post[Outcome](ctx, c, "/v1/begin", map[string]int{"voters": voters, "after": int(after)})
 }
 
-// Renew starts the next generation with the same voters.
+// Renew starts the swarm's next generation with the same voters. It is needed because a generation
+// allows only a limited number of voter changes.
 func (c *Client) Renew(ctx context.Context) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/begin", map[string]bool{"renew": true})
 }
@@ -225,7 +227,8 @@ func (c *Client) Reach(ctx context.Context, address string) (*node.Reached, erro
 	return post[node.Reached](ctx, c, "/v1/reach", map[string]string{"address": address})
 }
 
-// SetGate permits updates, or holds or releases the update lock.
+// SetGate changes a component's update lock and returns its new state. The request either permits
+// updates, blocks them with a hold, or releases an earlier permit or hold.
 func (c *Client) SetGate(ctx context.Context, q node.GateRequest) (*node.GateView, error) {
 	return post[node.GateView](ctx, c, "/v1/gate", q)
 }

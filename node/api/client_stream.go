@@ -25,8 +25,8 @@ type Happening struct {
 // Events streams past and future events with numbers above since. If since is 0, it starts at the
 // oldest event that the node retains. The stream ends when ctx ends or the caller leaves the loop.
 //
-// If the stream breaks, the last pair holds a *Problem. The caller can then resume from the last
-// event number that it received.
+// If the stream breaks, the iterator yields a *Problem as its final error. The caller can then
+// resume from the last event number that it received.
 func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, error] {
 	path := "/v1/events"
 	if since > 0 {
@@ -55,7 +55,8 @@ func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, 
 }
 
 // Watch streams the full status, once at the start and again after each change. The stream ends
-// when ctx ends or the caller leaves the loop. If the stream breaks, the last pair holds an error.
+// when ctx ends or the caller leaves the loop. If the stream breaks, the iterator yields an error
+// and stops.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 	return func(yield func(*node.Status, error) bool) {
 		c.stream(ctx, "/v1/watch", func(_ string, data []byte) error {

@@ -13,7 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// getOwn hides probe failure messages from the socket's group, which may not read logs either.
+// getOwn responds with a member's local details (see node.Node.Own). It removes the probe failure
+// messages if the caller has access only through the socket's Unix group. Like logs, which such
+// callers may not read either, the messages may contain secrets.
 func (s *Server) getOwn(r *http.Request) (any, error) {
 	v, err := s.n.Own(r.Context(), member.ID(r.PathValue("id")))
 	if err != nil || !s.opts.Shared {
@@ -41,8 +43,8 @@ func (s *Server) getCourse(r *http.Request) (any, error) {
 	return s.n.Course(r.Context(), id)
 }
 
-// explainUnsupported replaces the error of an older agent that lacks a route with
-// node.ErrNotSpoken.
+// explainUnsupported converts the "unknown route" error of an older agent to node.ErrNotSpoken,
+// which means that the agent does not support the request. Other errors are returned unchanged.
 func explainUnsupported(err error) error {
 	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
 		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
@@ -50,7 +52,8 @@ func explainUnsupported(err error) error {
 	return err
 }
 
-// Own requests a member's local details: links, pieces, probes, update lock, disk and metrics.
+// Own requests the details that only a member itself knows: its network links, downloaded image
+// pieces, probe results, update lock, disk usage and metrics.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
 	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
 	return v, explainUnsupported(err)

@@ -192,8 +192,9 @@ func (s *Server) postDecision(r *http.Request, data []byte) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: d.Kind.String() + " is decided"}, nil
 }
 
-// postLevel is separate from postDecision because the request is not signed, so only the machine's
-// owner may send it.
+// postLevel proposes raising the swarm's feature level. Unlike the requests of postDecision, this
+// request carries no signature. It therefore has its own route, which only root and the user that
+// runs the node may use.
 func (s *Server) postLevel(r *http.Request, q levelRequest) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
@@ -326,8 +327,9 @@ func (s *Server) postHalt(r *http.Request, data []byte) (any, error) {
 	return s.n.Halt(r.Context(), data)
 }
 
-// postHandover uses POST because the response is secret, and the socket's group may send any GET
-// request.
+// postHandover responds with the data that a new operator's node needs to join the swarm. It only
+// reads, but uses POST to restrict access: the response is secret, and any user in the socket's
+// Unix group may send GET requests.
 func (s *Server) postHandover(r *http.Request) (any, error) {
 	h, err := s.n.Handover(r.Context())
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// postLogs and postPreserve use POST although they only read. The socket's group may send any GET
-// request, and logs may contain secrets.
+// postLogs responds with a page of logs. Like postPreserve it only reads, but uses POST to restrict
+// access: logs may contain secrets, and any user in the socket's Unix group may send GET requests.
 func (s *Server) postLogs(r *http.Request, q node.LogsRequest) (any, error) {
 	return s.n.Logs(r.Context(), &q)
 }
@@ -25,7 +25,8 @@ func (c *Client) Logs(ctx context.Context, q *node.LogsRequest) (*node.Logs, err
 	return parse[node.Logs](c.postReadOnly(ctx, "/v1/logs", q))
 }
 
-// Evidence returns one piece of a machine's evidence archive.
+// Evidence returns one piece of a machine's evidence archive, a signed bundle of its documents,
+// history, metrics and logs.
 func (c *Client) Evidence(ctx context.Context, q *node.EvidenceRequest) (*node.EvidencePiece, error) {
 	return parse[node.EvidencePiece](c.postReadOnly(ctx, "/v1/preserve", q))
 }

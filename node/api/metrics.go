@@ -53,7 +53,7 @@ func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.Met
 	return v, err
 }
 
-// Record adds metric values, measured now, to the agent's machine.
+// Record stores the given values as the current metrics of the machine that the agent runs on.
 func (c *Client) Record(ctx context.Context, values map[string]float64) error {
 	_, err := post[Outcome](ctx, c, "/v1/metrics", map[string]any{"values": values})
 	return err

@@ -103,8 +103,8 @@ func (p *Problem) Error() string {
 	return p.Reason + "; next: " + p.Next
 }
 
-// Unwrap returns the underlying error. It is only available in the process that created the
-// Problem.
+// Unwrap returns the underlying error. That error is not sent over the API, so Unwrap returns nil
+// for a Problem that was received from another process.
 func (p *Problem) Unwrap() error { return p.cause }
 
 // causes maps errors to a code and a suggested next step. The first match wins.

@@ -2,8 +2,8 @@ package api
 
 import "net/http"
 
-// A router is a ServeMux that records its patterns, so that tests can check that released routes
-// remain.
+// A router is a ServeMux that records its patterns, so that tests can check that no route of an
+// earlier release has been removed.
 type router struct {
 	http.ServeMux
 	patterns []string

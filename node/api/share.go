@@ -18,7 +18,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// ErrGroup is wrapped by the errors of Share. To fix it, correct api_group or create the group.
+// ErrGroup is wrapped by the errors of Share. To fix such an error, correct the setting api_group
+// or create the Unix group that it names.
 var ErrGroup = errors.New("api: the group may not use the socket")
 
 // Share gives a local group access to the socket at path and to its directory. The Server for the

@@ -22,11 +22,12 @@ const SocketMode = 0o660
 // maxSocketPath is the longest unix socket path that all supported systems allow.
 const maxSocketPath = 103
 
-// runFolder is on a tmpfs, and only root can create it.
+// runFolder is the directory for fallback sockets (see Spare). It is on a tmpfs, so it is writable
+// even if the disk is not. Only root can create it.
 var runFolder = "/run/starling"
 
-// Spare returns the fallback socket path, where a node listens while it cannot create the socket at
-// path on disk. A Client for path also tries the fallback.
+// Spare returns the path of the fallback socket for path. A node listens there while it cannot
+// create its socket at path, for example on a full disk. A Client for path also tries the fallback.
 func Spare(path string) string {
 	return filepath.Join(runFolder, strings.ReplaceAll(strings.Trim(strings.TrimPrefix(path, "unix:"), "/"), "/", "-"))
 }

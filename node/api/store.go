@@ -45,7 +45,8 @@ func (s *Server) getBundle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Stored returns the images in the node's cache, which excludes its slots.
+// Stored returns the images in the node's cache. Images that are installed in the node's A/B slots
+// are not included.
 func (c *Client) Stored(ctx context.Context) (*node.StoreView, error) {
 	return get[node.StoreView](ctx, c, "/v1/store")
 }

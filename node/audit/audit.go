@@ -66,7 +66,8 @@ type Record struct {
 	Data []byte
 }
 
-// An Opening is the first record of a segment.
+// An Opening is the first record of a segment of the audit log. It links the segment to the
+// previous one.
 type Opening struct {
 	Format uint            `cbor:"0,keyasint"`
 	Root   manifest.Digest `cbor:"1,keyasint"` // digest of the swarm's trust root
@@ -88,8 +89,8 @@ type Contact struct {
 	Thinned bool `cbor:"2,keyasint"`
 }
 
-// Append appends a record to a segment's bytes. before is the digest of the previous record, or
-// zero for the first. It also returns the digest of the new record.
+// Append appends r to the segment bytes in to, and returns the extended bytes and the digest of the
+// new record. before is the digest of the previous record, or zero for the first record.
 func Append(to []byte, before manifest.Digest, r Record) ([]byte, manifest.Digest) {
 	start := len(to)
 	to = binary.BigEndian.AppendUint32(to, uint32(len(r.Name)+len(r.Data)))
@@ -106,9 +107,9 @@ func chainDigest(before manifest.Digest, record []byte) manifest.Digest {
 	return manifest.Digest(h.Sum(nil))
 }
 
-// Parse returns the records of a segment up to the first break in the hash chain, the digest of the
-// last record, and the number of truncated or damaged bytes after it. The records' Data aliases
-// segment.
+// Parse returns the records of a segment up to the first break in the hash chain. It also returns
+// the digest of the last of those records, and the number of truncated or damaged bytes that follow
+// it. The records' Data fields share memory with segment.
 func Parse(segment []byte) (all []Record, last manifest.Digest, unreadable int) {
 	for len(segment) >= headBytes+sha256.Size {
 		length, name := uint64(binary.BigEndian.Uint32(segment)), uint64(segment[headBytes-1])

@@ -24,8 +24,8 @@ const (
 	Collected evidence.Domain = "starling/audit-collected/1"
 )
 
-// A Request requests one page. The first request selects the segment that covers a time, and later
-// requests fetch its remaining pages.
+// A Request asks for one page of an audit log. The first request selects the log segment that
+// covers a given time, and later requests fetch the remaining pages of that segment.
 type Request struct {
 	Format uint   `cbor:"0,keyasint" json:"-"`
 	Node   string `cbor:"-" json:"node,omitempty"` // empty means the node that receives the request
@@ -57,5 +57,5 @@ type Head struct {
 	Time    int64           `cbor:"3,keyasint" json:"time_ms"` // time of the response, by the recorder's clock
 }
 
-// Digest returns the digest that the recorder signs.
+// Digest returns the digest of h, which the member that keeps the audit log signs.
 func (h Head) Digest() manifest.Digest { return manifest.Sum(canonical.Encode(h)) }

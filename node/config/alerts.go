@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Alerts configures which alerts are sent, and to which channels besides the log. An operator's
-// node and a base station monitor the whole swarm. A robot monitors itself if it has an alert
-// channel.
+// Alerts configures which alerts are sent, and to which channels in addition to the log. An
+// operator's node or a base station raises alerts for the whole swarm. A robot raises alerts only
+// about itself, and only if it has an alert channel.
 type Alerts struct {
 	// Command is a command to run for each message, as a list of words. It receives JSON on its
 	// standard input.

@@ -11,17 +11,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Tolerated returns the mistakes that Load accepted and Check refuses, or nil.
+// Tolerated returns the mistakes in the configuration that Load accepted for compatibility with
+// earlier releases, but that Check rejects. It returns nil if there are none.
 func (c *Config) Tolerated() error { return c.tolerated }
 
-// Ambiguous describes the values that earlier releases read differently, such as 0644.
+// Ambiguous describes the values in the file that earlier releases of Starling parsed differently,
+// such as a number with a leading zero (0644).
 func (c *Config) Ambiguous() []string { return c.ambiguous }
 
-// FormerName returns the name that earlier releases read from the file if it differs from Name,
-// such as 8 for "name: 010". A member that joined under that name keeps it.
+// FormerName returns the node's name as earlier releases of Starling parsed it from the file, if
+// that differs from Name. For example, they read "name: 010" as the octal number 8. A member that
+// joined under the former name keeps it.
 func (c *Config) FormerName() string { return c.formerName }
 
-// loadCompatibly is load in the strictest mode that accepts the file.
+// loadCompatibly is like load, but tries the strict, lenient and legacy parsing modes in turn, and
+// uses the first that accepts the file. It records the mistakes that it tolerated; see
+// Config.Tolerated.
 func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 	c, doc, strictErr := s.load(yamlfile.Strict)
 	legacy, legacyDoc, legacyErr := s.load(yamlfile.Legacy)
@@ -45,8 +50,10 @@ func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 	return c, doc, nil
 }
 
-// keepIdentity keeps the names and paths as an earlier release parsed them, if they are in use.
-// Otherwise "dir: 010" would lose the state in the directory 8.
+// keepIdentity preserves the names and paths that an earlier release parsed differently and that
+// are already in use. legacy is the file as that release parsed it. For example, that release read
+// "dir: 010" as the directory 8, and the node would lose its state if it now used the directory
+// 010.
 func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	if legacy.Name != c.Name {
 		c.formerName = legacy.Name
@@ -82,8 +89,9 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	return kept
 }
 
-// keepAddresses removes invisible characters that would keep the node from starting. Earlier
-// releases removed them from quoted text too.
+// keepAddresses removes invisible characters from the addresses and names in c, where they would
+// keep the node from starting. Earlier releases removed such characters even from quoted text, so
+// existing files may contain them. legacy is the file as those releases parsed it.
 func (c *Config) keepAddresses(legacy *Config) (kept faults) {
 	keep := func(key string, value *string, former string) {
 		if *value != former && string(human.Text([]byte(*value))) == former {

@@ -12,9 +12,9 @@ import (
 	machine "github.com/starling-swarm/starling/node/update"
 )
 
-// checkTrial rejects timings with which no release could ever commit, so that every release would
-// be rolled back and blamed. Unset values use their defaults, and times are rounded up to whole
-// seconds.
+// checkTrial rejects timings with which no release could pass its trial, the period of health
+// checks after a switch. Every release would then be rolled back and reported as faulty. Unset
+// values use their defaults, and times are rounded up to whole seconds.
 func (c *Component) checkTrial() error {
 	if c.MinHealthy < 0 || c.HealthyDeadline < 0 || c.Grace < 0 {
 		return errors.New("no time may be negative")
@@ -39,7 +39,7 @@ func ifDefault(said time.Duration) string {
 	return ""
 }
 
-// checkRun rejects a relative command that points outside the slot.
+// checkRun rejects a run command whose relative path leads outside the release's directory.
 func (c *Component) checkRun() error {
 	if len(c.Run) > 0 && !filepath.IsAbs(c.Run[0]) && !filepath.IsLocal(c.Run[0]) {
 		return fmt.Errorf("run %q: want a path within the release, or an absolute one", c.Run[0])

@@ -74,8 +74,8 @@ type Config struct {
 	formerName string
 }
 
-// Listen holds addresses in the form HOST:PORT or :PORT. Port 0 picks a free port once and keeps
-// it.
+// Listen holds the node's listen addresses in the form HOST:PORT or :PORT. With port 0, the node
+// picks a free port once and keeps using it.
 type Listen struct {
 	Gossip  string `yaml:"gossip"`  // membership, UDP and TCP; default ":7946"
 	Bulk    string `yaml:"bulk"`    // images and metadata, TCP; default ":7947"
@@ -201,9 +201,10 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 // String formats b exactly, as UnmarshalText reads it.
 func (b Bytes) String() string { return human.FormatBytesExact(int64(b)) }
 
-// Load reads path, applies env (as os.Environ gives it) and checks the result. An empty path is
-// an empty file in the current folder. Load accepts the mistakes that earlier releases accepted,
-// so that a robot still starts after an update; see [Config.Tolerated].
+// Load reads the configuration file at path, applies the overrides in env (in the format of
+// os.Environ) and validates the result. An empty path is treated as an empty file in the current
+// directory. Load accepts the mistakes that earlier releases accepted, so that a robot still starts
+// after an update; see [Config.Tolerated].
 func Load(path string, env []string) (*Config, error) {
 	src, err := open(path, env)
 	if err != nil {

@@ -54,8 +54,9 @@ func (c *Config) resolve(base string) {
 	c.fill()
 }
 
-// StateDir returns the directory that holds the robot's state. That is dir/node if only that
-// subdirectory has a membership, as after "starling join --dir". Otherwise it is dir.
+// StateDir returns the directory that holds the robot's state, which is normally dir. It returns
+// dir/node if that subdirectory has a swarm membership and dir does not, as after "starling join
+// --dir".
 func StateDir(dir string) string {
 	joined := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "membership"))

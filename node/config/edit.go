@@ -8,9 +8,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Set returns the file data with the key at path, such as "components", "app", "unit", added or
-// changed. Everything else stays as it was written, including comments. If that is impossible, the
-// error wraps ErrConfig and describes the edit to make by hand.
+// Set returns the configuration file data with one key set to value, adding the key if necessary.
+// path names the key, for example "components", "app", "unit". The rest of the file stays as it was
+// written, including comments. If the file cannot be edited in this way, the error wraps ErrConfig
+// and describes the edit to make by hand.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	out, err := yamlfile.Set(data, value, path...)
 	if err != nil {

@@ -45,8 +45,10 @@ func (c *Config) override(env []string) error {
 	return errors.Join(errs...)
 }
 
-// unusedVariables finds variables that name a section of the file but override nothing. Other
-// variables with the prefix belong to the command line and to programs.
+// unusedVariables reports environment variables that have no effect although their names start with
+// a section of the configuration, as after a typo in STARLING_LISTEN_GOSSIP. It ignores other
+// variables that start with EnvPrefix, because the starling command and the robot's programs use
+// those.
 func unusedVariables(env []string) (all faults) {
 	var known []string
 	sections := []string{variableOf("components.")}

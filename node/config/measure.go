@@ -46,8 +46,8 @@ type Source struct {
 	MaxAge time.Duration `yaml:"max_age"`
 }
 
-// A Threshold is breached when all values of a metric have been too high or too low for a given
-// time.
+// A Threshold is a limit for a metric. It is breached when the metric has been continuously too
+// high or too low for a given time.
 type Threshold struct {
 	Name   string        `yaml:"name"`   // its name in alerts; the default is the metric and the bound
 	Metric string        `yaml:"metric"` // the name of the metric to check

@@ -18,8 +18,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// diagnose checks the probe on this machine. never explains why it can never succeed, and key is
-// the key at fault. yet is a warning. Both texts are empty for a good probe.
+// diagnose checks whether the probe can work on this machine. If the probe can never succeed, the
+// result never holds the reason and key names the configuration key at fault. The result yet holds
+// a warning about a less serious problem. Both texts are empty for a good probe.
 func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	if key, never = p.diagnoseStatic(); never != "" {
 		return key, never, ""
@@ -80,8 +81,8 @@ func (p *Probe) urlProblem() string {
 	return fmt.Sprintf("%q is no URL of a web server: write one such as http://127.0.0.1:8080/healthz", p.HTTP)
 }
 
-// commandProblem explains why the probe's command cannot run. It returns "" if the command can run
-// or is part of a release.
+// commandProblem explains why the probe's command cannot run. It returns "" if the command can run,
+// or if a release provides the command.
 func (p *Probe) commandProblem(c *Component) string {
 	name := p.Exec[0]
 	if words := strings.Fields(name); len(words) > 1 {

@@ -21,10 +21,11 @@ type Limits struct {
 	Log    Bytes `yaml:"log"`    // the output to keep, plus the same amount of older output; the default is 8 MiB
 }
 
-// Cores is processor time, in hundredths of a core.
+// Cores is an amount of CPU capacity, in hundredths of a core.
 type Cores int64
 
-// maxCores distinguishes a number of cores from a percentage without its percent sign.
+// maxCores is the largest plain number that is accepted as a number of cores. A larger number is
+// probably a percentage whose percent sign was forgotten.
 const maxCores = 48
 
 // UnmarshalText reads "1.5" or "150%".
@@ -62,8 +63,9 @@ func (c *Component) Settings() manifest.Settings {
 	return s
 }
 
-// ownKeys maps systemd properties and engine options to the configuration keys that replace them.
-// Passing them through could grant more than a release allows.
+// ownKeys maps systemd properties and container engine options to the configuration keys that must
+// be used instead. Passing these properties and options on directly could give a program more
+// resources or privileges than its release allows.
 var ownKeys = map[string]string{
 	"MemoryMax": "limits.memory", "MemoryLimit": "limits.memory", "--memory": "limits.memory", "-m": "limits.memory",
 	"CPUQuota": "limits.cpu", "--cpus": "limits.cpu", "--cpu-quota": "limits.cpu", "TasksMax": "limits.tasks", "--pids-limit": "limits.tasks",

@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// Prometheus serves the page /metrics on this node. "prometheus: true" is enough to enable it.
+// Prometheus configures the node's Prometheus endpoint, /metrics. "prometheus: true" is enough to
+// enable it.
 type Prometheus struct {
 	// Enabled turns the page on. It defaults to true if the file has other keys in this section.
 	Enabled bool `yaml:"enabled"`
@@ -15,8 +16,8 @@ type Prometheus struct {
 	Listen string `yaml:"listen"`
 }
 
-// UnmarshalYAML also accepts true or false instead of a mapping. It serves programs that decode a
-// Config with a YAML library of their own.
+// UnmarshalYAML decodes the section, and also accepts true or false instead of a mapping. The
+// method exists for programs that decode a Config with their own YAML library.
 func (p *Prometheus) UnmarshalYAML(read func(any) error) error {
 	if read(&p.Enabled) == nil {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Check validates a file for "starlingd --check". It is CheckRunnable, and also refuses the
-// mistakes that Load tolerates.
+// Check loads and validates a configuration file for "starlingd --check". It does everything that
+// CheckRunnable does, and also rejects the mistakes that Load tolerates.
 func Check(path string, env []string) (c *Config, notes []string, err error) {
 	if c, notes, err = CheckRunnable(path, env); c != nil {
 		err = errors.Join(c.tolerated, err)
@@ -20,9 +20,10 @@ func Check(path string, env []string) (c *Config, notes []string, err error) {
 	return c, notes, err
 }
 
-// CheckRunnable is Load, and also refuses probes that can never succeed on this machine, because
-// they would roll back every release. The notes are warnings. An update of the daemon uses this
-// check, so it must accept every file that earlier releases accepted.
+// CheckRunnable is like Load, but also rejects probes that can never succeed on this machine,
+// because they would cause every release to be rolled back. The returned notes are warnings. The
+// daemon runs this check when it updates itself, so the check must accept every file that earlier
+// releases accepted.
 func CheckRunnable(path string, env []string) (c *Config, notes []string, err error) {
 	src, err := open(path, env)
 	if err != nil {
@@ -57,7 +58,8 @@ func CheckRunnable(path string, env []string) (c *Config, notes []string, err er
 	return c, notes, errors.Join(err, src.explain(doc, all))
 }
 
-// missingUnits finds sizes and rates that are bare numbers too small to be meant as bytes.
+// missingUnits reports sizes and rates whose unit was probably forgotten: plain numbers that are
+// too small to be meant as bytes.
 func (s *source) missingUnits(doc *yamlfile.Document) (all faults) {
 	for _, size := range []struct {
 		path  string

@@ -21,18 +21,20 @@ type Store struct {
 	Low Mark `yaml:"low"`
 }
 
-// defaultHigh, in thousandths, leaves disk space for a robot's data and logs. It starts the cleanup
-// before file systems become slow.
+// defaultHigh is the default for Store.High, in thousandths of the disk. It leaves disk space for a
+// robot's data and logs, and starts the cleanup before the file system becomes so full that it is
+// slow.
 const defaultHigh = 850
 
-// A Mark is a watermark: either a fraction of a disk, in thousandths, or a number of bytes. The
-// zero value means off.
+// A Mark is a disk usage threshold (watermark): either a fraction of the disk, in thousandths, or a
+// number of bytes. The zero value means that the threshold is off.
 type Mark struct {
 	Permille int
 	Bytes    int64
 }
 
-// off represents "off" until fill runs, so that it differs from an unset Mark.
+// off is the Mark that the text "off" is parsed to. It differs from the zero Mark, so that
+// Store.fill can distinguish a disabled threshold from an unset one when it applies the defaults.
 var off = Mark{Permille: -1}
 
 // UnmarshalText reads "85%", "20GiB" or "off".

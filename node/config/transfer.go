@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Transfer limits how image transfers use this machine's network links. Only Control limits the
-// swarm's consensus and status traffic. The plan of an active rollout can tighten these limits but
-// never loosen them.
+// Transfer limits how image transfers use this machine's network links. The swarm's consensus and
+// status traffic is limited only by MaxRate.Control. The plan of an active rollout can tighten
+// these limits but never loosen them.
 type Transfer struct {
 	// MaxRate limits the bandwidth.
 	MaxRate MaxRate `yaml:"max_rate"`
@@ -44,7 +44,8 @@ type MaxRate struct {
 	Control Bytes `yaml:"control" unit:"rate"`
 }
 
-// checkTransfer validates Transfer, also against the components.
+// checkTransfer validates the Transfer settings, and checks that they are consistent with the
+// components' settings.
 func (c *Config) checkTransfer() (errs []error) {
 	gated := slices.ContainsFunc(slices.Collect(maps.Values(c.Components)), func(comp Component) bool { return comp.Gate.Mode != "" })
 	for _, w := range c.Transfer.OnlyWhen {
@@ -64,8 +65,8 @@ func (c *Config) checkTransfer() (errs []error) {
 	return errs
 }
 
-// congestionControls are the values of CongestionControl: Starling's own two, and the algorithms
-// of mainline Linux.
+// congestionControls lists the valid values of CongestionControl: "auto" and "system", which
+// Starling defines, and the algorithms of mainline Linux.
 var congestionControls = []string{
 	"auto", "system",
 	"bbr", "bic", "cdg", "cubic", "dctcp", "highspeed", "htcp", "hybla", "illinois", "lp", "nv",
@@ -75,7 +76,8 @@ var congestionControls = []string{
 // bbrVersion matches the names under which patched kernels offer other versions of BBR.
 var bbrVersion = regexp.MustCompile(`^bbr[1-9]$`)
 
-// checkCongestionControl checks the spelling only. The kernel's support can change at run time.
+// checkCongestionControl checks that name is a known congestion control setting. It does not check
+// that the kernel supports the algorithm, because that can change at run time.
 func checkCongestionControl(name string) error {
 	if name == "" || slices.Contains(congestionControls, name) || bbrVersion.MatchString(name) {
 		return nil

@@ -20,15 +20,17 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// errRestart stops a node that is about to be replaced by another agent version. The node does not
-// announce that it leaves, because its batch would then continue without it.
+// errRestart is the cancellation cause that stops a node so that another agent version can replace
+// it. In this case the node does not announce that it is leaving the swarm. Otherwise the rollout
+// would continue without waiting for this robot.
 var errRestart = errors.New("daemon: restarts as another agent")
 
-// KeepAgent is Keep with self-update. Under systemd, starlingd is updated as the component "agent",
-// unless the configuration defines a component of that name.
+// KeepAgent is like Keep, but also lets the daemon update itself. Under systemd, starlingd is
+// updated as the component "agent", unless the configuration defines a component of that name.
 //
-// startedBy is the value of --started-by. If it is empty, this process is the installed starlingd,
-// and it first executes the agent version that should run.
+// startedBy is the value of --started-by. If it is empty, this process is the starlingd that is
+// installed on the system. It then first replaces itself with the agent version that should run, if
+// that is another binary.
 func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	if !underSystemd(env) || file == "" { // nothing would restart this process
 		return Keep(ctx, file, env, stderr, prepare)

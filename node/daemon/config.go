@@ -190,8 +190,10 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 // systemdTimeout limits the requests to systemd that precede starting programs.
 const systemdTimeout = 10 * time.Second
 
-// launcher returns the systemd launcher if systemd runs this node. It does so even if systemd is
-// not responding, because a child process would inherit the node's sandbox.
+// launcher returns the Launcher for a component's processes. If systemd runs this node as root and
+// is recent enough, they run as systemd services, and otherwise as child processes. The systemd
+// launcher is used even if systemd is not responding, because a child process would inherit the
+// node's sandbox.
 func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !exists("/run/systemd/system") { // sd_booted(3)
 		return install.Launcher{}
@@ -209,7 +211,8 @@ func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	return l
 }
 
-// gate returns a component's update lock. Holds are stored next to the update record.
+// gate returns a component's update lock. The application's holds on the lock are stored in the
+// component's state directory.
 func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate, error) {
 	path := filepath.Join(c.Dir, "state", name, "gate")
 	if install.GateMode(mode) == install.GateHold {

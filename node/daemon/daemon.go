@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// leaveTimeout limits the graceful leave. It is short because users who switch a robot off do not
-// wait.
+// leaveTimeout limits how long a node takes to announce its shutdown to the swarm. It is short
+// because users who switch a robot off do not wait.
 const leaveTimeout = 2 * time.Second
 
 // Options holds settings that are not part of the configuration file. The zero value is valid.
@@ -43,9 +43,9 @@ type Options struct {
 	monitoring *monitoring
 }
 
-// Run runs a node and its API until ctx is cancelled. The node then leaves the swarm, which takes
-// at most two seconds, and Run returns nil. Payloads keep running. Errors are those of Config,
-// node.New, api.Listen and Node.Run.
+// Run runs a node and its API until ctx is cancelled. The node then announces its shutdown to the
+// swarm, which takes at most two seconds, and Run returns nil. The components' programs keep
+// running. Errors are those of Config, node.New, api.Listen and Node.Run.
 func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -88,8 +88,8 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	return nil
 }
 
-// startError is the reason why no node is running. It includes the configuration, so that the
-// programs can still be supervised.
+// startError is an error that prevented the node from starting. It carries the node's
+// configuration, so that the installed programs can be supervised without a node.
 type startError struct {
 	error
 	cfg node.Config
@@ -97,8 +97,8 @@ type startError struct {
 
 func (n *startError) Unwrap() error { return n.error }
 
-// serve runs the node, the API and the notifications to systemd. They stop after the node has left
-// the swarm.
+// serve runs the node, the API and the notifications to systemd. When ctx is cancelled, they keep
+// running until the node has announced its shutdown to the swarm.
 func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger, opts Options) error {
 	l, err := listen(ctx, c, log)
 	if err != nil {

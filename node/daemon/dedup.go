@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// repeatAfter lists the ages at which a persistent fault is logged again. The last entry is also
-// the interval from then on. A robot may be offline for weeks, and its log must still hold earlier
-// events.
+// repeatAfter lists how long after its first occurrence a persistent fault is logged again. After
+// the last entry, the fault is logged at that interval. Repeats are rare because a robot may be
+// offline for weeks, and they must not push earlier events out of its log.
 var repeatAfter = []time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour}
 
 const (
@@ -22,12 +22,13 @@ const (
 	maxFaults = 200
 )
 
-// A dedupHandler logs a warning once and then rarely, with its duration and count. Two warnings are
-// the same if they differ only in numbers, such as ports, addresses and PIDs, unless they concern
-// different members.
+// A dedupHandler logs a warning once, and then repeats it only rarely, with its duration and count.
+// Two warnings are the same if they differ only in numbers, such as ports, addresses and PIDs,
+// unless they concern different members.
 //
-// Records below level Warn pass through, unless they hold an error or a library's message. For
-// example, a revoked machine that is still running is rejected every second.
+// Records below level Warn are deduplicated only if they hold an error or a library's message,
+// because those can also repeat without end. For example, a revoked machine that is still running
+// is rejected every second.
 type dedupHandler struct {
 	next  slog.Handler
 	with  string // the attributes passed to next, as text
@@ -84,7 +85,8 @@ func (f *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	return f.next.Handle(ctx, r)
 }
 
-// dedupKey returns the part of an attribute that stays the same between retries.
+// dedupKey returns the part of a log attribute that is used to recognize a repeated warning. It
+// omits the parts that change between retries.
 func dedupKey(a slog.Attr) string {
 	switch a.Key {
 	case "err", "text", "reason", "said", "addr", "addresses":

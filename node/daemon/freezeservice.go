@@ -22,9 +22,9 @@ import (
 const freezeRetry = time.Second
 
 // ServeFreeze runs the freeze service for a configuration file until ctx is cancelled. The service
-// is a separate process that receives, stores and forwards freeze tokens and runs the "halt" hooks,
-// whatever state the node is in. If the node has not joined yet, it waits. env is the environment,
-// as from os.Environ.
+// receives, stores and forwards the signed tokens that freeze updates, and runs the "halt" hooks.
+// It is a separate process, so it works whatever state the node is in. If the node has not joined a
+// swarm yet, ServeFreeze waits until it has. env is the environment, as from os.Environ.
 func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Writer) error {
 	c, err := loadGood(file, env)
 	if err != nil {
@@ -73,7 +73,8 @@ type freezeService struct {
 	hooks         sync.WaitGroup
 }
 
-// reload rereads the configuration, because users rarely remember to restart this service.
+// reload rereads the configuration file, because users rarely remember to restart this service
+// after they change the file.
 func (f *freezeService) reload() {
 	c, err := loadGood(f.file, f.env)
 	if err != nil {
@@ -107,7 +108,8 @@ func (f *freezeService) alive() {
 	}
 }
 
-// changed reports a new token. For a freeze, it runs the hooks of all components concurrently.
+// changed logs a newly received token and updates the service's systemd status. If the token
+// freezes updates, changed also runs the "halt" hooks of all components concurrently.
 func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 	if !t.Halted {
 		f.log.Info("updates go on")

@@ -16,11 +16,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// haltTimeout limits sending a token to the freeze services. If any has responded by then, Halt
-// stops waiting for the node, which may hang or be waiting for nodes that hang.
+// haltTimeout limits how long Halt sends a token directly to the members' freeze services. If at
+// least one service has responded by then, Halt also stops waiting for the local node, which may be
+// hung or waiting for hung members.
 const haltTimeout = 3 * time.Second
 
-// haltGrace is how long Halt waits for one path after the other has reached all members.
+// haltGrace is a grace period in Halt, which sends a token both through the local node and directly
+// to the members' freeze services. Once either path has reached all members, Halt waits this long
+// for the other path.
 const haltGrace = 700 * time.Millisecond
 
 // Halt distributes a token like node.Node.Halt, over two paths at once: through the local node, and
@@ -86,8 +89,8 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	return out, nil
 }
 
-// outdated reports whether a token was rejected because its counter is too old. It compares text,
-// because the error may have come over the API.
+// outdated reports whether a token was rejected because its counter is too old. It compares the
+// error's text, because an error that was received over the API has lost its type.
 func outdated(err error) bool {
 	return err != nil && strings.Contains(err.Error(), halt.ErrOld.Error())
 }

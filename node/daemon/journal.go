@@ -52,7 +52,8 @@ func newJournal(w io.Writer, level slog.Leveler) *journal {
 	}})}
 }
 
-// cause reports whether an attribute holds the cause as a sentence.
+// cause reports whether the log attribute with this key holds the cause of the event as readable
+// text.
 func cause(key string) bool { return key == "err" || key == "text" }
 
 // Enabled implements slog.Handler.

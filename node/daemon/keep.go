@@ -142,9 +142,10 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// LastGood returns the path of the last configuration with which systemd ran a node. It lets a
-// robot run its programs even if it boots with an invalid configuration. Remove it before changing
-// how a program is run, or the old and the new instance might run at the same time.
+// LastGood returns the path of the saved copy of the last configuration with which systemd ran a
+// node. The copy lets a robot run its programs even if it boots with an invalid configuration.
+// Remove the copy before changing how a program is run, or the old and the new instance of the
+// program might run at the same time.
 func LastGood(file string) string { return file + ".last" }
 
 func saveLastGood(file string) error {
@@ -165,8 +166,9 @@ func saveLastGood(file string) error {
 	return durable.WriteFile(LastGood(file), text, info.Mode().Perm())
 }
 
-// retryable reports whether the fault lies outside this process. An error without its own problem
-// code may be internal, so a new process is more likely to help.
+// retryable reports whether err has a cause outside this process, so that it is worth retrying
+// without a restart. An error that maps to no specific api.Code is generally not retryable: it may
+// be internal, and a new process is then more likely to help.
 func retryable(err error) bool {
 	return api.ProblemOf(err).Code != api.Failed || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EROFS)
 }

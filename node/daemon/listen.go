@@ -17,8 +17,9 @@ import (
 // listenRetry is the interval between attempts to create the socket on a full or read-only disk.
 const listenRetry = 10 * time.Second
 
-// A socket is the listener of the local API. On a full or read-only disk it cannot be created. The
-// node runs anyway, and the starling command reaches it at a spare path.
+// A socket is the listener of the local API. If the socket file cannot be created, as on a full or
+// read-only disk, the node runs anyway. The starling command then reaches it at a fallback path
+// (see api.Spare).
 type socket struct {
 	net.Listener // nil until the socket exists
 	spare        net.Listener
@@ -26,7 +27,7 @@ type socket struct {
 	log          *slog.Logger
 }
 
-// listen opens the configured socket and grants its group access.
+// listen opens the configured API socket, and gives the Unix group in api_group access to it.
 func listen(ctx context.Context, c *config.Config, log *slog.Logger) (*socket, error) {
 	s := &socket{c: c, log: log}
 	var err error

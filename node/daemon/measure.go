@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// measure configures the machine's built-in metrics and its configured sources. Their commands are
-// started like probes, outside the node's sandbox.
+// measure returns the node's metric settings: the machine's built-in metrics and the configured
+// sources. The commands of the sources are started like probes, outside the node's sandbox.
 func measure(c *config.Config, log *slog.Logger) node.Measure {
 	m := c.Measure.Manifest()
 	if m.Every == 0 && c.Profile == "local" { // local experiments have soak times of seconds

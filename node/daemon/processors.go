@@ -10,8 +10,8 @@ import (
 )
 
 // While downloading over a radio, a node is busy for about 0.1 ms several hundred times per second.
-// With several processors, the Go scheduler wakes idle ones each time, which costs more than the
-// work itself. The process therefore uses one processor while that is enough for its load.
+// If GOMAXPROCS is above 1, the Go scheduler wakes idle threads each time, which costs more than
+// the work itself. The process therefore sets GOMAXPROCS to 1 while one CPU is enough for its load.
 const (
 	// processorsInterval is how often the load is measured.
 	processorsInterval = time.Second
@@ -52,8 +52,8 @@ func adaptGOMAXPROCS(ctx context.Context, env []string) {
 	}
 }
 
-// oneIsEnough reports whether to use one processor. used is the CPU time per second, and one is the
-// previous decision.
+// oneIsEnough reports whether GOMAXPROCS should be 1. The parameter used is the process's CPU time
+// per second, and the parameter one is the previous result.
 func oneIsEnough(one bool, used float64) bool {
 	switch {
 	case used < leastBusy:

@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/logs"
 )
 
-// ringLines writes the lines of a journal handler to a ring buffer. It replaces their priority
-// prefix by a word.
+// ringLines writes the lines of a journal handler to a ring buffer. It replaces each line's numeric
+// syslog priority prefix by a word.
 type ringLines struct{ ring *logs.Ring }
 
 func (w ringLines) Write(p []byte) (int, error) {

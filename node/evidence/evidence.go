@@ -70,20 +70,21 @@ var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.+-]{0,80}(/[A-Za-z
 // extracted.
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
-// Listed returns the line of ListFile for one file.
+// Listed returns the line that ListFile contains for the file with the given name and digest.
 func Listed(name string, sum manifest.Digest) string {
 	return hex.EncodeToString(sum[:]) + "  " + name + "\n"
 }
 
 func (d Domain) signed(list manifest.Digest) []byte { return append([]byte(d+"\x00"), list[:]...) }
 
-// Sign returns the SignatureFile for the list with this digest.
+// Sign returns the contents of SignatureFile: the public key and its signature. list is the digest
+// of ListFile.
 func (d Domain) Sign(key ed25519.PrivateKey, list manifest.Digest) []byte {
 	return fmt.Appendf(nil, "%s %x\n", envelope.KeyOf(key), ed25519.Sign(key, d.signed(list)))
 }
 
-// Verify checks the signature on a list and returns the signing key. Use a roster to identify its
-// owner.
+// Verify checks the signature on the ListFile whose digest is list, and returns the signing key.
+// Look the key up in a roster to identify the member that signed.
 func (d Domain) Verify(list manifest.Digest, signature []byte) (key envelope.Key, err error) {
 	who, digits, _ := strings.Cut(strings.TrimSuffix(string(signature), "\n"), " ")
 	sig, err := hex.DecodeString(digits)

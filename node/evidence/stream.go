@@ -18,7 +18,8 @@ import (
 // frameBytes bounds the decompressed content of one frame.
 const frameBytes = 64 << 10
 
-// A Writer writes the stream. It is not safe for concurrent use.
+// A Writer writes a machine's evidence files as a stream of frames. It is not safe for concurrent
+// use.
 type Writer struct {
 	put        func(frame []byte, vital bool) error
 	packer     join.Packer
@@ -30,9 +31,9 @@ type Writer struct {
 	err        error // errors from vital frames
 }
 
-// NewWriter returns a Writer that passes each frame to put, which must store it completely or not
-// at all. When it runs out of space, put may reject frames that are not vital. The current file
-// then ends there, and GapsFile records the truncation.
+// NewWriter returns a Writer that passes each frame to put. put must store a frame completely or
+// not at all. If put runs out of space, it may reject frames for which vital is false. The current
+// file is then truncated at that frame, and GapsFile records the truncation.
 func NewWriter(put func(frame []byte, vital bool) error) *Writer { return &Writer{put: put} }
 
 func (w *Writer) frame(data []byte, vital bool) error {
@@ -64,13 +65,13 @@ func (c contents) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Lacks records in GapsFile that an item cannot be provided.
+// Lacks records in GapsFile that the item what is missing from the evidence, for the reason why.
 func (w *Writer) Lacks(what, why string) {
 	w.gaps.WriteString(strings.ReplaceAll(what+": "+why, "\n", "; ") + "\n")
 }
 
-// File adds a file. If fill fails, its partial output is kept and its error is recorded in
-// GapsFile.
+// File adds a file whose contents are written by fill. If fill fails, its partial output is kept
+// and its error is recorded in GapsFile.
 func (w *Writer) File(name string, fill func(io.Writer) error) {
 	if !ValidName(name) || !w.vital && w.files >= MaxFiles-3 {
 		w.Lacks(name, "no such name, or no more files, may be given")

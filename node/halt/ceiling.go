@@ -21,7 +21,8 @@ type Keys interface {
 	TakenOut(e *envelope.Envelope) (root uint64, at time.Time)
 }
 
-// Ceiling returns the highest counter that a previously verified token may have. It returns
+// Ceiling returns the highest counter that the stored token in sealed may keep. If the token's
+// signing key has been revoked, that is the counter for the time of the revocation. Ceiling returns
 // math.MaxUint64 while the token's signatures are still valid, or if there is no token.
 func Ceiling(sealed []byte, swarm string, keys Keys) uint64 {
 	e, err := envelope.Decode(sealed, envelope.Halt)
@@ -40,8 +41,9 @@ func CounterAt(at time.Time) uint64 {
 	return uint64(max(at.Sub(time.Unix(0, 0)), 1)) // Sub saturates in the year 2262
 }
 
-// Lower reduces the counter to a Ceiling. It drops the token's envelope, which peers would reject.
-// If the file cannot be written, the change lasts until the next Load.
+// Lower reduces the stored token's counter to ceiling, a result of Ceiling, if the counter is
+// higher. It then also discards the token's signed envelope, which peers would reject. If the file
+// cannot be written, the change lasts until the next Load.
 func (f *File) Lower(ceiling uint64) error {
 	if f.current.Token.Counter <= ceiling {
 		return nil

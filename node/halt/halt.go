@@ -36,7 +36,7 @@ var (
 	ErrOld = errors.New("halt: token is not newer than the one known")
 )
 
-// A Token halts the swarm, or ends the halt.
+// A Token is a signed command that freezes (halts) updates in the swarm, or unfreezes them.
 type Token struct {
 	Format  uint   `cbor:"0,keyasint"`
 	Swarm   string `cbor:"1,keyasint"`
@@ -50,8 +50,8 @@ func (t *Token) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Halt, Format, envelope.SwarmScope(t.Swarm), t)
 }
 
-// Open verifies and parses a token of the swarm: halting needs role estop,
-// clearing role estop-clear.
+// Open verifies and parses a token for the named swarm. A token that halts updates must be signed
+// by the role estop, and a token that clears a halt by the role estop-clear.
 func Open(data []byte, swarm string, roles order.Roles) (*Token, error) {
 	e, err := envelope.Decode(data, envelope.Halt)
 	if err != nil {
@@ -106,8 +106,8 @@ type File struct {
 	unsaved bool
 }
 
-// Create writes the initial file, which does not halt, when a robot joins. It leaves an existing
-// file unchanged.
+// Create writes the initial halt file when a robot joins a swarm. In the initial state, updates are
+// not halted. Create leaves an existing file unchanged.
 func Create(path, swarm string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -116,8 +116,8 @@ func Create(path, swarm string) error {
 	return durable.WriteVital(path, canonical.Encode(first), 0o600)
 }
 
-// Load reads the file and always returns a File. An unreadable file counts as halted, and Err
-// returns the reason.
+// Load reads the halt file at path and always returns a File. If the file is unreadable, the robot
+// counts as halted, and File.Err returns the reason.
 func Load(path string) *File {
 	f := &File{path: path}
 	data, err := os.ReadFile(path)
@@ -134,10 +134,12 @@ func Load(path string) *File {
 	return f
 }
 
-// Stale reports whether t, a token that clears a halt, may be older than the token that was lost
-// with the file. Members forward the newest token that they know, and the lost halt may have
-// reached only this robot. A token signed after the loss is not stale. To tolerate clock skew,
-// neither is a token that is newer than one already rejected.
+// Stale reports whether t, a token that clears a halt, must be ignored because the halt file was
+// unreadable and t may be older than the token that the file held. That can happen because members
+// forward the newest token that they know, and the lost halt may have reached only this robot.
+//
+// A token that was signed after the file was lost is not stale. To tolerate clock skew, a token
+// that is newer than one already rejected as stale is not stale either.
 func (f *File) Stale(t *Token) bool {
 	if f.loadErr == nil || t.Halted || t.Counter > f.lostAt || (f.highestStale > 0 && t.Counter > f.highestStale) {
 		return false

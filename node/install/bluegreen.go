@@ -7,12 +7,14 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Blue-green switching: if a container release sets "beside", it starts while the previous
-// container is still running. The commit stops the previous container, and a rollback stops only
-// the new one. Every other start or stop ends both, so an interruption loses only the overlap.
+// Blue-green switching: if a container release sets "beside", its container starts while the
+// previous container is still running. Committing the release stops the previous container, and a
+// rollback stops only the new one. Every other start or stop ends both containers. An interrupted
+// update therefore loses only the benefit of running both at once.
 
-// canOverlap reports whether l may start while the current payload keeps running. RestoreData rules
-// this out, because data cannot be copied while it is being written.
+// canOverlap reports whether the release that l describes may start while the current payload keeps
+// running. It never may if RestoreData is set, because the data cannot be backed up while the
+// current payload writes to it.
 func (d *DirSlot) canOverlap(l *launch) bool {
 	p := d.payload()
 	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
@@ -33,7 +35,8 @@ func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	return d.start(ctx, l)
 }
 
-// rollBackTo makes a container that has kept running the payload again.
+// rollBackTo rolls back a blue-green switch. It stops the new container and makes before, the
+// previous container that has kept running, the current payload again.
 func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if p := d.payload(); p != nil {
 		p.drop()
@@ -49,7 +52,8 @@ func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	return nil
 }
 
-// stopPrevious stops the container that runs alongside the committed slot s.
+// stopPrevious stops the previous release's container, which has kept running during a blue-green
+// switch. s is the slot that was just committed.
 func (d *DirSlot) stopPrevious(ctx context.Context, s update.Slot) error {
 	if at, ok := d.read(linkCurrent); !ok || at != s || container.ImageIn(d.SlotDir(s)) == nil {
 		return nil

@@ -17,7 +17,7 @@ import (
 const maxCommittedFile = 16 << 10
 
 // committedFile records the version and command of a committed slot. If all update records are
-// lost, it is the only place on the robot that has the command.
+// lost, this file is the robot's only remaining copy of the command.
 type committedFile struct {
 	Version string   `json:"version"`
 	Run     []string `json:"run"`

@@ -33,7 +33,8 @@ func (d *DirSlot) containerSpec(l *launch) container.Spec {
 	}
 }
 
-// slotSpec is containerSpec for a slot that is not about to start.
+// slotSpec is like containerSpec, but describes the release in slot s without preparing to start
+// it.
 func (d *DirSlot) slotSpec(s update.Slot) (container.Spec, error) {
 	// The version is not recorded for a slot on trial, but a compose file may require it to be set.
 	l, err := d.resolve(Payload{Slot: s, Release: manifest.Ref{Version: "unknown"}})

@@ -52,8 +52,8 @@ func (d *Data) Find(context.Context) (Found, error) {
 	return f, nil
 }
 
-// Activate moves the link and runs the reload command. If that fails, it restores the link and runs
-// the command again.
+// Activate points the link "current" to p's slot and runs the reload command. If the command fails,
+// Activate restores the link and runs the command again.
 func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 	before, linked := d.read(linkCurrent)
 	if err := d.Switch(p.Slot); err != nil {

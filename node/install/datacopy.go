@@ -150,15 +150,16 @@ func syncDisk(path string) error {
 	return nil
 }
 
-// needsBackup reports whether the data must be backed up before switching to p. This applies to a
-// newer release, and to an older release that has no backup of its own.
+// needsBackup reports whether the data directory must be backed up before switching to p. With
+// RestoreData, a backup is needed for a newer release, and for an older release that has no backup
+// of its own to restore. A rollback (back) needs none.
 func (d *DirSlot) needsBackup(from update.Slot, p Payload, back bool) bool {
 	older := p.Release.Counter < d.installed(from).Counter && !fsutil.Missing(d.dataOf(p.Slot))
 	return d.cfg.RestoreData && !back && !older
 }
 
-// checkBackup checks the disk space for a backup. It runs before the payload is stopped, to avoid a
-// needless stop.
+// checkBackup checks that there is enough disk space for a data backup. It runs before the payload
+// is stopped, so that the payload is not stopped for a switch that would then fail.
 func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.needsBackup(from, p, back) {
 		return nil
@@ -169,8 +170,8 @@ func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 	return nil
 }
 
-// backUpData runs between stopping one payload and starting the next. If the backup fails, it
-// restarts the old payload.
+// backUpData backs up the data directory, if necessary, after the old payload has stopped and
+// before the new one starts. If the backup fails, it restarts the old payload.
 func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	from, linked := d.read(linkCurrent)
 	switch {
@@ -191,8 +192,8 @@ func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	return outcome.Refuse("the program's data was not copied: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
 }
 
-// An installedFile identifies the release in a slot, so that it never gets the backup of another
-// release.
+// An installedFile identifies the release in a slot. It ensures that a data backup is restored only
+// for the release that the backup was made for.
 type installedFile struct {
 	Manifest manifest.Digest `json:"manifest"`
 	Counter  uint64          `json:"counter"`
@@ -215,8 +216,9 @@ func (d *DirSlot) installed(s update.Slot) (f installedFile) {
 	return f
 }
 
-// recordInstalled records the release in a slot and deletes the backup of the slot's previous
-// release. Without the record, the slot's data is restored only in a rollback.
+// recordInstalled writes the installedFile for p's slot, and deletes the data backup of the release
+// that was in the slot before. If the file cannot be written, the slot's data backup is later
+// restored only in a rollback.
 func (d *DirSlot) recordInstalled(p Payload) error {
 	is := installedFile{p.Manifest, p.Release.Counter}
 	if d.installed(p.Slot) == is {

@@ -70,10 +70,10 @@ type DirSlotConfig struct {
 	Logger *slog.Logger
 }
 
-// DirSlot is the driver that keeps two slots and runs the payload itself, in a separate session. It
-// records the PID and start time, so that the next DirSlot for the same directory adopts that
-// process and never one that has reused the PID. Under systemd, the unit of the calling program
-// needs KillMode=process.
+// DirSlot is the driver that keeps two slots and starts the payload (the release's program) itself,
+// in a separate Unix session. It records the payload's PID and start time. After a restart, a new
+// DirSlot for the same directory uses them to adopt that process, and never mistakes a process that
+// has reused the PID for it. Under systemd, the unit of the calling program needs KillMode=process.
 type DirSlot struct {
 	slots
 	cfg     DirSlotConfig
@@ -153,9 +153,9 @@ func (d *DirSlot) payload() *process {
 	return d.current
 }
 
-// Find reads the links and adopts a running payload. It uses the pid file if that process is still
-// alive, and otherwise searches the environments of all processes. Any second payload is
-// terminated.
+// Find reads the slot links and adopts a running payload. It uses the pid file if that process is
+// still alive, and otherwise searches the environments of all processes. If it finds more than one
+// payload, it terminates the extra ones.
 func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
 	p, err := d.readPid()
@@ -217,7 +217,7 @@ func (d *DirSlot) findByEnvironment(f Found) *process {
 	return p
 }
 
-// setCurrent makes p the payload and passes it to Run.
+// setCurrent makes p the current payload and hands it to the Run goroutine for monitoring.
 func (d *DirSlot) setCurrent(p *process) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -34,7 +34,8 @@ const (
 	maxLeaseFile = 16 << 10
 )
 
-// A GateMode defines whether the gate is open when there is no lease.
+// A GateMode defines whether the gate (the update lock) is open while the application has no lease
+// on it.
 type GateMode string
 
 // The gate modes.
@@ -44,7 +45,8 @@ const (
 	GateHold   GateMode = "hold"   // open, unless the application holds it
 )
 
-// A Lease is an application's time-limited permit or hold.
+// A Lease is an application's time-limited claim on a Gate: either a permit, which allows updates,
+// or a hold, which blocks them.
 type Lease struct {
 	Owner  string
 	Reason string
@@ -75,11 +77,12 @@ type lease struct {
 	until         time.Time
 }
 
-// Gate is the update lock, with which the application controls when the robot may switch. It is
-// safe for concurrent use.
+// Gate is the update lock, with which the application controls when the robot may switch to another
+// release. It is safe for concurrent use.
 //
-// A permit does not survive a restart of this process. A hold does, with the time that it had left
-// when it was last stored, because the length of the downtime is unknown.
+// A permit, which allows updates, does not survive a restart of this process. A hold, which blocks
+// them, does survive. It resumes with the time that it had left when it was last stored, because
+// the length of the downtime is unknown.
 type Gate struct {
 	mode GateMode
 	path string // the lease file, in mode hold
@@ -92,8 +95,8 @@ type Gate struct {
 	changed chan struct{} // signalled on every change; capacity 1
 }
 
-// NewGate returns a gate. path is the lease file, which only mode hold needs. A corrupt file closes
-// the gate for five minutes.
+// NewGate returns a gate in the given mode. path is the file that stores the leases, and is needed
+// only in mode GateHold. If the file is corrupt, the gate stays closed for five minutes.
 func NewGate(mode GateMode, path string) (*Gate, error) {
 	g := &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	switch mode {
@@ -113,7 +116,8 @@ func NewGate(mode GateMode, path string) (*Gate, error) {
 // signalled; see GateState.Next.
 func (g *Gate) Changed() <-chan struct{} { return g.changed }
 
-// Grant opens a gate in mode permit for ttl, or renews the owner's permit.
+// Grant opens the gate for the duration ttl, or renews the owner's permit. The gate must be in mode
+// GatePermit.
 func (g *Gate) Grant(owner string, ttl time.Duration) error {
 	if g.mode != GatePermit {
 		return fmt.Errorf("%w: a permit needs mode permit, this one has %q", ErrGateMode, g.mode)
@@ -121,8 +125,8 @@ func (g *Gate) Grant(owner string, ttl time.Duration) error {
 	return g.put(owner, ttl, "")
 }
 
-// Hold closes a gate in mode hold for ttl, or renews the owner's hold. It returns once the lease is
-// on disk.
+// Hold closes the gate for the duration ttl, or renews the owner's hold. The gate must be in mode
+// GateHold. Hold returns once the lease is on disk.
 func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GateHold {
 		return fmt.Errorf("%w: a hold needs mode hold, this one has %q", ErrGateMode, g.mode)

@@ -103,9 +103,10 @@ type Payload struct {
 	Rollback bool
 }
 
-// An Attended driver has a payload that operators can also stop and start. After a manual stop,
-// Start and Activate return ErrStopped until the payload is started manually. A manual stop during
-// Start or Activate is reported on Turns afterwards.
+// An Attended driver is a driver whose payload users can also stop and start manually, for example
+// with systemctl. After a manual stop, Start and Activate return ErrStopped until the payload is
+// started manually. A manual stop during Start or Activate is reported afterwards, on the channel
+// that Turns returns.
 type Attended interface {
 	Driver
 	// Turns reports manual starts and stops while Run is active. The channel is never closed.
@@ -138,7 +139,8 @@ type Found struct {
 	Stopped string
 }
 
-// Event converts f to the first event for the update state machine.
+// Event converts f to the first event for the update state machine. lost means that the component's
+// update record could not be read.
 func (f Found) Event(lost bool) update.Restarted {
 	return update.Restarted{
 		Linked: f.Linked, Link: f.Link, Marked: f.Marked, Mark: f.Mark,

@@ -124,8 +124,8 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 	return argv, nil
 }
 
-// prepareDirs sets the log limit and gives the payload's user its directories. Failures do not
-// block the start, because the disk may be read-only.
+// prepareDirs sets the log's size limit and makes the payload's user the owner of the payload's
+// directories. Failures do not block the start, because the disk may be read-only.
 func (d *DirSlot) prepareDirs(l *launch) {
 	d.logLimit.Store(l.settings.Limits.LogBytes)
 	owner := l.as
@@ -137,12 +137,13 @@ func (d *DirSlot) prepareDirs(l *launch) {
 	}
 }
 
-// chownedFile is an empty marker file. It exists if no payload has run as root since the
-// directories were given to a user, so that they need not be walked at each start.
+// chownedFile is the name of an empty marker file. It exists if no payload has run as root since
+// the directories were last chowned to a user. While it exists, the directories need not be chowned
+// recursively at each start.
 const chownedFile = "given"
 
-// chownDirs gives the payload's user its directories and its log. The user must own the log to
-// reopen it as /dev/stderr.
+// chownDirs makes the payload's user the owner of the payload's directories and log. The user must
+// own the log to reopen it as /dev/stderr.
 func (d *DirSlot) chownDirs(to command.Account, slot update.Slot) error {
 	given := filepath.Join(d.dir, chownedFile)
 	again := fsutil.Missing(given)

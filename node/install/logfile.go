@@ -66,7 +66,8 @@ func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	return out, at, nil
 }
 
-// appendToLog adds output that the payload has not written to its log itself.
+// appendToLog appends text to the payload's log. It is used for output that the payload does not
+// write to the log directly, such as a container's.
 func (d *DirSlot) appendToLog(text string) error {
 	log, _, err := d.openLog()
 	if err != nil {

@@ -19,7 +19,8 @@ func newLogWatch() (*logWatch, error) {
 	return &logWatch{os.NewFile(uintptr(fd), "inotify")}, nil
 }
 
-// arm makes the next call of wait return on any write to the file from this point on.
+// arm starts watching the file at path. The next call of wait returns as soon as the file has been
+// written to, even if the write happened before that call.
 func (w *logWatch) arm(path string) error {
 	conn, err := w.events.SyscallConn()
 	if err != nil {

@@ -22,7 +22,7 @@ type ProbePlace struct {
 	Launcher Launcher
 }
 
-// Watches returns the probes defined in s. Commands get the variables of s.
+// Watches returns the probes defined in s. Probe commands run with the environment variables of s.
 func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 	env := variables(s, []string{
 		"STARLING_COMPONENT=" + at.Component, "STARLING_SLOT=" + at.Slot, "STARLING_DATA=" + at.Data, "STARLING_CACHE=" + at.Cache,

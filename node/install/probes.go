@@ -30,9 +30,9 @@ type (
 	ProbeAnswer = probe.ProbeAnswer
 )
 
-// Probes runs all watches of one payload and combines their results. The payload is healthy when
-// the latest check of every watch passed, and failed when a watch has failed FailAfter times in a
-// row. In between, no result is sent.
+// Probes runs all watches (scheduled health probes) of one payload and combines their results. The
+// payload is healthy when the latest check of every watch passed, and failed when a watch has
+// failed FailAfter times in a row. If neither is the case, no result is sent.
 type Probes struct {
 	monitor *probe.Monitor
 	more    Watching // may be nil
@@ -49,11 +49,12 @@ type Watching interface {
 	Watches() []Watch
 }
 
-// Also adds the probes of d at each start, if d implements Watching. Call it before Run.
+// Also makes p run the probes that the driver d provides, in addition to the configured ones, each
+// time the payload starts. It has no effect unless d implements Watching. Call it before Run.
 func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
 
-// Run runs the probes until ctx is cancelled. Call it again for each start of the payload, because
-// the start period begins with the call.
+// Run runs the probes until ctx is cancelled. Call it again each time the payload starts, because
+// the period in which failures are ignored (Watch.StartAfter) is measured from the call.
 func (p *Probes) Run(ctx context.Context) error { return p.RunWith(ctx, nil) }
 
 // RunWith is Run with additional watches for this start of the payload.

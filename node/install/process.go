@@ -62,8 +62,9 @@ func (p *process) isDropped() bool {
 	}
 }
 
-// snapshotSession records the remaining members of p's session. Call it after Wait and before exit,
-// because the PID may be reused once p is reaped.
+// snapshotSession records the processes that remain in p's Unix session. Call it after p.Wait and
+// before p.exit, which reaps p. Once p is reaped, its PID, which is also the session ID, may be
+// reused.
 func (p *process) snapshotSession() {
 	all := proc.Session(p.PID)
 	p.left.Store(&all)

@@ -55,7 +55,7 @@ func (p *process) sessionMembers() []proc.Process {
 	return slices.DeleteFunc(slices.Clone(*left), func(x proc.Process) bool { return !x.Alive() })
 }
 
-// terminate stops the processes that list returns for p, and then reaps p, which may be nil.
+// terminate stops the processes that list(p) returns, and then reaps p. p may be nil.
 func (d *DirSlot) terminate(ctx context.Context, p *process, grace time.Duration, list func(*process) []proc.Process) error {
 	err := proc.Terminate(ctx, grace, func() []proc.Process { return list(p) })
 	if err == nil && p != nil {

@@ -210,7 +210,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 // Start calls the verbs activate and verify.
 func (d *Script) Start(ctx context.Context, p Payload) error { return d.Activate(ctx, p, false) }
 
-// Stop calls the verb revert without a slot.
+// Stop stops the payload by calling the script with the verb revert and no slot.
 func (d *Script) Stop(ctx context.Context) error {
 	d.expect(false)
 	_, err := d.Call(ctx, VerbRevert, Payload{Slot: noSlot})
@@ -223,10 +223,12 @@ func (d *Script) Commit(ctx context.Context, p Payload) error {
 	return err
 }
 
-// Exited reports when the status stops showing a running payload.
+// Exited returns a channel that receives an Exit when the script's status output no longer shows a
+// running payload.
 func (d *Script) Exited() <-chan Exit { return d.exited }
 
-// Turns reports when the status shows a manual stop, and when the payload runs again.
+// Turns returns a channel that receives a Turn when the script's status output shows a manual stop,
+// and another when the payload runs again.
 func (d *Script) Turns() <-chan Turn { return d.turns }
 
 // Stopping reports whether the status shows a manual stop.

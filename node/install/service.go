@@ -54,7 +54,7 @@ func (d *DirSlot) Turns() <-chan Turn { return d.turns }
 // Stopping reports whether a manual stop of the service is in progress or in effect.
 func (d *DirSlot) Stopping(context.Context) bool { return d.service.Stopping() }
 
-// Allow clears a manual stop of the service.
+// Allow clears the record of a manual stop, so that the driver may start the service again.
 func (d *DirSlot) Allow(context.Context) error { return d.service.Allow() }
 
 // handleManualAction reports whether p's service was stopped or restarted manually, and if so sends

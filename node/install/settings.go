@@ -33,7 +33,8 @@ func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) 
 	return s.Narrow(robot), err
 }
 
-// ownVariable matches the references that are expanded in values. A release needs them because it
+// ownVariable matches references to Starling's own variables, such as $STARLING_DATA, which are
+// expanded in the values of a release's settings. A release needs these references because it
 // cannot know its slot's path.
 var ownVariable = regexp.MustCompile(`\$(STARLING_[A-Z]+\b|\{STARLING_[A-Z]+\})`)
 
@@ -51,8 +52,8 @@ func Unexpanded(value string) string {
 	return ""
 }
 
-// variables returns the environment of s followed by facts, which are NAME=value pairs. References
-// to facts are expanded.
+// variables returns the environment variables of s, followed by facts. facts holds Starling's own
+// variables as NAME=value pairs. References to those variables in the values of s are expanded.
 func variables(s manifest.Settings, facts []string) (env []string) {
 	fact := func(ref string) string {
 		for _, kv := range facts {

@@ -36,8 +36,8 @@ type Measuring interface {
 	Measures() (Measures, error)
 }
 
-// MachineMeasures returns the sources in the machine's own configuration. The launcher by runs
-// their commands in dir.
+// MachineMeasures returns the metric sources that the machine's own configuration defines. Their
+// commands run in dir and are started by the given Launcher.
 func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 	all := ProbePlace{Slot: dir, Data: dir, Launcher: by}.Watches(asProbes(m, nil))
 	for i := range all {
@@ -50,7 +50,8 @@ func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 	return out
 }
 
-// asProbes returns settings that have one probe for each source of m.
+// asProbes returns settings that describe each metric source of m as a probe, so that the sources
+// can be run in the same way as probes.
 func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	s := manifest.Settings{Env: env}
 	for _, x := range m.Sources {
@@ -59,7 +60,8 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	return s
 }
 
-// measuresOf pairs the sources of m with the first watches in all, which were built from asProbes.
+// measuresOf pairs each metric source of m with the function that reads it. The slice all must
+// start with the watches that were built from the result of asProbes, one for each source.
 func measuresOf(m manifest.Measure, all []Watch) (Measures, error) {
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {

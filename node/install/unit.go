@@ -21,8 +21,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// UnitConfig configures a Unit driver. The unit's WorkingDirectory or ExecStart must go through
-// <Root>/<Component>/current. The unit may restart automatically.
+// UnitConfig configures a Unit driver. The unit's WorkingDirectory or ExecStart must use a path
+// under the symlink <Root>/<Component>/current. The unit may be configured to restart
+// automatically.
 type UnitConfig struct {
 	Root      string
 	Component string
@@ -229,7 +230,7 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
 }
 
-// chownIfRoot gives the directories that root still owns to the named user.
+// chownIfRoot makes the named user the owner of those folders that root still owns.
 func chownIfRoot(name string, folders ...string) error {
 	if name == "" || name == "root" || os.Getuid() != 0 {
 		return nil

@@ -151,8 +151,9 @@ func (b *Book) UseEntry(r *Request, robot envelope.Key, now time.Time) (*Entry, 
 	return b.UseIn(0, r, robot, now)
 }
 
-// UseIn is like UseEntry, and also tracks the swarm's generation for UsedEarlier. Uses before the
-// first generation count as part of the first.
+// UseIn is like UseEntry, and also records the swarm's current generation, so that UsedEarlier can
+// recognize uses from before a re-bootstrap. Uses before the swarm was first bootstrapped count as
+// uses in generation 1.
 func (b *Book) UseIn(generation uint32, r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
 	if strings.ContainsAny(r.Invite, "/\\.") {
 		return nil, Unknown, nil

@@ -109,8 +109,9 @@ func (b *Book) AddReplacing(i *Invite, name member.ID, now time.Time) (withdrawn
 	return withdrawn, b.trim(now)
 }
 
-// Overruled reports whether the robot with this key requested this name when it joined, but
-// received the name of the member that it replaces.
+// Overruled reports whether the robot with this key was denied the given name when it joined. That
+// is the case if it requested the name, but its invite assigned it the name of the member that it
+// replaces.
 func (b *Book) Overruled(robot envelope.Key, name string) (bool, error) {
 	all, _, err := b.List()
 	for _, e := range all {

@@ -33,7 +33,7 @@ type Request struct {
 // A Refusal is the reason why a robot was not admitted.
 type Refusal uint8
 
-// The refusals. None is success.
+// The reasons for refusing a join request. None means that the robot was admitted.
 const (
 	None      Refusal = 0
 	Unknown   Refusal = 1 // no such invite, or a wrong proof; deliberately indistinguishable

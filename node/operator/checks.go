@@ -125,9 +125,10 @@ func isAgent(rel *manifest.Release) bool {
 	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver })
 }
 
-// withAgentReports adds placeholder reports for the agent component, which robots do not report
-// before its first rollout. A robot that responded to the disk space query for the release has the
-// component, and an offline robot may have it.
+// withAgentReports returns all with placeholder reports for the agent component, if the draft's
+// release updates Starling itself. Robots do not report that component before its first rollout. A
+// placeholder is added for each robot that responded to the release's disk space query, which shows
+// that it has the component, and for each offline robot, which may have it.
 func (p *Draft) withAgentReports(all *node.Nodes) *node.Nodes {
 	if !isAgent(p.Release) {
 		return all

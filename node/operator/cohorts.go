@@ -41,8 +41,9 @@ func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Previe
 	return p.searchSeed(plan, x, voters)
 }
 
-// searchSeed sets the plan's seed so that the user's canaries are drawn, and unavailable robots are
-// in stages as late as possible.
+// searchSeed tries random seeds for the plan's assignment of robots to stages, and sets the best
+// one. The seed must select the canaries that the user chose. Among such seeds, it prefers the one
+// that puts unavailable robots in the latest stages.
 func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order.Electorate) (best *rollout.Preview, err error) {
 	canaries, unavailable, candidate := p.Selection.Canaries, p.unavailable(plan.Component), *plan
 	var bestCounts []int

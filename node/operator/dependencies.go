@@ -67,7 +67,8 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 }
 
 // An unmetNeed is a dependency of a release, with the robots that do not currently satisfy it. The
-// release's own component is treated as a dependency too, satisfied by any counter.
+// release's own component is treated as a dependency too, which any installed release of that
+// component satisfies.
 type unmetNeed struct {
 	need       manifest.Need
 	old        []string // robots that run an older release, as the swarm does

@@ -32,8 +32,9 @@ func (v *Operator) Freeze(ctx context.Context, q FreezeRequest) (*node.Halting, 
 	return v.sendFreeze(ctx, halt.Token{Swarm: q.Swarm, Halted: true, Reason: cmp.Or(q.Reason, "no reason was given")}, q.Send)
 }
 
-// Unfreeze ends the freeze that the snapshot shows. It refuses to end a different freeze with a higher
-// counter. It fails in a swarm that requires several signatures to unfreeze.
+// Unfreeze ends the freeze that the Operator's snapshot shows. If another freeze has been issued
+// since the snapshot, Unfreeze returns an error and leaves that freeze in place. It also fails in a
+// swarm that requires several signatures to unfreeze.
 func (v *Operator) Unfreeze(ctx context.Context, reason string) (*node.Halting, error) {
 	retry := false
 	return v.sendFreeze(ctx, halt.Token{Swarm: v.Status.Swarm, Reason: reason}, func(ctx context.Context, token []byte) (*node.Halting, error) {

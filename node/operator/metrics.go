@@ -21,7 +21,8 @@ func (m *knownMetrics) lacks(p *rollout.Plan) []rollout.Watch {
 	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
 }
 
-// These limit the total duration of the metrics queries and the number of responding robots.
+// metricsQueryTimeout limits the total duration of the metrics queries. maxMetricsQueries limits
+// the number of robots whose responses are collected.
 const metricsQueryTimeout, maxMetricsQueries = 3 * time.Second, 8
 
 // queryMetrics queries robots until every metric of the plan has been found. It is not an error if

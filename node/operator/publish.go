@@ -116,9 +116,10 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 	}
 }
 
-// expectInstead returns the roster digest to expect after the voters have rejected the digest
-// refused. If they rejected the roster that the agent believes to be committed, they may already
-// have committed the agent's newer roster.
+// expectInstead returns the digest of the roster on which to base a retry, after the voters have
+// rejected a change based on the roster digest refused. Normally that is the roster that the agent
+// believes to be committed. If that roster is the rejected one, it returns the agent's newest
+// roster, which the voters may already have committed.
 func (v *Operator) expectInstead(refused manifest.Digest) manifest.Digest {
 	if decided := v.decidedRoster(); decided != refused {
 		return decided

@@ -21,11 +21,11 @@ func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) err
 	return nil
 }
 
-// rebase sets the release that a replacing plan starts from. Choose does so too; call rebase if the
-// open rollout may have advanced since.
+// rebase sets plan.From for a plan that replaces an open rollout. Choose already sets it; call
+// rebase if the open rollout may have advanced since then.
 //
-// Normally the plan starts from the active release. Once the open rollout has updated all robots and
-// is in its final soak, the plan starts from that rollout's release.
+// Normally the plan starts from the active release. Once the open rollout has updated all robots
+// and is in its final soak, the plan starts from that rollout's release.
 func (p *Planner) rebase(plan *rollout.Plan) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {
@@ -45,8 +45,8 @@ func (p *Planner) rebase(plan *rollout.Plan) error {
 	return nil
 }
 
-// replace makes the plan end the open rollout of its component. Unless the user has chosen the
-// canaries, they are robots that run the replaced release.
+// replace changes the plan so that starting it ends the open rollout of its component. If the user
+// has not chosen canaries, it selects robots that already run the release of that open rollout.
 func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {

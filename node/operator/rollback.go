@@ -118,8 +118,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	return &RollbackResult{Rollout: r}, err
 }
 
-// AwaitRollback waits until every robot that can roll back automatically has stopped running the
-// release was. It returns the names of the robots that still run that release.
+// AwaitRollback waits for robots to leave a rolled-back release, which is given as was. It waits
+// only for robots that can roll back automatically. It returns the names of the robots that still
+// run the release.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	if err := awaitRobots(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
@@ -185,9 +186,10 @@ func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) e
 		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
 }
 
-// explainStillActive returns an error that explains how to roll back a rollout that has ended,
-// whose release is still active, and that another component's rollout has followed. In all other
-// cases it returns the original error, none.
+// explainStillActive improves the error for an attempt to roll back the rollout id. If that rollout
+// has ended and another component's rollout has followed, but its release is still active, the
+// result explains how to roll the release back. In all other cases the result is the original
+// error, which is passed as the parameter none.
 func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error) error {
 	if id == 0 {
 		return none
@@ -206,7 +208,7 @@ func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error
 
 // earlierGenerationRollout returns a placeholder for the rollouts before the last re-bootstrap, so
 // that the releases that they activated can still be rolled back. If there were no such rollouts,
-// it returns the original error, none.
+// it returns the caller's original error, which is passed as the parameter none.
 func (v *Operator) earlierGenerationRollout(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {

@@ -244,7 +244,7 @@ func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error)
 	return cmp.Or(v.CheckCanStart(p.Plan.Component, false), refusal)
 }
 
-// awaitRollout waits until the agent reports a rollout for which is returns true.
+// awaitRollout waits until the agent reports a rollout that satisfies the predicate is.
 func (v *Operator) awaitRollout(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
 	for s, err := range v.Client.Watch(ctx) {
 		if err != nil {

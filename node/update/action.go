@@ -47,8 +47,8 @@ type Arm struct {
 	Rollout uint64
 }
 
-// Switch stops the payload, points the link at To and starts that slot. The driver responds with
-// Activated or ActivateFailed.
+// Switch stops the payload, points the link that selects the current slot at the slot To, and
+// starts the payload from that slot. The driver responds with Activated or ActivateFailed.
 type Switch struct {
 	Op      uint32
 	To      Slot
@@ -70,8 +70,9 @@ type Start struct {
 // Stop stops the payload. The driver responds with Stopped.
 type Stop struct{ Op uint32 }
 
-// Commit makes the driver mark Slot as committed outside the record. It must be idempotent. The
-// driver responds with CommitDone or CommitFailed.
+// Commit makes the driver store its own mark, separate from the Record, that Slot is the committed
+// slot. The mark is used if the Record is lost. The operation must be idempotent. The driver
+// responds with CommitDone or CommitFailed.
 type Commit struct {
 	Op      uint32
 	Slot    Slot

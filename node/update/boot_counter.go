@@ -6,14 +6,15 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A bootCharge is what one start of the payload has added to the boot counters. It is saved before
-// the start: an attempt during a trial, a transition for a restart during a trial, and a boot
-// towards CrashLoop after the commit. Later boots can therefore detect a release that crashes the
-// machine before its health is known.
+// A bootCharge records how one start of the payload has changed the boot counters. A start during a
+// trial uses up one attempt, and a restart during a trial also counts as a transition. A start
+// after the commit counts as one boot towards the CrashLoop limit. The counters are saved before
+// the start, so later boots can detect a release that crashes the machine before its health is
+// known.
 //
-// The charge is refunded once the payload has been healthy briefly, and on a clean shutdown. Robots
-// are routinely switched off or lose power, so that alone is no sign of a bad release. There is no
-// refund after the payload has crashed.
+// The charge is refunded (the counters are restored) once the payload has been healthy briefly, and
+// on a clean shutdown. Robots are routinely switched off or lose power, so that alone is no sign of
+// a bad release. There is no refund after the payload has crashed.
 type bootCharge struct {
 	attempts uint8
 	steps    uint16
@@ -25,14 +26,15 @@ const (
 	maxRefundDelay = 30 * time.Second
 )
 
-// refundDelay returns how long a payload must be healthy before its charge is refunded. A release
-// that hangs the machine usually does so right after starting. The trial deadline catches later
-// hangs.
+// refundDelay returns how long a payload must be healthy before its start no longer counts against
+// the boot counters; see bootCharge. The delay is short, because a release that hangs the machine
+// usually does so right after starting. The trial deadline catches later hangs.
 func (u *Updater) refundDelay() time.Duration {
 	return min(max(u.minHealthy()/4, minRefundDelay), maxRefundDelay)
 }
 
-// refundAt returns when the last start's charge will be refunded, or zero if no refund is pending.
+// refundAt returns when the payload's last start will be removed from the boot counters (see
+// bootCharge), or zero if no such refund is pending.
 func (u *Updater) refundAt() time.Time {
 	if u.charged == (bootCharge{}) || !u.up || u.healthyAt.IsZero() {
 		return noTime
@@ -40,7 +42,8 @@ func (u *Updater) refundAt() time.Time {
 	return u.healthyAt.Add(u.refundDelay())
 }
 
-// refund restores the counters that the last start was charged.
+// refund undoes the changes that the payload's last start made to the boot counters; see
+// bootCharge.
 func (u *Updater) refund() {
 	if u.charged == (bootCharge{}) {
 		return
@@ -63,7 +66,8 @@ func (u *Updater) markCrashed() {
 	u.charged, u.crashed = bootCharge{}, true
 }
 
-// onLeaving saves the state for the next process. All later events are part of the shutdown.
+// onLeaving handles a clean shutdown of this process, and saves the state for the next process. All
+// later events count as part of the shutdown.
 func (u *Updater) onLeaving() {
 	u.leaving = true
 	if !u.began {

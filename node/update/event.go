@@ -79,7 +79,8 @@ type Wanted struct {
 // trial is rolled back.
 type Unwanted struct{ Reason string }
 
-// Back requests an immediate rollback: to the committed slot, or from it to the previous release.
+// Back requests an immediate rollback. During an update, the robot returns to the committed slot.
+// Otherwise it rolls back from the committed release to the previous release.
 type Back struct {
 	Reason string
 	// ByHand marks a manual request on the robot. It ignores a closed gate, counts as a failure of
@@ -90,7 +91,8 @@ type Back struct {
 // FetchDone signals that every chunk is in the slot and verified.
 type FetchDone struct{ Op uint32 }
 
-// FetchFailed signals that no peer had the remaining chunks or, with Space, that the disk is full.
+// FetchFailed signals that a download has failed: either no peer had the remaining chunks, or the
+// disk is full, in which case Space is set.
 type FetchFailed struct {
 	Op    uint32
 	Err   string
@@ -114,7 +116,8 @@ type StageFailed struct {
 	Later   bool // temporary error: retry
 }
 
-// Granted signals that the arm handshake succeeded and the interlock is open.
+// Granted is the response to Arm that permits the switch. It also signals that the robot's
+// interlock (its update lock) is open.
 type Granted struct{ Op uint32 }
 
 // Refused signals that this robot may not switch yet.
@@ -125,7 +128,8 @@ type Refused struct {
 	Turn bool
 }
 
-// GateClosed signals that the robot's interlock is closed, which prevents arming.
+// GateClosed signals that the robot's interlock (its update lock) is closed. The Updater does not
+// request permission to switch until it opens.
 type GateClosed struct {
 	// Hold is true if the application itself holds the gate closed, for example in flight. A
 	// rollback then also waits, as long as the payload runs. The hold ends when the application
@@ -140,8 +144,9 @@ type GateClosed struct {
 // GateOpen signals that the interlock is open.
 type GateOpen struct{}
 
-// Activated signals that a Switch or Start has started the payload. For a Switch with Still, it
-// signals that the link was moved.
+// Activated signals that a Switch or Start action has started the payload. If the Switch had its
+// Still field set, nothing was started, and Activated only signals that the link points to the new
+// slot.
 type Activated struct{ Op uint32 }
 
 // ActivateFailed signals that a Switch or Start did not result in a running payload.

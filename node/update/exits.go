@@ -62,8 +62,8 @@ func (u *Updater) countExit(reason string) {
 	}
 }
 
-// crashLoop falls back to the previous release if the late window is open. Otherwise it only
-// reports the failure.
+// crashLoop handles a crash loop of the committed release. Within Config.LateWindow after the
+// commit, it rolls back to the previous release. Otherwise it only reports the failure.
 func (u *Updater) crashLoop(reason string) {
 	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
 		return

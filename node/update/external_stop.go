@@ -41,7 +41,9 @@ func (u *Updater) onStarted(e PayloadStarted) {
 	}
 }
 
-// chargeExternalStart charges an attempt or a boot for a start that the Updater did not initiate.
+// chargeExternalStart updates the boot counters for a start of the payload that the Updater did not
+// initiate. During a trial, the start uses up one attempt. Within Config.LateWindow after a commit,
+// it counts as one boot towards CrashLoop.
 func (u *Updater) chargeExternalStart() {
 	switch {
 	case u.charged != (bootCharge{}) || u.crashed:

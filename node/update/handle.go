@@ -123,10 +123,11 @@ func (u *Updater) deferPrep(reason string) {
 	u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
 }
 
-// suppressDeferral clears the Deferred result for the first few failures, since this robot or its
-// peers may have just started. A deferral is costly: the batch continues without the robot, and a
-// canary is retried only after ten minutes. The plan's install deadline still applies. If turn is
-// set, the robot is only waiting for others and is never deferred.
+// suppressDeferral clears the Deferred result for the first few failures to prepare an update,
+// since this robot or its peers may have just started. A deferral is costly: the batch continues
+// without the robot, and a canary is retried only after ten minutes. The plan's install deadline
+// still applies. turn means that the robot is only waiting for its turn to switch; such a robot is
+// never deferred.
 func (u *Updater) suppressDeferral(turn bool) {
 	if turn {
 		u.prepAt = earlier(u.prepAt, u.now.Add(turnBackoff))
@@ -143,8 +144,9 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// onSaveFailed handles a failed Save, whose following actions were not executed. It restores the
-// on-disk state and starts nothing new for saveBackoff. A rollback proceeds without a record.
+// onSaveFailed handles a failed Save. The driver has not executed the actions that followed the
+// Save, so onSaveFailed returns to the state that is on disk and starts nothing new for
+// saveBackoff. A rollback continues even though the record cannot be written.
 func (u *Updater) onSaveFailed(e SaveFailed) {
 	if u.prepOp > u.batchOp {
 		u.prep = prepNone

@@ -48,7 +48,8 @@ func (u *Updater) mark() {
 	u.emit(Commit{Op: u.markOp, Slot: u.rec.Committed, Content: u.rec.Slots[u.rec.Committed]})
 }
 
-// unmark invalidates the driver's mark after the committed slot has changed.
+// unmark records that the committed slot has changed, so that mark sends the driver a new Commit
+// action.
 func (u *Updater) unmark() { u.marked, u.markOp, u.markAt = false, 0, u.now }
 
 func (u *Updater) onActivated(e Activated) {

@@ -64,8 +64,9 @@ func (u *Updater) maybeBegin() {
 	u.begin(w)
 }
 
-// acknowledge attributes the committed release to a later rollout that wants it. This clears the
-// failure of a robot that had rolled back from another release.
+// acknowledge handles a later rollout that wants the release that is already committed: it records
+// that rollout as successful on this robot. This clears the failure of a robot that had rolled back
+// from another release.
 func (u *Updater) acknowledge(w *Wanted) {
 	if w.Rollout <= u.rec.Rollout || u.rec.Phase == member.Committed {
 		return
@@ -81,8 +82,8 @@ func (u *Updater) unchanged(v *manifest.Variant) bool {
 	return u.rec.HasCommitted && u.rec.Current == u.rec.Committed && s.holds(v.Manifest) && s.Driver == v.Driver && slices.Equal(s.Run, v.Run)
 }
 
-// commitInPlace commits the wanted release for the running image. Nothing restarts, so no
-// permission is needed.
+// commitInPlace commits the wanted release without a switch, because it has the same image and
+// command as the running release. Nothing restarts, so no permission is needed.
 func (u *Updater) commitInPlace(w *Wanted) {
 	s := &u.rec.Slots[u.rec.Committed]
 	s.Release, s.Variant = w.Release, w.Variant.Name
@@ -126,7 +127,8 @@ func (u *Updater) copySettings(w *Wanted) {
 
 func roundUp(d time.Duration) uint32 { return uint32((d + time.Second - 1) / time.Second) }
 
-// prepare advances the update up to armed, as far as the order and the gate allow.
+// prepare advances the update through its phases up to Armed, as far as the swarm's order and the
+// robot's update lock allow.
 func (u *Updater) prepare() {
 	w := &u.want
 	if !u.wanted || w.Variant == nil || w.Release.Digest != u.rec.Target.Digest ||
@@ -164,8 +166,8 @@ func (u *Updater) startPrep(p prep) uint32 {
 	return u.prepOp
 }
 
-// arm requests permission to switch. The Armed phase is saved, so that a restart can tell that the
-// link has not moved.
+// arm requests permission to switch. It saves the Armed phase in the record, which shows after a
+// restart that the link still points to the old slot.
 func (u *Updater) arm(w *Wanted) {
 	if u.rec.Attempts == 0 {
 		u.recordFailure(u.rec.Target.Digest)

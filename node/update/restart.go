@@ -41,7 +41,8 @@ func (u *Updater) restarted(e Restarted) {
 	u.restoreCommitted(e)
 }
 
-// rebuildRecord replaces a lost record, based on the driver's mark or link.
+// rebuildRecord creates a new record in place of a lost one. As the committed slot it uses the slot
+// that the driver has marked as committed or, without a mark, the slot that the link points to.
 func (u *Updater) rebuildRecord(e Restarted) {
 	fresh := NewRecord(u.rec.Component)
 	slot := e.Link
@@ -55,8 +56,9 @@ func (u *Updater) rebuildRecord(e Restarted) {
 	u.rec, u.save = fresh, true
 }
 
-// resumeTrial continues a trial that a restart interrupted. A payload that is still running costs
-// no attempt. Instead, each restart shortens the trial by one save interval.
+// resumeTrial continues a trial that a restart of this process interrupted. If the payload is still
+// running, the restart does not use up one of the trial's attempts. Every restart shortens the
+// remaining trial time by one save interval; see trialSave.
 func (u *Updater) resumeTrial(e Restarted) {
 	r := &u.rec
 	if !e.Linked || e.Link != r.Into {
@@ -87,7 +89,9 @@ func (u *Updater) resumeTrial(e Restarted) {
 	}
 }
 
-// restoreCommitted ensures that only the committed slot runs outside a trial, and counts the boot.
+// restoreCommitted runs after a restart, unless a trial or a rollback is in progress. It ensures
+// that only the committed slot runs. Within Config.LateWindow after the commit, it also counts a
+// new start of the payload towards CrashLoop.
 func (u *Updater) restoreCommitted(e Restarted) {
 	r := &u.rec
 	if r.Phase == member.Trial || r.Phase == member.Reverting {

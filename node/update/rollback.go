@@ -73,8 +73,8 @@ func (u *Updater) fallBack(reason string, result member.Result) bool {
 	return true
 }
 
-// runRollback executes a rollback, retrying until it succeeds. If the link cannot be moved, every
-// second attempt starts the old slot directly.
+// runRollback executes a rollback, retrying until it succeeds. If the link cannot be pointed back
+// at the committed slot, every second attempt starts that slot directly, without changing the link.
 func (u *Updater) runRollback() {
 	if u.act != actNone || u.now.Before(u.actAt) {
 		return

@@ -106,8 +106,8 @@ func (u *Updater) waitReason(s *Status) {
 	}
 }
 
-// TrialAgain is the reason given for a resumed trial, which continues although it is reported as
-// deferred.
+// TrialAgain is the reason that a robot reports when it resumes an interrupted trial. The report's
+// result is Deferred, but the trial continues.
 const TrialAgain = "on trial again: it was off meanwhile"
 
 // shouldReport reports whether a and b differ enough to send a report. It ignores healthy time and

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// beginTrial switches to the target. The attempt is charged on disk before anything is stopped.
+// beginTrial switches to the target release and starts its trial. The attempt counter is
+// decremented on disk before the old payload is stopped.
 func (u *Updater) beginTrial() {
 	if !u.countTransition() {
 		u.giveUp()

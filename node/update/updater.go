@@ -51,7 +51,8 @@ type Config struct {
 	NoLateFallback bool
 }
 
-// prep is the pending operation on the target. act is the pending operation on the payload.
+// prep identifies the pending operation that prepares the target release: a Fetch, Stage or Arm.
+// The type act identifies the pending operation on the payload.
 type prep uint8
 
 const (
@@ -234,8 +235,9 @@ func (u *Updater) prependSave(before uint32) {
 	}
 }
 
-// trialSave returns the interval at which a trial's remaining time is saved. A power failure loses
-// at most this much elapsed time, so each restart deducts it.
+// trialSave returns the interval at which a trial's remaining time is saved. After a power failure,
+// the saved time may be too high by up to one interval, so each restart subtracts one interval from
+// it.
 func (u *Updater) trialSave() time.Duration {
 	d := time.Duration(u.rec.HealthyDeadline) * time.Second / 8
 	return min(max(d, time.Second), maxTrialSave)
@@ -308,7 +310,8 @@ func (u *Updater) move(p Phase, reason string) {
 	u.rec.Phase, u.rec.Reason, u.save = p, clip(reason), true
 }
 
-// countTransition counts a transition that discards work. It reports false if none is left.
+// countTransition counts a step that discards work, such as a restarted download, towards
+// MaxTransitions. It reports false if the update has already reached that limit.
 func (u *Updater) countTransition() bool {
 	if u.rec.Transitions >= MaxTransitions {
 		return false

@@ -74,7 +74,8 @@ func isInternal(p *types.Package) bool {
 	return p != nil && slices.Contains(strings.Split(p.Path(), "/"), "internal")
 }
 
-// adoptAliases gives each internal type that p exports through an alias the alias's package and name.
+// adoptAliases finds each internal type that p exports through an alias, and renames the type so
+// that it appears to be declared in p under the name of the alias.
 func adoptAliases(p *types.Package) {
 	for _, name := range p.Scope().Names() {
 		alias, ok := p.Scope().Lookup(name).(*types.TypeName)

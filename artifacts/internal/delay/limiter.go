@@ -66,7 +66,8 @@ const (
 	idleTime = 10 * time.Second
 )
 
-// A Limiter computes the limit and paces writes to it. Its zero value limits nothing.
+// A Limiter computes a rate limit for bulk traffic from the measured queueing delay, and paces
+// writes to that rate. Its zero value imposes no limit.
 type Limiter struct {
 	// Strict keeps the queue shorter, at the cost of about a tenth of the throughput.
 	Strict bool
@@ -94,7 +95,8 @@ type sample struct {
 	tcp.Stats
 }
 
-// An episode is a period in which the delay stays above the target and the limit is in use.
+// An episode is a period during which the queueing delay stays above its target while traffic is
+// being sent at close to the rate limit.
 type episode struct {
 	since time.Time // zero outside an episode
 	limit float64   // the limit at the start of the episode
@@ -175,8 +177,10 @@ func (l *Limiter) update(now time.Time, s tcp.Stats) {
 // tau.
 func weight(elapsed, tau time.Duration) float64 { return -math.Expm1(-float64(elapsed) / float64(tau)) }
 
-// checkBaseline stops yielding to delay that does not respond to the limit. Otherwise jitter, or a
-// download that keeps the queue full, would starve the update.
+// checkBaseline detects queueing delay that persists although the rate limit has been lowered
+// substantially. It records that delay as the baseline, which the Limiter ignores from then on, and
+// removes the limit. Otherwise jitter, or another download that keeps the queue full, would starve
+// the image transfer.
 func (l *Limiter) checkBaseline(now time.Time, backlog bool, horizon time.Duration) {
 	switch e := l.episode; {
 	case !l.late.Equal(now):
@@ -188,8 +192,11 @@ func (l *Limiter) checkBaseline(now time.Time, backlog bool, horizon time.Durati
 	}
 }
 
-// regulate is a proportional-derivative controller of the queue. The queue grows at the relative
-// excess of the rate over the link's capacity, so these gains damp it critically.
+// regulate adjusts the rate limit to keep the queueing delay at its target, using a
+// proportional-derivative controller. rise is the change in the delay since the last update, and
+// horizon is the controller's time constant. The delay grows at a speed equal to the fraction by
+// which the sending rate exceeds the link's capacity. The gains are chosen so that such a system is
+// critically damped.
 func (l *Limiter) regulate(now time.Time, rise, elapsed, horizon time.Duration) {
 	h := float64(horizon)
 	excess := float64(l.queue - l.baseline - l.target)
@@ -217,7 +224,7 @@ func (l *Limiter) Take(now time.Time, n int) time.Duration {
 	return wait
 }
 
-// Step returns how many of n bytes to take at a time.
+// Step returns how many of n bytes the caller should pass to Take and send in one write.
 func (l *Limiter) Step(n int) int {
 	if l.limit == 0 {
 		return n

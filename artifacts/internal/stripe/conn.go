@@ -43,10 +43,12 @@ const (
 // ErrProtocol is wrapped by errors about what the peer sent.
 var ErrProtocol = errors.New("stripe: protocol violation")
 
-// errSilent ends a stream whose peer responds on no lane, old or new.
+// errSilent ends a stream whose peer responds neither on the existing lanes (connections) nor on
+// newly dialed lanes.
 var errSilent = errors.New("stripe: the peer does not respond")
 
-// A Conn is one end of a striped stream. One goroutine may read while another writes.
+// A Conn is one end of a striped stream, which is an ordered byte stream that is spread over
+// several connections, called lanes. One goroutine may read while another writes.
 type Conn struct {
 	endpoint *Endpoint
 	key      streamKey

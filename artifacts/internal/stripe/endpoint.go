@@ -48,7 +48,8 @@ type Endpoint struct {
 	lanes    int
 }
 
-// A streamKey includes the peer, so that a member can join lanes only to its own streams.
+// A streamKey identifies a striped stream. It includes the peer's key, so that a member can add
+// lanes only to its own streams.
 type streamKey struct {
 	peer envelope.Key
 	id   uint64
@@ -124,7 +125,8 @@ func (e *Endpoint) spareLanes() int {
 	return max(0, maxEndpointLanes-e.lanes)
 }
 
-// senders counts c and the other streams that have recently sent bulk data.
+// senders returns the number of streams that share this node's uplink: c itself, plus the other
+// accepted streams that have recently sent bulk data.
 func (e *Endpoint) senders(c *Conn) int {
 	since, n := time.Now().Add(-peakTime).UnixNano(), 1
 	e.mu.Lock()

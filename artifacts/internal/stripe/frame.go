@@ -42,7 +42,7 @@ func (h header) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(h.length))
 }
 
-// readHeader reads and validates a header. buf has room for one.
+// readHeader reads and validates a frame header. buf must be large enough to hold a header.
 func readHeader(r io.Reader, buf []byte) (header, error) {
 	if _, err := io.ReadFull(r, buf[:headerBytes]); err != nil {
 		return header{}, err

@@ -29,7 +29,8 @@ const (
 	lossyRTTs = 4 * stallRTTs
 )
 
-// A path holds what the lanes of a stream have measured together.
+// A path holds the measurements of the network path to the peer, such as round-trip time, loss and
+// throughput, combined over all lanes of a stream.
 type path struct {
 	// busiest has the most reliable round trip: TCP smooths it per acknowledgement, and a receiver
 	// delays the acknowledgements of a slow lane.
@@ -111,7 +112,8 @@ func (c *Conn) Pipeline() (send, receive int64) {
 	return max(c.path.sent.peakIn(now, latency), assumed.peakIn(now, latency)), c.path.received.peakIn(now, latency)
 }
 
-// The time constants of a meter's average and of its peak, which outlasts a stall.
+// The time constants of a meter: one for its moving average, and one for its peak value. The peak
+// decays slowly enough to outlast a stalled transfer.
 const (
 	meterTime = time.Second
 	peakTime  = 5 * time.Second

@@ -6,7 +6,8 @@ import (
 	"sort"
 )
 
-// maxGaps bounds the separate spans that wait for reordering: a window of the smallest segments.
+// maxGaps limits how many separate byte ranges the receiver stores while it waits for earlier data.
+// It equals the number of minimum-size segments that fit in bulkWindow.
 const maxGaps = bulkWindow / minSegment
 
 // A receiver puts segments back in order.

@@ -40,9 +40,10 @@ func (r *redialer) laneEnded(now time.Time) { r.failed = now }
 
 func (r *redialer) probeDue() bool { return r.unprobed > 0 }
 
-// watchSilence opens a lane when the peer does not respond. The dialer cannot see that the peer is
-// in backoff, so it sends a probe when bulk data stops. It reports false when it is time to give up.
-// c.mu is held.
+// watchSilence opens a new lane when the peer has stopped responding. It runs on the dialing side,
+// which cannot see whether the peer's TCP is in retransmission backoff. It therefore sends a probe
+// when bulk data stops arriving, to test whether the peer still responds. It returns false if the
+// peer has been silent for so long that the stream should fail. c.mu is held.
 func (c *Conn) watchSilence(now time.Time) bool {
 	r := &c.redial
 	if c.resume != nil { // the silence is caused by this side

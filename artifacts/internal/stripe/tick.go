@@ -83,15 +83,17 @@ func (c *Conn) ackLane() *lane {
 	return c.lanes[len(c.lanes)-1]
 }
 
-// backlogged reports whether data waits for TCP, rather than TCP for data. c.mu is held.
+// backlogged reports whether the stream has more data to send than its TCP connections can carry,
+// so that the network and not the application limits the throughput. c.mu is held.
 func (c *Conn) backlogged(now time.Time) bool {
 	return c.out.written-c.out.sent >= minSegment || slices.ContainsFunc(c.lanes, func(l *lane) bool {
 		return len(l.flights) > 0 && l.flights[0].len() > smallWrite && now.Sub(l.flights[0].sent) > 2*c.path.rtt+stallSlack
 	})
 }
 
-// findStalls marks the lanes that make no progress, and queues their segments for the others. If
-// all lanes have stalled, none is preferred and nothing is repeated. c.mu is held.
+// findStalls marks the lanes that make no progress as stalled, and queues their unacknowledged
+// segments to be resent on the other lanes. If no lane is making progress, it marks no lane and
+// resends nothing. c.mu is held.
 func (c *Conn) findStalls(now time.Time) {
 	timeout := stallRTTs*c.path.rtt + stallSlack
 	stalled := func(l *lane) bool { return len(l.flights) > 0 && now.Sub(l.progress) > timeout }

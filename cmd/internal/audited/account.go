@@ -16,11 +16,12 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// afterwards is how long after the queried time the robot's reports are still shown. Users rarely
-// know the time of an incident to better than a minute.
+// afterwards is the period after the queried time for which the audit also shows the robot's
+// reports. Users rarely know the time of an incident to within a minute.
 const afterwards = 10 * time.Minute
 
-// An account is one recorder's knowledge of the robot at the queried time.
+// An account is what the audit log of one member (the recorder) shows about the robot at the
+// queried time.
 type account struct {
 	*recorderLog
 	runs      map[string]*running // by component
@@ -113,7 +114,8 @@ func (h *account) addReport(e entry, r *member.Health) {
 	}
 }
 
-// summary returns a string that is equal for recorders that agree on the running releases.
+// summary lists the version of each component that the robot ran according to h. Two accounts agree
+// if their summaries are equal.
 func (h *account) summary() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(h.runs)) {

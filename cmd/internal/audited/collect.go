@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// maxQueried limits the members that are queried. maxEarlier limits the older segments that are
-// fetched to explain how the robot got its releases.
+// maxQueried limits the number of members that are queried. maxEarlier limits the number of older
+// audit log segments that are fetched to explain how the robot got its releases.
 const maxQueried, maxEarlier = 32, 8
 
 // A Collector fetches audit segments through the local node.
@@ -76,8 +76,9 @@ func (s *swarm) votersIn(p *Part) (out []member.Member) {
 	return out
 }
 
-// fetchEarlier adds the older segments that show how the robot got its releases. It fetches them
-// from the sheet's primary recorder.
+// fetchEarlier adds to f the older audit log segments that show how the robot got its releases. It
+// fetches them from the primary recorder, which is the member whose log the audit report is based
+// on.
 func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
 	sheet, err := f.Sheet()
 	if err != nil { // the caller gets this error from File.Sheet

@@ -103,9 +103,10 @@ func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 	return nil
 }
 
-// rank sorts the accounts so that the primary one comes first. Among the recorders that were in
-// contact with the robot, it prefers the majority view, and then voters, because they hold the
-// evidence. If no recorder was in contact, it prefers the account with the robot's newest report.
+// rank sorts the accounts so that the primary account, on which the audit report is based, comes
+// first. Among the recorders that were in contact with the robot, it prefers those that agree with
+// the majority. It then prefers voters, because they hold the evidence for the swarm's decisions.
+// If no recorder was in contact, it prefers the account with the robot's newest report.
 func rank(all []*account, at time.Time) {
 	agreed, summary, decided := map[string]int{}, map[*account]string{}, map[*account]bool{}
 	for _, h := range all {

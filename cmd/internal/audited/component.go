@@ -140,8 +140,10 @@ func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 	}
 }
 
-// planned returns the last plan for a release that was recorded before the switch at since, or else
-// the first one recorded after it. from is the earlier of since and the time of that record.
+// planned returns the plan that rolled out release to a robot that switched to it at the time
+// since. This is the last plan for the release that was recorded before since or, if there is none,
+// the first plan recorded after it. from is the earlier of since and the time at which that plan
+// was recorded.
 func (w *recorderLog) planned(release manifest.Digest, since time.Time) (out *Planned, from time.Time) {
 	from = since
 	for _, e := range slices.Concat(w.before, w.after) {
@@ -179,7 +181,8 @@ func (w *recorderLog) plan(e entry, data []byte) (p *rollout.Plan, digest manife
 	return p, digest, by, err
 }
 
-// why describes how the release that the robot ran relates to the swarm's decisions.
+// why returns sentences that explain why the robot ran its release of c, for example that the robot
+// was pinned, that it was the swarm's active release, or that a rollout was in progress.
 func (w *recorderLog) why(c *Component, m *member.Member) []string {
 	out, k := []string{}, w.stateAtTime()
 	if pin, err := member.ParsePin(m.Labels[member.PinLabel(c.Name)]); err == nil {

@@ -47,7 +47,7 @@ type File struct {
 	collector envelope.Key // the key that signed the file; set only by Decode
 }
 
-// A Part is one segment, signed by its recorder.
+// A Part is one segment of an audit log, signed by the member that recorded it.
 type Part struct {
 	Head      audit.Head `cbor:"0,keyasint"`
 	Signature []byte     `cbor:"1,keyasint"`
@@ -69,8 +69,9 @@ type sealed struct {
 	Signature []byte `cbor:"2,keyasint"`
 }
 
-// Encode serialises and signs f. sign must return the audit.Collected signature of a digest. The
-// signature prevents anyone from removing a dissenting recorder or changing the query.
+// Encode serialises and signs f. sign must sign the given digest as an audit.Collected signature.
+// The signature prevents anyone from changing the query or removing the records of a member that
+// disagrees with the others.
 func (f *File) Encode(sign func(manifest.Digest) ([]byte, error)) ([]byte, error) {
 	body := canonical.Encode(f)
 	signature, err := sign(manifest.Sum(body))

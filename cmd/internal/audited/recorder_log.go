@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// clockSlack is how far a recorder's timestamps may go backwards without a note, because the
-// records of one batch are not sorted.
+// clockSlack is how far a recorder's timestamps may go backwards before the audit report mentions
+// it. Small steps backwards are normal, because the records of one batch are not sorted.
 const clockSlack = time.Minute
 
 // verifiedState is the swarm state that a recorder knew at one record, verified again by this
@@ -221,8 +221,9 @@ func (w *recorderLog) stateAtTime() *verifiedState {
 	return w.before[len(w.before)-1].verifiedState
 }
 
-// wasRecording reports whether the recorder was recording at the given time. This requires a later
-// record, with no restart or dropped record in between.
+// wasRecording reports whether the recorder was recording at the given time. The log must prove
+// this with a later record, and must show no restart or dropped record between the given time and
+// that record.
 func (w *recorderLog) wasRecording(at time.Time) bool {
 	if w.stateAtTime() == nil {
 		return false

@@ -85,10 +85,10 @@ func (s *swarm) version(d manifest.Digest) string {
 	return unreleased(d)
 }
 
-// verifyWithHistory verifies a document against the keys that were valid when it was recorded,
-// which are those of the last element of sets. The document may predate those keys, so earlier sets
-// and the operators of earlier roots are tried next. former reports that only such an earlier key
-// matched.
+// verifyWithHistory calls verify with the keys that were valid when a document was recorded, which
+// are in the last element of sets. The document may have been signed before those keys were
+// introduced. If verification fails, it therefore tries the earlier sets, and then the operator
+// keys of earlier roots. former is true if only such earlier keys verified the document.
 func verifyWithHistory(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
 	if len(sets) == 0 {
 		return false, fmt.Errorf("no trust metadata comes before it")

@@ -12,8 +12,8 @@ import (
 	updater "github.com/starling-swarm/starling/node/update"
 )
 
-// The reasons that a bench run records in plans and intents. Later runs parse them, including runs
-// of other versions, so they must not change.
+// The texts that a bench run writes into the reason field of plans and intents (operator commands).
+// Later runs parse them, including runs of other Starling versions, so they must not change.
 const (
 	ReasonRollback = "a bench run forces the way back" // used after all bench robots have committed the release
 	// ReasonRestart means that the bench stage must be repeated.

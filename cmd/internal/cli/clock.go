@@ -59,9 +59,9 @@ func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 	return m
 }
 
-// SigningTime returns the timestamp to sign with, given the local time now. If the swarm's time is
-// later, it returns the swarm's time, because documents with an earlier time would already have
-// expired. It returns an error if the local clock is far ahead.
+// SigningTime returns the timestamp to put in a signed document. This is normally now, the local
+// time. If the swarm's time is clearly later, it returns the swarm's time, because documents with
+// an earlier time would already have expired. It returns an error if the local clock is far ahead.
 func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.Time, error) {
 	m := latestKnownTime(set, s)
 	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the local agent's time is more reliable

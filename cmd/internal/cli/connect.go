@@ -65,8 +65,9 @@ func (k operatorKeys) Signer() (crypto.Signer, error) {
 	return k.c.Keys().Open(h, trust.RoleOperator)
 }
 
-// NextCounter returns a counter above known. It only warns if the counter cannot be saved, because a
-// full disk must not prevent a freeze or a rollback.
+// NextCounter returns a counter that is higher than known, and saves it. If saving fails, it prints
+// a warning instead of returning an error, because a full disk must not prevent a freeze or a
+// rollback.
 func (k operatorKeys) NextCounter(kind string, known uint64) (uint64, error) {
 	h, err := k.c.Home()
 	if err != nil {

@@ -68,8 +68,9 @@ func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
 	return err
 }
 
-// Revocation returns a warning if the agent knows or suspects that it, or the local operator's key,
-// has been revoked. It returns nil on a robot, and if the agent does not respond quickly.
+// Revocation returns a warning if the local operator's key has been revoked, or if the agent knows
+// or suspects that its node has been revoked. It returns nil on a robot, and if the agent does not
+// respond quickly.
 func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	h, err := c.Home()
 	if err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)) {

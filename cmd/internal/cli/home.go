@@ -21,8 +21,9 @@ import (
 	"github.com/starling-swarm/starling/node/daemon"
 )
 
-// Home finds the swarm directory: --dir, or else $STARLING_HOME, the only swarm that this user
-// operates, this machine's service, or this user's only robot.
+// Home returns the swarm directory. It uses the first of these that is available: --dir,
+// $STARLING_HOME, the directory of the only swarm that this user operates, the directory of this
+// machine's system service, and this user's only robot directory.
 func (c *Env) Home() (swarmdir.Dir, error) {
 	if h := c.GivenHome(); h != "" {
 		return h, nil

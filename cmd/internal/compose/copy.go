@@ -50,8 +50,9 @@ func newCopier(dir, project string) (*copier, error) {
 	return &copier{dir: dir, dirInfo: info, project: project, realProject: real, entries: map[string]entry{}}, err
 }
 
-// add lists the tree at source under name. It returns its size, and the links that bring in files
-// that the project does not name.
+// add adds the tree at source to the list of files to copy, with name as its path in the release.
+// It returns the tree's size, and the symbolic links in it that point outside both the project and
+// the tree.
 func (c *copier) add(ctx context.Context, source, name string) (int64, []outsideLink, error) {
 	rel, err := filepath.Rel(c.project, source)
 	if err != nil {
@@ -62,7 +63,8 @@ func (c *copier) add(ctx context.Context, source, name string) (int64, []outside
 	return size, c.links, err
 }
 
-// plan calls list, and records source if it is a link to an unexpected directory.
+// plan is like list, but also records source in c.links if it is a symbolic link whose target is
+// outside the directories in c.expected.
 func (c *copier) plan(ctx context.Context, source, name string, parents []fs.FileInfo) (int64, error) {
 	real, unresolved := filepath.EvalSymlinks(source)
 	if unresolved != nil || slices.ContainsFunc(c.expected, func(dir string) bool { return isWithin(real, dir) }) {

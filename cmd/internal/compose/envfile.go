@@ -18,16 +18,18 @@ var (
 	envReference  = regexp.MustCompile(`\$(?:\$|\{?([A-Za-z_]\w*))`)
 )
 
-// keptDollar replaces the $ of a reference that robots resolve. Where the parser expands variables,
-// it expands to mark. Elsewhere, such as in single quotes, it is kept and later converted back to
-// $.
+// keptDollar temporarily replaces the $ of a variable reference that must be resolved on the robot,
+// so that the env file parser does not resolve it. Where the parser expands variables, keptDollar
+// expands to the constant mark. Elsewhere, such as in single quotes, it stays as it is and is later
+// converted back to $.
 const (
 	keptName   = "STARLING_KEPT_DOLLAR"
 	keptDollar = "${" + keptName + "}"
 )
 
-// readEnvFile parses an env file as Docker does, except that references to variables that neither
-// the file nor known defines stay in the values, which are marked.
+// readEnvFile parses an env file as Docker does, with one exception. A reference to a variable that
+// is defined neither in the file nor in known stays in the value, for robots to resolve. In such
+// references, the constant mark replaces the $.
 func readEnvFile(path string, limit int64, known map[string]string) (map[string]string, error) {
 	data, err := bounded.ReadFile(path, "an env file", limit)
 	if err != nil {

@@ -14,7 +14,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// outsideDir holds the files from above the project: ../../maps is outsideDir/2/maps.
+// outsideDir is the directory of a release that holds files from outside the project directory. Its
+// subdirectories are named after the number of ".." elements: ../../maps is stored as
+// outsideDir/2/maps.
 const outsideDir = "starling-outside"
 
 // slotDir is the release's directory on a robot.
@@ -97,8 +99,10 @@ func (set *fileSet) mount(m object) any {
 	return m
 }
 
-// selectsNothing reports whether the variables in a mount's source can be left to robots, because
-// path is a folder of the project that does not exist, as is common for ${DATA:-./data}.
+// selectsNothing reports whether a mount's source contains variables and resolves to a path inside
+// the project that does not exist, as is common for ${DATA:-./data}. path is the resolved source.
+// There is then nothing to copy into the release, so the variables can be left for robots to
+// resolve.
 func (set *fileSet) selectsNothing(source, path string) bool {
 	preview := set.vars.preview(source)
 	_, err := os.Lstat(path)
@@ -159,7 +163,8 @@ func (set *fileSet) add(f localFile) string {
 	return strings.TrimSuffix(slotDir+"/"+inRelease(rel), "/.")
 }
 
-// inRelease returns where the release holds a clean path relative to the project.
+// inRelease converts rel, a clean path relative to the project directory, to the file's path inside
+// the release.
 func inRelease(rel string) string {
 	levels := 0
 	for rel += "/"; strings.HasPrefix(rel, "../"); levels++ {

@@ -32,8 +32,10 @@ type inputs struct {
 	known  map[string]string // the values of variables
 }
 
-// topLevel returns the files that "docker compose up" merges if path has a default name, and
-// otherwise path alone, as "docker compose -f" does. COMPOSE_FILE applies if it lists path.
+// topLevel returns the compose files to load for path. If COMPOSE_FILE is set and starts with path,
+// these are the files that it lists. If COMPOSE_FILE is not set and path has a default name, they
+// are path and its override file, as with "docker compose up". In all other cases, path is loaded
+// alone, as with "docker compose -f".
 func (in *inputs) topLevel(path string, vars *variables) []string {
 	dir, name := filepath.Split(path)
 	if list := vars.values["COMPOSE_FILE"]; list != "" {
@@ -77,8 +79,9 @@ func absolute(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// check enforces the limits on a file. compose-go does not reveal which file refers to it, so a
-// relative path is checked in all directories seen so far.
+// check checks a file that the project refers to against the project limits, such as the file size.
+// compose-go does not reveal which file contains the reference, so check tries a relative path in
+// all directories seen so far.
 func (in *inputs) check(path string) error {
 	if strings.Contains(path, "://") || strings.HasPrefix(path, "git@") {
 		return fmt.Errorf("%s is a remote file: download it, and refer to the copy", path)
@@ -124,7 +127,9 @@ func (in *inputs) checkFile(path string) error {
 	return err
 }
 
-// checkEnvFile checks the variables of an included project, which compose-go resolves completely.
+// checkEnvFile checks the env file of an included project. compose-go resolves such a file
+// completely at build time, so checkEnvFile warns about references to variables that only robots
+// define.
 func (in *inputs) checkEnvFile(path string) error {
 	values, err := readEnvFile(path, maxFileBytes, in.known)
 	if names := openNames(values); len(names) > 0 {

@@ -26,8 +26,10 @@ const (
 	maxReferences = 1000
 )
 
-// An interpolator replaces compose-go's interpolation with one that keeps variables. The loader
-// calls substitute for each string, and then the cast for the string's path, if there is one.
+// An interpolator replaces compose-go's variable interpolation with one that keeps variable
+// references, so that robots can resolve them. The compose-go loader calls substitute for each
+// string. It then calls the conversion function that is registered for the string's YAML path, if
+// there is one.
 type interpolator struct {
 	vars   *variables
 	inputs *inputs
@@ -92,8 +94,10 @@ func (in *interpolator) boolean(text string) (any, error) {
 // ulimit converts a limit to the long syntax, in which the loader accepts strings.
 func ulimit(text string) (any, error) { return object{"soft": text, "hard": text}, nil }
 
-// mergeKey returns the value by which the loader removes duplicates. Variables that are equal here
-// may differ on a robot, so they are compared as written, and robots remove duplicates again.
+// mergeKey returns the value that the loader compares to remove duplicate entries. This is text as
+// written if it refers to variables, and otherwise preview. Variables that have equal values here
+// may differ on a robot, so their values must not be compared. Robots remove duplicates again after
+// they resolve the variables.
 func mergeKey(text, preview string) string {
 	if strings.Contains(text, mark) {
 		return text
@@ -120,12 +124,14 @@ func fromProject(path, dir string) string {
 	return path
 }
 
-// isLocal reports whether the preview of a path is relative to the project.
+// isLocal reports whether a path is relative to the project directory. preview is the path after
+// variables.preview has substituted the values known at build time.
 func isLocal(preview string) bool {
 	return preview != "" && !strings.ContainsAny(fromProject(preview, ".")[:1], "/~"+mark)
 }
 
-// path resolves the path of a local file, and marks the path of a file on the robot with onRobot.
+// path resolves the variables in the path of a file that is part of the project. Any other path
+// refers to a file on the robot, and is returned unresolved with the prefix onRobot.
 func (in *interpolator) path(text string) (any, error) {
 	if !isLocal(in.vars.preview(text)) {
 		return onRobot + text, nil
@@ -203,7 +209,9 @@ func (in *interpolator) device(text string) (any, error) {
 	return object{"source": source, "target": cmp.Or(target, source, text), written: text}, nil
 }
 
-// environment keeps an entry without a value overridable. The loader would insert the value.
+// environment rewrites an environment entry that has only a name into NAME=${NAME}, if the variable
+// is known at build time. Otherwise the loader would insert the build-time value, and robots could
+// not override it.
 func (in *interpolator) environment(text string) (any, error) {
 	if _, known := in.scope(text); known {
 		text += "=" + in.vars.withDefaults(reference{name: text}.String(), in.scope)

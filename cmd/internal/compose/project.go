@@ -41,8 +41,8 @@ func objects(v any) iter.Seq2[string, object] {
 	}
 }
 
-// A project is a merged compose model with marked strings, without the services of inactive
-// profiles.
+// A project is the merged model of all compose files, without the services of inactive profiles. In
+// its strings, the constant mark replaces the $ of each variable reference.
 type project struct {
 	model  object
 	dir    string

@@ -35,7 +35,8 @@ func addFinding(list *[]bundle.Warning, name, what, advice string) {
 	}
 }
 
-// needPath records that robots must provide path, which has been through preview.
+// needPath records that robots must provide the file or directory at path. The caller must have
+// substituted the known variables in path with variables.preview.
 func (r *report) needPath(path string) {
 	switch {
 	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):
@@ -47,7 +48,8 @@ func (r *report) needPath(path string) {
 	}
 }
 
-// reportVariables lists the variables that are left to robots, and those that are not.
+// reportVariables reports the variables that robots must set, and those whose values were fixed at
+// build time.
 func (p *project) reportVariables() {
 	const advice = "set values under env in robot.yaml or starling-release.yaml, or in .env"
 	unset := map[string]bool{} // true if it is required
@@ -95,7 +97,8 @@ func (p *project) reportVariables() {
 	}
 }
 
-// inherited returns the variables that the project passes on by name, without a reference.
+// inherited returns the variables that the project uses by name alone, without the ${NAME} syntax,
+// such as an environment entry that has no value.
 func (p *project) inherited() (names []string) {
 	for _, s := range p.services() {
 		for _, item := range as[[]any](s["environment"]) {
@@ -155,7 +158,8 @@ func (p *project) reportResources() {
 	}
 }
 
-// reportTool lists the common keys that podman-compose ignores. Robots have the complete tables.
+// reportTool reports the keys of service s that need Docker's compose tool because podman-compose
+// ignores them. It checks only the common keys; robots check the complete list.
 func (p *project) reportTool(s object) {
 	const (
 		dockersTool = "Docker's compose tool, because podman-compose ignores this key"

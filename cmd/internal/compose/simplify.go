@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// simplify removes what has no meaning on a robot, refuses what a release cannot hold, and restores
-// the short syntax, which old compose tools understand too.
+// simplify prepares the project for robots. It removes settings that have no effect there, and
+// rejects features that a release does not support. It also converts settings back to the short
+// syntax, which old compose tools understand too.
 func (p *project) simplify() (err error) {
 	for _, key := range []string{"jobs", "models"} {
 		if len(as[object](p.model[key])) > 0 {

@@ -124,7 +124,8 @@ func readVariables(dir string, releaseEnv map[string]string) (*variables, error)
 // preview substitutes known values and defaults. References to other variables remain.
 func (v *variables) preview(text string) string { return v.evaluate(text, map[string]string{}) }
 
-// fix is like preview, and records the variables used, because the result goes into the release.
+// fix substitutes variables as preview does, for a result that is stored in the release. It also
+// records the variables that it used in v.fixed, because robots can no longer override them there.
 func (v *variables) fix(text string) string { return v.evaluate(text, v.fixed) }
 
 func (v *variables) evaluate(text string, used map[string]string) string {

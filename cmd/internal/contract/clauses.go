@@ -318,7 +318,8 @@ func (p *tester) checkExitDetected(ctx context.Context) error {
 	return p.expectRunning(ctx, update.A)
 }
 
-// checkStop checks a manual stop. A driver for a whole system cannot stop it and may refuse.
+// checkStop checks that the script stops the program on a manual request. A driver that manages a
+// whole operating system cannot stop it, and may refuse the request instead.
 func (p *tester) checkStop(ctx context.Context) error {
 	switch err := p.stop(ctx); {
 	case errors.Is(err, install.ErrUnsafe):

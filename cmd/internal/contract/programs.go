@@ -22,7 +22,8 @@ pipe=%s/%s.$$
 mkfifo "$pipe" && exec 3<>"$pipe" && read -r _ <&3
 `
 
-// ownSession is the advice for scripts that start the program in their own process group.
+// ownSession is the advice for a driver script that leaves the program in the script's process
+// group, where it is killed when the script ends.
 const ownSession = "start the file run of slot_dir in a session of its own (setsid), or through systemd: what stays in the script's process group is killed when the script ends"
 
 // programs monitors the processes of the test releases. On a nil *programs, all checks pass.

@@ -85,8 +85,8 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	return m.d.operator.signal(syscall.SIGKILL)
 }
 
-// killDownload kills a robot in the middle of its download. It spares the leader, which has a fault
-// of its own and might be elected again if it were killed here.
+// killDownload kills a robot in the middle of its download. It never picks the leader, which
+// killLeader kills separately, and which might be elected again if it were killed here.
 func (m *demoFaults) killDownload(s *node.Status) error {
 	if m.d.robots[string(s.Quorum.Leader)] == nil {
 		return nil

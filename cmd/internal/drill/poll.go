@@ -12,8 +12,8 @@ import (
 // pollInterval is the time between two queries in Poll.
 const pollInterval = 250 * time.Millisecond
 
-// Poll queries the node until so returns true or the time late has passed. A zero time means no
-// limit.
+// Poll queries the node's status and member list until the condition so returns true or the
+// deadline late passes. It reports whether the condition was met. A zero deadline means no limit.
 func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Status, []node.NodeView) bool) (bool, error) {
 	for late.IsZero() || time.Now().Before(late) {
 		s, err := cl.Status(ctx)

@@ -64,8 +64,9 @@ func (s *Store) BackupPassphrase(file string, ask func() ([]byte, error)) ([]byt
 	return p, err
 }
 
-// SpareKey returns the key of the spare node, which is the same for all backups of this laptop. It
-// is written before the swarm learns of it, so that an interrupted backup can be repeated.
+// SpareKey returns the key of the spare node, which is the identity that a new laptop takes on when
+// it restores a backup. All backups of this laptop use the same key. A new key is written to disk
+// before the node is added to the swarm, so that an interrupted backup can be repeated.
 func (s *Store) SpareKey(h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	path := h.KeyFile(trust.RoleSpare)
 	if safefile.Missing(path) {

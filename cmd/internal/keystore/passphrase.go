@@ -66,8 +66,8 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	return files, nil
 }
 
-// keyFiles returns the key files among the entries of keys/. For a symlinked key it also returns
-// the next key, if one exists in the target directory.
+// keyFiles returns the key files among the entries of keys/. If a key file is a symbolic link, it
+// also returns the replacement key of a pending rotation, if one exists next to the link's target.
 func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	for _, e := range entries {
 		name := e.Name()
@@ -84,8 +84,9 @@ func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	return all
 }
 
-// nextPassphrase returns the new passphrase. Before it prompts, it opens the file first, so that a
-// wrong old passphrase fails before the user types the new one.
+// nextPassphrase returns the new passphrase from file, from the environment, or from a prompt.
+// Before it prompts, it decrypts the key file given by first, so that a wrong old passphrase fails
+// before the user types the new one.
 func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err error) {
 	given := os.Getenv("STARLING_NEW_PASSPHRASE")
 	switch {

@@ -22,7 +22,8 @@ type Role struct {
 
 const unfreezeRole = "unfreeze"
 
-// Roles lists all roles. Operators hold the last three too, and other people may.
+// Roles lists all roles. Every operator also has the freeze, unfreeze and report roles, which can
+// be granted to other people too.
 var Roles = []Role{
 	{trust.RoleOwner, "which software may run, and whose keys count", func(k *trust.Keyring) *envelope.Keys { return &k.Owner }},
 	{trust.RoleOperator, "rollouts, invites, members", func(k *trust.Keyring) *envelope.Keys { return &envelope.Keys{Keys: k.Operator, Threshold: 1} }},
@@ -45,8 +46,9 @@ func RoleNamed(name string) (Role, error) {
 // People are the keys of a swarm and their holders. Its methods validate each change.
 type People struct{ trust.Keyring }
 
-// PeopleOf returns the keys in set. The first keys, which have no holder's name yet, are named
-// after the founding node. roster may be nil.
+// PeopleOf returns the keys in set and the names of their holders. A swarm's initial owner and
+// operator keys have no recorded holder, so they get the name of the node that created the swarm.
+// roster may be nil.
 func PeopleOf(set *trust.Set, roster *member.Roster) *People {
 	p := &People{set.Keyring()}
 	founder := "operator"
@@ -89,7 +91,7 @@ func (p *People) keySets(r Role) []*envelope.Keys {
 	return []*envelope.Keys{r.Keys(&p.Keyring)}
 }
 
-// Add gives a person's key a role.
+// Add grants the role r to key, which belongs to the person called name.
 func (p *People) Add(r Role, name string, key envelope.Key) error {
 	if err := CheckName(name); err != nil {
 		return err

@@ -20,8 +20,8 @@ type prefetchedKey struct {
 	err  error
 }
 
-// OpenAhead starts to decrypt a role's key in the background, if the command will not prompt before
-// it uses the key. It ignores errors, because Open reports them.
+// OpenAhead starts to decrypt a role's key in the background. It does so only if the command will
+// not prompt the user before it uses the key. It ignores errors, because Open reports them later.
 func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 	if !s.Yes {
 		return

@@ -58,7 +58,8 @@ func finishPendingRotation(h swarmdir.Dir, role string) error {
 	return err
 }
 
-// OpenAmong opens a role's current and next key, skipping any that is not in wanted.
+// OpenAmong decrypts a role's current key and, during a key rotation, its replacement. It skips a
+// key whose public key is not in wanted.
 func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (keys []ed25519.PrivateKey, err error) {
 	for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
 		public, err := PublicKey(path)

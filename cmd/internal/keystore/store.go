@@ -191,8 +191,9 @@ func (s *Store) unseal(path string, data []byte) (key ed25519.PrivateKey, role s
 	return k.Key, k.role, err
 }
 
-// unsealWith is like unseal, but also tries the passphrase also, if it is not nil. Files may have
-// different passphrases, so it tries all that have opened other files before it prompts.
+// unsealWith is like unseal, but takes an extra passphrase to try in the parameter also, which may
+// be nil. Key files may have different passphrases, so before it prompts, it tries every passphrase
+// that has opened another file.
 func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 	if _, _, err := trust.PublicOf(data); err != nil { // do not prompt for an invalid file
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)

@@ -27,8 +27,8 @@ func (b *burstLoss) drops(l Link) bool {
 	return b.bad
 }
 
-// fades is the outage schedule of one port. It has its own random source, so the schedule depends
-// on the seed but not on the traffic.
+// fades is the schedule of temporary signal outages (fades) of one port. It has its own random
+// source, so the schedule depends on the seed but not on the traffic.
 type fades struct {
 	random *rand.Rand
 	start  time.Duration // start of the current or next fade

@@ -27,8 +27,8 @@ func (c Change) What() string {
 }
 
 // Compare returns the differences between two sets of lock files, sorted by kind and name. A
-// dependency that moves between files, such as from requirements.txt to uv.lock, is not a change. A
-// kind is omitted if one of its files is unreadable on either side.
+// dependency that moves between files, such as from requirements.txt to uv.lock, is not a change.
+// If a lock file is unreadable in either set, all dependencies of that file's kind are omitted.
 func Compare(before, now []File) []Change {
 	type key struct{ kind, name string }
 	all, unread := map[key]*[2][]string{}, map[string]bool{}

@@ -147,8 +147,8 @@ func insertSorted(list []string, s string) []string {
 
 var commitAtEnd = regexp.MustCompile(`(?:^|[#@])([0-9a-f]{12})[0-9a-f]{28}(?:[0-9a-f]{24})?$`)
 
-// atCommit appends the commit hash at the end of source, if there is one, to version. A branch can
-// advance without a change of version.
+// atCommit returns version followed by a commit hash, if source ends in one. Otherwise it returns
+// version. The hash is needed because a branch can advance without a change of version.
 func atCommit(version, source string) string {
 	if m := commitAtEnd.FindStringSubmatch(source); m != nil {
 		return strings.TrimSpace(version + " git " + m[1])

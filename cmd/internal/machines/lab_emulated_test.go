@@ -28,8 +28,9 @@ func (l *Lab) EmulatedSwitch(seed uint64) *Switch {
 	return s
 }
 
-// Impair sets the link of an emulated switch. The machine that was plugged in first never fades. A
-// rate set with Loss overrides link.Loss.
+// Impair sets the link properties of an emulated switch. The link's periodic outages (fades) never
+// affect the machine that was plugged in first. A loss rate set with Switch.Loss overrides
+// link.Loss.
 func (s *Switch) Impair(link linkemu.Link) {
 	s.lab.t.Helper()
 	if s.emulator == nil {

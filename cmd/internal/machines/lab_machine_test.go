@@ -79,7 +79,8 @@ func (m *Machine) CopyTo(name string, to ...*Machine) {
 // userID is the first UID that useradd assigns.
 const userID = 1000
 
-// makeDisk mounts an overlay of the machine's own files on this checkout's programs and Debian.
+// makeDisk mounts the machine's root file system as an overlay. The lower layers are Debian and the
+// programs built from this checkout, and the upper layer holds the machine's own files.
 func (m *Machine) makeDisk() {
 	m.lab.t.Helper()
 	b := base(os.Getenv(insideEnv))

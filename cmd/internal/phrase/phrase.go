@@ -36,9 +36,10 @@ func Meant(file []byte) []byte {
 	return bytes.TrimRight(bytes.TrimPrefix(file, []byte("\ufeff")), "\r\n")
 }
 
-// Readings returns the distinct passphrases that a file may represent, most likely first. These are
-// the normalised text, the raw bytes, with which an existing key may have been encrypted, and the
-// text without surrounding spaces. A plain file yields one candidate.
+// Readings returns the distinct passphrases that the content of a passphrase file may represent,
+// most likely first. The candidates are the result of Meant, the raw bytes, and the text without
+// surrounding spaces. The raw bytes are included because an existing key may have been encrypted
+// with them. For a typical file, all three are equal.
 func Readings(file []byte) [][]byte {
 	out := [][]byte{Meant(file)}
 	for _, p := range [][]byte{file, bytes.TrimSpace(human.Text(file))} {

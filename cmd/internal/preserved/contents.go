@@ -105,8 +105,8 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 	return key, nil
 }
 
-// gaps returns the files that the machines report as missing, except for documents that the other
-// machine provided.
+// gaps returns the files that the robot or the operator's node reported as missing from its part of
+// the archive. It omits a document that one of the two machines lacks but the other provided.
 func (c contents) gaps() (out []string) {
 	for i, folder := range []string{robot, operator} {
 		other, n := []string{operator, robot}[i], 0

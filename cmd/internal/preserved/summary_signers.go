@@ -103,8 +103,9 @@ func (s *summary) plans(release manifest.Digest) {
 	}
 }
 
-// order describes the newest order that the robot knew, or else the operator's node, and the voters
-// that certified it.
+// order describes the newest order (the voters' signed decision) that the robot knew, and lists the
+// voters that certified it. If the archive has no orders from the robot, it uses those of the
+// operator's node.
 func (s *summary) order() {
 	folder := robot
 	if s.files[robot+"documents/genesis"] == nil {

@@ -48,8 +48,8 @@ func Make(code api.Code, next, format string, args ...any) *api.Problem {
 	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: next}
 }
 
-// causes maps errors that arise in the command, which package api does not know, to codes and
-// hints. The first match wins.
+// causes assigns a code and a hint to the errors that arise in the command itself, and that package
+// api therefore does not know. The first match wins.
 var causes = []struct {
 	err  error
 	code api.Code

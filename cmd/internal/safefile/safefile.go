@@ -37,9 +37,10 @@ func HiddenPrefix(name string) string { return "." + name + "." }
 // PartPrefix returns the prefix of a file's visible temporary files.
 func PartPrefix(name string) string { return name + ".part-" }
 
-// Replacing removes the leftovers of earlier attempts to write path, and then calls write.
-// temporary returns the prefix of their names. During write it holds a shared lock on the
-// directory, so that no other command removes a file that is being written.
+// Replacing removes the temporary files that earlier attempts to write path have left, and then
+// calls write. The function temporary maps the base name of path to the name prefix of those files.
+// While write runs, Replacing holds a shared lock on the directory, so that no other command
+// removes a file that is being written.
 func Replacing(path string, temporary func(name string) string, write func() error) error {
 	dir := flock.New(filepath.Dir(path), flock.SetFlag(os.O_RDONLY))
 	defer dir.Close() //nolint:errcheck // open for reading only

@@ -20,8 +20,8 @@ import (
 	"github.com/starling-swarm/starling/node/daemon"
 )
 
-// RewriteConfig replaces a configuration file and keeps its mode. It removes the last good copy, so
-// that the old settings cannot return.
+// RewriteConfig replaces a configuration file and keeps its file mode. It also removes the daemon's
+// last-known-good copy of the file, so that the daemon cannot fall back to the old settings.
 func RewriteConfig(path string, data []byte) error {
 	last := daemon.LastGood(path)
 	if err := safefile.Replacing(last, safefile.HiddenPrefix, func() error { return os.Remove(last) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -47,8 +47,9 @@ func AllowGroup(text []byte, group string) ([]byte, error) {
 // adopts a unit.
 const suspendNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
 
-// suspendInstalls adds suspendNote to a configuration file. If the note does not fit, it only sets
-// base to true.
+// suspendInstalls stops the node from installing releases, by adding suspendNote to its
+// configuration file. If the note cannot be added, for example because the file already has the key
+// base, it only sets that key to true.
 func suspendInstalls(file string) error {
 	text, err := config.ReadFile(file)
 	if err != nil || bytes.Contains(text, []byte(suspendNote)) {

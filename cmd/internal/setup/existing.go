@@ -14,9 +14,10 @@ import (
 // NoUnit is the value of --adopt which states that no service drives the robot.
 const NoUnit = "none"
 
-// EnsureSingleProgram prevents the node from starting a second program. It adopts the named unit.
-// If none is named, it suspends installs while services run that may drive the robot, and returns
-// those services.
+// EnsureSingleProgram prevents the node from starting a program while another service already
+// controls the robot. If unit names a systemd unit, it adopts that unit. If unit is empty, it looks
+// for services that may control the robot. If it finds any, it suspends installs and returns their
+// names.
 func (m Machine) EnsureSingleProgram(ctx context.Context, cfg *config.Config, unit string) (waits []string, err error) {
 	file := m.Path(ConfigFile)
 	text, err := config.ReadFile(file)

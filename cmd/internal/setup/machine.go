@@ -136,7 +136,9 @@ func ParseProperties(text string) map[string]string {
 	return out
 }
 
-// Home returns the directory with the service's configuration, or else with its state.
+// Home returns the directory of the system service's configuration file or, if that file is
+// missing, the service's state directory. It reports false if the service has neither a
+// configuration nor a swarm membership.
 func (m Machine) Home() (swarmdir.Dir, bool) {
 	for _, path := range []string{ConfigFile, StateDir + "/membership"} {
 		if !safefile.Missing(m.Path(path)) {

@@ -35,9 +35,10 @@ func (m Machine) CheckWatchdog(after time.Duration) error {
 	return nil
 }
 
-// SetWatchdog makes systemd feed the hardware watchdog from its next reload on. If after is zero,
-// it only prints a note if the machine has an unused watchdog. Each reset uses up one boot attempt
-// of a release on trial.
+// SetWatchdog configures systemd to feed the hardware watchdog, with after as the timeout. The
+// setting takes effect when systemd next reloads. If after is zero, SetWatchdog changes nothing,
+// but prints a note if the machine has an unused watchdog. Each reboot by the watchdog uses up one
+// boot attempt of a release on trial.
 func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func(format string, args ...any)) error {
 	if after > 0 {
 		text := fmt.Sprintf("# Written by starling join --service --watchdog.\n[Manager]\nRuntimeWatchdogSec=%.0f\n", after.Seconds())

@@ -69,8 +69,9 @@ func (c *Change) Apply(before *Frame) *Frame {
 	return f
 }
 
-// isArmRetry reports whether a robot has only alternated between the staged and armed phases. A
-// robot that is waiting for its turn does this every few seconds.
+// isArmRetry reports whether the change from was to is only moves a robot between the staged and
+// armed phases of the same release. A robot that is waiting for its turn to update does this every
+// few seconds.
 func isArmRetry(was, is *Program) bool {
 	ready := func(p *Program) bool {
 		return p.Mark != Failed && (p.Phase == member.Staged.String() || p.Phase == member.Armed.String())

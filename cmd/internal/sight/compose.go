@@ -227,8 +227,9 @@ func (l *Look) markOf(p *Program, r *node.RolloutView) Mark {
 	return Done
 }
 
-// shared returns was if it is deeply equal to is, and otherwise is. Equal parts are then stored
-// once and can be compared by pointer.
+// shared returns the old pointer (was) if its value is deeply equal to the new value (is), and
+// otherwise the new pointer. Unchanged parts of a frame are then stored once and can be compared by
+// pointer.
 func shared[T any](is, was *T) *T {
 	if reflect.DeepEqual(is, was) {
 		return was

@@ -92,8 +92,8 @@ func countCommitted(r *node.RolloutView, robots []string, members map[string]*Me
 	return n
 }
 
-// openStage builds the current stage from the order alone, for when no voter has reported the
-// stages.
+// openStage builds the rollout's current stage from r alone. It is the fallback when no voter has
+// reported the full list of stages.
 func openStage(r *node.RolloutView, members map[string]*Member) Stage {
 	return Stage{
 		Name: StageWords(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,

@@ -237,9 +237,9 @@ func (w *Watcher) queueEvent(e Event) {
 }
 
 // EventOf converts a node event to a timeline event, and reports whether to show it. Events that
-// can be derived from frames are omitted, unless early indicates that they predate the first frame.
-// Rollout events are always shown, because a rollout step can be shorter than the interval between
-// frames.
+// can also be derived from frames are hidden, to avoid duplicates. If early is true, the event
+// predates the first frame and is shown anyway. Rollout events are always shown, because a rollout
+// step can be shorter than the interval between frames.
 func EventOf(e *node.Event, early bool) (Event, bool) {
 	out := Event{Time: e.Time.UTC().Truncate(time.Millisecond), Kind: e.Kind, Member: e.Member, Text: e.Text}
 	if e.Kind == "order" && e.Status != "" {

@@ -15,9 +15,10 @@ import (
 // counter is based on the time, but also on the counters already used, because the clocks of
 // laptops that share a key may differ.
 
-// NextCounter returns a counter above known and above all that this directory has used for a kind
-// of message, or the current time if that is higher. It ignores an unreadable counter file, which
-// must not prevent a freeze. The counter is usable even if the error is not nil.
+// NextCounter returns and saves the counter for the next message of the given kind. This is the
+// current time in Unix nanoseconds, raised if necessary to exceed both known and the last counter
+// that this directory saved for that kind. It ignores an unreadable counter file, which must not
+// prevent a freeze. The counter is usable even if the error is not nil.
 func (h Dir) NextCounter(kind string, known uint64) (uint64, error) {
 	path := h.Path("keys", kind+".counter")
 	var last uint64

@@ -72,9 +72,9 @@ func (m *model) requestFreeze() {
 	}
 }
 
-// pauseOrResume pauses the rollout, or prompts before resuming it. The prompt is needed because a
-// failure may have held the rollout just before the user pressed p to pause it, and a resume
-// excuses the failed robots.
+// pauseOrResume pauses a running rollout, or asks for confirmation to resume a held one. The same
+// key, p, does both, so a user who meant to pause would otherwise resume a rollout that a failure
+// has just held. That matters because resuming lets the rollout continue despite the failed robots.
 func (m *model) pauseOrResume() tea.Cmd {
 	if m.control.pending() {
 		return nil

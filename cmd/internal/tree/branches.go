@@ -35,8 +35,8 @@ type robot struct {
 	shown    bool // it has its own row instead of only being counted
 }
 
-// branchesOf assigns the robots of a scene to the stages of r. A robot that is in several stages
-// goes to the open one.
+// branchesOf assigns the robots of a scene to the stages of r. If a robot belongs to several
+// stages, the stage that is in progress takes precedence.
 func branchesOf(s Scene, r *sight.Rollout) []*branch {
 	members := make(map[string]*sight.Member, len(s.Frame.Members))
 	for _, m := range s.Frame.Members {

@@ -110,8 +110,9 @@ func (h *agent) ownsSocket() bool {
 	return err == nil && os.SameFile(info, h.socket)
 }
 
-// expired reports whether the keys must be erased. This includes the case that Lock could no longer
-// reach the agent.
+// expired reports whether the keys must be erased. This is the case when their time is up, and also
+// when the key directory or the agent's socket is gone, because Lock could then no longer reach the
+// agent.
 func (h *agent) expired() bool {
 	_, moved := os.Stat(h.folder)
 	return !h.now().Before(timeOf(h.secret)) || time.Now().After(h.latest) || moved != nil || !h.ownsSocket()

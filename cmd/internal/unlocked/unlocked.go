@@ -46,9 +46,10 @@ const (
 	ready                  = "ready"
 )
 
-// sockets is the parent of the user's socket directory. It ignores environment variables, because a
-// shell with different values would fail to lock the agent. The key directory is not used, because
-// its path may be too long or its file system may not support sockets.
+// sockets is the parent of the user's socket directory. It does not depend on environment
+// variables, because a command in a shell with different values could not find the agent to lock
+// it. The socket is not in the key directory, because that path may be too long or its file system
+// may not support sockets.
 var sockets = "/tmp"
 
 // socketOf returns the agent's socket path for a key directory. All paths to that directory give

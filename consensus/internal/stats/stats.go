@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// MaxGroup bounds each group of a test: C(64, 32) fits into 63 bits.
+// MaxGroup is the maximum number of values in each group of a statistical test. The largest
+// binomial coefficient needed is then C(64, 32), which fits into 63 bits.
 const MaxGroup = 32
 
 // A Chance is a probability, as the fraction Cases/Of.
@@ -61,8 +62,9 @@ func RankSum(x, y []int64) Chance {
 	return c
 }
 
-// rankSumTied handles ties by dynamic programming, which is about a hundred times slower. all
-// includes x.
+// rankSumTied computes RankSum for values that contain ties. It uses dynamic programming, which is
+// about a hundred times slower than the method for distinct values. all holds the values of both
+// groups, including x.
 func rankSumTied(x, all []int64) Chance {
 	doubled := func(v int64) (rank int) { // twice its mid-rank
 		for _, w := range all {
@@ -130,7 +132,8 @@ func Median(values []int64) int64 {
 	return low + (high-low)/2
 }
 
-// MaxPermille represents a thousandfold change, or any change from zero.
+// MaxPermille is the largest result of Permille. It represents a change of a thousand times the
+// base or more, or any change from a base of zero.
 const MaxPermille = 1_000_000
 
 // Permille returns change in thousandths of |base|, rounded towards zero and clamped to

@@ -12,7 +12,8 @@ import (
 
 var gossipProfiles = map[string]gossip.Profile{"lan": gossip.LAN, "mesh": gossip.Mesh, "narrow": gossip.Narrow, "local": gossip.Local}
 
-// joinGossip creates a gossip member that uses the machine's address and the roster index as.
+// joinGossip creates a gossip member at the machine's address. The argument as is the roster index
+// that the member claims to have.
 func (v *adversary) joinGossip(ctx context.Context, as member.Index) (*gossip.Membership, error) {
 	packets, err := v.Host.ListenPacket(ctx, v.Node.Gossip)
 	if err != nil {

@@ -49,8 +49,9 @@ func (s *Outsider) Run(ctx context.Context) {
 	}
 }
 
-// tryProtocol opens a protocol on a peer. Success counts as a violation of one-leader, because Raft
-// trusts every peer that can connect.
+// tryProtocol tries to open a protocol on a peer, which should refuse. If the peer accepts,
+// tryProtocol reports a violation of the "one-leader" invariant, because Raft trusts every peer
+// that can connect.
 func (s *Outsider) tryProtocol(ctx context.Context, p Peer, protocol string) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

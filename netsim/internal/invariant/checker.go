@@ -113,8 +113,8 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	}
 }
 
-// commitLocked records a commit and returns a description if it came too early. The caller holds
-// mu.
+// commitLocked records that a payload has committed a release. It returns a description of the
+// violation if the preceding trial was shorter than allowed, and "" otherwise. The caller holds mu.
 func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payload, now time.Duration) string {
 	h := c.historyOf(p)
 	if was.Committed.Digest != what.Release.Digest {
@@ -188,7 +188,8 @@ func (c *Checker) Step() {
 // snapshotsEvery is the base interval for measuring files and messages.
 const snapshotsEvery = 30 * time.Second
 
-// samplingInterval scales the interval of a quadratic check with the size of the swarm.
+// samplingInterval returns how often to run a check whose cost is quadratic in the size of the
+// swarm. It lengthens the base interval, every, as the swarm grows.
 func (c *Checker) samplingInterval(every time.Duration) time.Duration {
 	return every * time.Duration(1+len(c.live.core)/16)
 }

@@ -174,8 +174,9 @@ func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
 	return false
 }
 
-// outsideCohorts describes the opened robots that belong to no cohort up to the current stage and
-// do not replace a skipped canary. It returns "" if there are none.
+// outsideCohorts describes the robots that have been in a batch although the plan assigns them to
+// neither the current stage nor an earlier stage. Robots that replace a skipped canary are allowed.
+// It returns "" if there are no such robots.
 func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string {
 	cohorts, standIns := p.cohorts, p.skippedCanaries(skipped)
 	last := -1

@@ -27,8 +27,9 @@ func claimOf(r *node.RolloutView) completionClaim {
 	return completionClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
 }
 
-// unfounded describes a claim about a robot that was never true, or returns "". runs is true if the
-// robot has the release committed now, and ran if it ever had.
+// unfounded returns a description of the error if f implies that the robot has the release,
+// although the robot has never committed it. Otherwise it returns "". runs is true if the release
+// is the robot's committed release now, and ran is true if it ever was.
 func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	switch {
 	case runs || ran:
@@ -40,7 +41,8 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	return ""
 }
 
-// outdated describes a claim about a robot that is not true at present, or returns "".
+// outdated returns a description of the error if f does not match the robot's current state, and ""
+// otherwise. runs is true if the release is the robot's committed release now.
 func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
 	case f.done && !runs:
@@ -55,9 +57,10 @@ func (f completionClaim) outdated(robot string, runs bool) string {
 	return ""
 }
 
-// checkCompletionClaims checks the status that operators and voters, which receive reports from all
-// robots, show for a completed rollout. Each node is queried as soon as it knows of the completion.
-// After that the nodes are queried in turn, because computing a status visits every robot.
+// checkCompletionClaims checks that the status of a completed rollout is accurate on operators and
+// voters, which receive reports from all robots. Each node is queried as soon as it learns of the
+// completion. After that the nodes are queried one at a time, because the cost of computing a
+// status grows with the number of robots.
 func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
 	turn := int(now / livenessEvery)
 	var hear []*Machine

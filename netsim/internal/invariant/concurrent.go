@@ -19,8 +19,9 @@ func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
 	return a != b && a.generation == b.generation && (o.Level < rollout.ChoiceLevel || a.component == b.component)
 }
 
-// startedDuring reports whether c started before the earlier rollout, was, ended. Starting a
-// rollout ends the rollout that it replaces.
+// startedDuring reports whether rollout c started while the earlier rollout in the argument was
+// still in progress. If c replaces that rollout, the start of c ends it, which does not count as an
+// overlap.
 func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 	if c.replaces == was.id {
 		return was.unfinished >= c.start
@@ -71,9 +72,10 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	return list
 }
 
-// mayKeep reports whether a robot may permanently run a release that is not the active one. It may
-// if it is pinned to the release. It also may if the release is not quarantined and came from the
-// robot's last rollout that completed, expired or was replaced. The caller holds mu.
+// mayKeep reports whether a robot may permanently run a release that is not the active release.
+// That is allowed if the robot is pinned to the release. It is also allowed if the release is not
+// quarantined and came from the robot's most recent rollout that completed, expired or was
+// replaced. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {

@@ -10,8 +10,10 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// unsettled describes why a payload is not settled, or returns "". A settled payload runs its
-// committed release. That release must be the active one, named want, unless wanted is false.
+// unsettled describes why a payload is not settled, or returns "" if it is. A settled payload is
+// not on trial and runs its committed release. If wanted is true, that release must also be the
+// active release. active reports whether it is, and want is the active release's name for the
+// message.
 func unsettled(s PayloadState, active, wanted bool, want string) string {
 	switch {
 	case s.Trial || s.OutOfService:
@@ -37,7 +39,7 @@ func nameOf(r manifest.Ref) string {
 }
 
 // checkConvergence checks that a running rollout does not stall. After the rollout has ended, it
-// checks that the robots in the core converge on the active release.
+// checks that all robots in the largest connected group (see Core) end up on the active release.
 func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within limits) (list []finding) {
 	since := max(c.live.since, c.live.moved)
 	if r := o.Rollout; r != nil && !r.Status.Final() {
@@ -85,8 +87,9 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
 }
 
-// allReachable reports whether every opened robot that runs the rollout's release is in the core. A
-// gate may wait for a robot outside the core.
+// allReachable reports whether all robots that have been in a batch and run the rollout's release
+// are in the core, the largest connected group (see Core). If not, a gate is allowed to wait for
+// the unreachable robots.
 func (c *Checker) allReachable(r *order.Rollout) bool {
 	in := map[*Machine]bool{}
 	for _, m := range c.live.core {
@@ -106,9 +109,10 @@ func (c *Checker) allReachable(r *order.Rollout) bool {
 	return true
 }
 
-// transferLimit returns a generous limit for a robot to download an image and get permission to
-// switch. It allows three times the duration of all robots in the core sharing one radio. It adds
-// time for trials, because only a few robots may catch up at once.
+// transferLimit returns a generous time limit for a robot to download an image and get permission
+// to switch. It allows three times as long as all robots in the largest connected group would need
+// to download the image over one shared radio. It adds time for trials, because only a few robots
+// may catch up at once.
 func (c *Checker) transferLimit(p *Payload) time.Duration {
 	var bytes int64
 	for _, r := range c.built() {

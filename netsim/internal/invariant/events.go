@@ -230,8 +230,10 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 // under the previous order.
 const ackWindow = 2 * time.Second
 
-// noVoterReachable describes why no other voter can have permitted a robot's switch just now. It
-// returns "" if a reachable voter has no newer order than the robot. The caller holds mu.
+// noVoterReachable checks that some other voter could have permitted the switch that robot m has
+// just made. That requires a reachable voter whose order is not newer than the robot's order. It
+// returns "" if there is such a voter, and a description of the violation otherwise. The caller
+// holds mu.
 func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	if v.Order == nil || v.Roster == nil || len(v.Electorate.Voters) == 1 {
 		return ""

@@ -42,8 +42,8 @@ func actedOn(o *order.Order, release manifest.Ref) bool {
 	return o.Quarantined(release.Digest) || (r != nil && r.Release == release && r.Status != order.Running && r.Status != order.Finished)
 }
 
-// isReportedUnhealthy reports whether the leader or an operator's node in the core has a warning
-// about a robot.
+// isReportedUnhealthy reports whether the leader or an operator's node shows a warning about a
+// robot. It considers only nodes in the largest connected group (see Core).
 func (c *Checker) isReportedUnhealthy(robot string) bool {
 	asked := false
 	for _, m := range c.live.core {

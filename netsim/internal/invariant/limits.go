@@ -40,8 +40,9 @@ func limitsOf(profile string, n int) limits {
 // An overdueTimer records since when each liveness condition has been false.
 type overdueTimer map[string]time.Duration
 
-// overdue reports whether the condition named what has been false for longer than within. so is its
-// current value, and time before since does not count. The timer restarts after each true result.
+// overdue reports whether a liveness condition has been false for too long. what is the name of the
+// condition, so is its current value, and within is the time limit. Time before the instant since
+// does not count. The timer restarts whenever overdue returns true.
 func (s overdueTimer) overdue(what string, so bool, now, since, within time.Duration) bool {
 	from, late := s[what]
 	switch {

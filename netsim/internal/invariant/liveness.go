@@ -200,7 +200,8 @@ func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machi
 	return connectedVoters
 }
 
-// checkHasLeader checks that a core with a quorum elects a leader.
+// checkHasLeader checks that the largest connected group (see Core) elects a leader if it contains
+// a quorum of the voters.
 func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limits) []finding {
 	seats := c.connectedVoters(&o.Electorate)
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
@@ -216,7 +217,8 @@ func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limit
 	return nil
 }
 
-// checkOrderSpread checks that the newest order in the core reaches all of its members.
+// checkOrderSpread checks that the newest order known in the largest connected group (see Core)
+// reaches all members of that group.
 func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	var members []coreMember
 	for _, m := range c.live.core {
@@ -234,8 +236,8 @@ func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// checkMembership checks that all members of the core see each other alive. It applies only if
-// every member can send to every other.
+// checkMembership checks that all members of the largest connected group (see Core) consider each
+// other alive. It applies only if every member can send to every other member.
 func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	var members []coreMember
 	var want []string
@@ -269,7 +271,8 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// checkVoterCount checks that the core eventually has the intended number of voters.
+// checkVoterCount checks that the largest connected group (see Core) eventually has the intended
+// number of voters.
 func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
 	can, there := 0, 0
 	for _, m := range c.live.core {

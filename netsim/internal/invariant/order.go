@@ -51,7 +51,8 @@ type rolloutHistory struct {
 	last       *order.Order
 }
 
-// A stageRecord is one stage of a rollout, with all robots opened in it or before it.
+// A stageRecord identifies one stage of a rollout, and holds the robots of all batches up to and
+// including that stage.
 type stageRecord struct {
 	stage  order.Stage
 	wave   uint8
@@ -135,8 +136,8 @@ func (p *proof) check() error {
 	return proven(o, p.newest.Certificate, &voters)
 }
 
-// learn checks and records an order that the node who has verified. over lists the stages that this
-// order is the first to show as finished.
+// learn checks and records an order that a node has verified. who is the name of that node. over
+// lists the rollout stages that had not finished in earlier orders but have finished in this order.
 func (b *orders) learn(who string, p *proof, now time.Duration) (findings []finding, over []stageRecord) {
 	o := p.newest.Order
 	at, d := o.Pointer(), decided{order: o.Digest(), who: who}
@@ -187,8 +188,9 @@ func (b *orders) checkGenesis(who string, p *proof) []finding {
 	return nil
 }
 
-// checkRollout checks and records the rollout of an order. Two rollouts overlap if the earlier one
-// has not ended at the index just before the start of the later one, or at any higher index.
+// checkRollout records the rollout in order o, and checks that it does not overlap a rollout with
+// which it must not run concurrently. Two rollouts overlap if the earlier rollout is still
+// unfinished at the log index just before the later rollout starts, or at any higher index.
 func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageRecord) {
 	r := o.Rollout
 	c := b.rollouts[r.ID]
@@ -235,7 +237,7 @@ func (c *rolloutHistory) enterStage(r *order.Rollout) (over []stageRecord) {
 	return over
 }
 
-// openedBefore returns the robots that were opened before the given stage and wave.
+// openedBefore returns the robots of all batches that were opened before the given stage and wave.
 func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set {
 	var set member.Set
 	for _, s := range c.stages {

@@ -35,8 +35,8 @@ func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
 	return list
 }
 
-// noteReachable records which armed robots can reach a voter that has no newer order than they
-// have.
+// noteReachable records the current time for each robot that is waiting for permission to switch
+// and can reach a voter that could grant it. Such a voter has no newer order than the robot.
 func (c *Checker) noteReachable(now time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +56,8 @@ func (c *Checker) noteReachable(now time.Duration) {
 // weakLoss is the packet loss rate from which a link is a likely cause of a liveness violation.
 const weakLoss = 0.2
 
-// withWeakLink adds a hint to liveness findings if the core is connected only through a lossy link.
+// withWeakLink adds a hint to liveness findings if the largest connected group (see Core) depends
+// on a lossy link to stay connected.
 func (c *Checker) withWeakLink(list []finding) []finding {
 	if len(list) == 0 {
 		return nil

@@ -57,8 +57,9 @@ func (p *payloadHistory) endCommit(d manifest.Digest, now time.Duration) {
 	}
 }
 
-// switchProblem describes how a switch leaves the robot without a good slot, or returns "". intact
-// is the result of verifying the committed slot.
+// switchProblem checks that a robot keeps an intact copy of its committed release when it switches
+// to the slot into. It returns a description of the violation, or "". intact is the error from
+// verifying the slot of the committed release, or nil.
 func (p *payloadHistory) switchProblem(robot string, was PayloadState, into update.Slot, intact error) string {
 	switch {
 	case was.Committed.IsZero():

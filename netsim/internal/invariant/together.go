@@ -38,8 +38,10 @@ func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open tim
 	return others, c.orders.rollouts[r.ID].openedAt
 }
 
-// outOfStep checks the first switch of a group. The other members must be ready, unless half the
-// install deadline has passed. It records the members that must follow. The caller holds mu.
+// outOfStep checks the first switch in a group of robots that must switch together. The other
+// robots must be ready to switch, unless half the install deadline has passed. It returns a
+// description of the violation, or "". It also records the ready robots, which must switch soon
+// afterwards. The caller holds mu.
 func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	others, open := c.groupOf(p, s)
 	now, release := c.now(), s.to.Digest

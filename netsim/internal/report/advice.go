@@ -32,9 +32,10 @@ type Tried struct {
 	subjects map[string]string // maps each finding that needs confirmation to its text without figures
 }
 
-// Confirm moves the findings that other lacks to Unsure. other is the same change tried with
-// another seed. Any change alters the random canaries and packet losses, which alone can speed up a
-// run. A violated invariant is always kept.
+// Confirm compares t with other, the result of trying the same change with another seed. It moves
+// the findings that other does not share to t.Unsure. This is needed because any change also alters
+// the random canaries and packet losses, which by itself can speed up a run. A finding about a
+// violated invariant is never moved.
 func (t *Tried) Confirm(other Tried) {
 	keep := func(found, again []string) []string {
 		return slices.DeleteFunc(found, func(f string) bool {
@@ -49,8 +50,9 @@ func (t *Tried) Confirm(other Tried) {
 	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
 }
 
-// addFinding records a finding if better or worse is true. Its subject is the format string up to
-// the comparison with the original run.
+// addFinding formats a finding and appends it to t.Better if better is true, or else to t.Worse if
+// worse is true. The part of format before ", not " becomes the finding's subject, which Confirm
+// uses to match findings between runs.
 func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	finding := fmt.Sprintf(format, args...)
 	if better {
@@ -108,7 +110,9 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	return list
 }
 
-// keepOperator makes the operators who leave after step shipped wait until it is safe to leave.
+// keepOperator changes scenario c so that operators stay until it is safe to leave the release to
+// the swarm. shipped is the index of the story step that starts the rollout. Earlier steps are not
+// changed.
 func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
 	for i := shipped; i < len(c.Story); i++ {
@@ -137,8 +141,9 @@ func addBase(c *scenario.Scenario) {
 // differences arise from different random canaries and packet losses.
 const noticeable = 0.1
 
-// keepsBelow reports whether the change sets a batch size below robots. With any other change,
-// fewer robots are out of service only because their switches happen not to overlap.
+// keepsBelow reports whether the alternative sets the batch size to a number less than robots. Only
+// such a change reliably reduces the number of robots that are out of service. With any other
+// change, a lower number means only that switches happened not to overlap.
 func (a Alternative) keepsBelow(robots int) bool {
 	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
 	return err == nil && batch < robots

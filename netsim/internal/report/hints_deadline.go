@@ -47,8 +47,9 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 	return at
 }
 
-// enoughTime returns twice the longest time from the opening of a robot's batch to its switch,
-// rounded up to minutes. It ignores the robots in but.
+// enoughTime suggests an install deadline. It returns twice the longest time that any robot took
+// from the opening of its batch to its switch, rounded up to minutes. The argument but lists robots
+// to ignore.
 func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
 	for robot, at := range r.switchedAt(x) {
@@ -59,8 +60,9 @@ func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	return time.Duration(math.Ceil(2*longest/60)) * time.Minute
 }
 
-// hintDeadlineTooShort reports robots that were still downloading when their install deadline
-// passed. whole holds the times at which downloads completed, without robots that restarted.
+// hintDeadlineTooShort returns a hint about robots that were still downloading when their install
+// deadline passed, or "". whole maps each robot to the time at which its download completed, and
+// omits robots that restarted.
 func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole map[string]float64) string {
 	var late []string
 	for _, robot := range slices.Sorted(maps.Keys(whole)) {
@@ -101,8 +103,9 @@ func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (rob
 	return robots
 }
 
-// waitedFor divides the robots of waitedForOffline. Absent robots can be skipped, but robots that
-// went silent during their switch cannot.
+// waitedFor splits the offline robots that a rollout waited for (see waitedForOffline) into two
+// lists. The absent robots had not started to switch, and the operator can skip them. The silent
+// robots stopped reporting during their switch, and cannot be skipped.
 func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
 	_, names := r.waitedForOffline(x)
 	for _, robot := range names {
@@ -137,8 +140,8 @@ func shortDeadlineRisk(p *rollout.Plan) string {
 	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// hintFellSilent names the deadline that governs the wait for robots that went silent during their
-// switch.
+// hintFellSilent returns a hint about robots that stopped reporting during their switch, or "". The
+// hint names the deadline that determines how long the rollout waits for them.
 func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	_, silent := r.waitedFor(x)
 	if len(silent) == 0 {
@@ -152,7 +155,8 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// hintRetryPause explains the first pause of a stage before it retries deferred robots.
+// hintRetryPause returns a hint if a stage was idle while it waited to retry deferred robots, and
+// "" otherwise. It describes only the first such wait.
 func hintRetryPause(x *RolloutResult) string {
 	for i := 1; i < len(x.Steps); i++ {
 		idle, next := x.Steps[i-1], x.Steps[i]

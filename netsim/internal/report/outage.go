@@ -37,7 +37,8 @@ func (r *Report) downAt(machine string, at float64) bool {
 	return slices.ContainsFunc(r.Outages, func(o Outage) bool { return o.Machine == machine && o.From <= at && at < o.To })
 }
 
-// notableDelay returns the shortest delay of the rollout that the report explains, in seconds.
+// notableDelay returns the minimum length, in seconds, of a delay that the report mentions. It is 5
+// % of the rollout's duration, but at least one minute.
 func (x *RolloutResult) notableDelay() float64 {
 	return max(time.Minute.Seconds(), (x.ended()-x.began())/20)
 }

@@ -223,8 +223,8 @@ type Left struct {
 	Fetched float64 `json:"fetched,omitempty"`
 }
 
-// WhyNotSwitched is the value of Left.Why if ground truth shows no specific reason. Left.Says may
-// have one.
+// WhyNotSwitched is the value of Left.Why if the simulator knows no specific reason why the robot
+// has not switched. The node's own explanation, Left.Says, may be more specific.
 const WhyNotSwitched = "it has not switched"
 
 // WhyOff is the value of Left.Why for a robot that is switched off.

@@ -51,8 +51,9 @@ func (s *Series) text(b *strings.Builder) {
 	fmt.Fprintf(b, "  at most %d robots out of service at once in any run\n", worst)
 }
 
-// textRanges writes the range of times at which it was safe to leave. For a release that missed
-// some robots, it also writes the range of times at which it reached the others.
+// textRanges writes, for each release, the shortest and longest time over all runs until the
+// operator could safely leave. For a release that missed some robots, it also writes the shortest
+// and longest time until the remaining robots had committed it.
 func (s *Series) textRanges(b *strings.Builder) {
 	took := map[string][]float64{}
 	for _, r := range s.Runs {

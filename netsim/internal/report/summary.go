@@ -82,8 +82,8 @@ func roughly(seconds float64) string {
 	return format.Seconds(seconds)
 }
 
-// soakSeconds returns the soak time that p would impose on this rollout's canaries and waves, both
-// before the last wave opens and in total.
+// soakSeconds returns how much soak time plan p would require for this rollout's canaries and
+// waves. before is the soak time until the last wave opens, and all is the total.
 func (x *RolloutResult) soakSeconds(p *rollout.Plan) (before, all float64) {
 	if n := len(x.Canaries); n > 0 {
 		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
@@ -222,8 +222,9 @@ func (x *RolloutResult) missing() (list []string) {
 	return list
 }
 
-// shortfall describes the last wanted release that did not reach all its robots, even if no
-// expectation covers it. It returns "" if there is none.
+// shortfall describes the last release that did not reach all its robots, even if the scenario has
+// no expectation about it. It ignores releases that the scenario expects to be rolled back, and
+// returns "" if no release fell short.
 func (r *Report) shortfall() string {
 	for i := range slices.Backward(r.Rollouts) {
 		x := &r.Rollouts[i]

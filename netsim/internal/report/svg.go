@@ -134,7 +134,8 @@ func truncate(s string, n int) string {
 	return s
 }
 
-// niceStep returns a round tick interval that divides to into at most eight parts.
+// niceStep returns a round tick interval, in seconds, for a time axis of the given length. The
+// interval divides the axis into at most eight parts.
 func niceStep(to float64) float64 {
 	for _, s := range []float64{1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 4 * 3600, 6 * 3600, 12 * 3600, 86400} {
 		if to/s <= 8 {

@@ -228,8 +228,8 @@ func orNothing(s string) string {
 	return s
 }
 
-// formatSince formats the time at relative to from. It returns "-" if at is nil, and the absolute
-// time if from is nil.
+// formatSince formats the duration between two times, at minus from. It returns "-" if at is nil,
+// and formats at itself if from is nil.
 func formatSince(at, from *float64) string {
 	switch {
 	case at == nil:

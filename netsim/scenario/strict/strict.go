@@ -45,7 +45,8 @@ func Decode(file string, data []byte, v any) (*Document, error) {
 	return (*Document)(doc), convert(err)
 }
 
-// convert gives the problems in err the type that callers of this package match.
+// convert converts the problems in err to this package's Problem type, so that callers can match
+// them with errors.As.
 func convert(err error) error {
 	switch e := err.(type) {
 	case *yamlfile.Problem:

@@ -36,8 +36,9 @@ type Behaviour struct {
 	FailInstall  string
 }
 
-// Driver simulates a robot's slots and payload in memory. Like a real disk and processes, it
-// outlives the node that uses it, and a new node calls Find. It is safe for concurrent use.
+// Driver simulates a robot's slots and payload in memory. Like real disks and processes, its state
+// outlives the node that uses it, so a restarted node can recover that state with Find. It is safe
+// for concurrent use.
 type Driver struct {
 	root string
 	// behaves returns a release's Behaviour. It is called with no lock held.
@@ -94,7 +95,7 @@ func (d *Driver) Install(ctx context.Context, p install.Payload) error {
 	return scripted(b.FailInstall)
 }
 
-// Activate stops, moves the link, and starts.
+// Activate stops the payload, switches the simulated link to p's slot, and starts p.
 func (d *Driver) Activate(ctx context.Context, p install.Payload, _ bool) error {
 	if err := d.mayStart(); err != nil {
 		return err
@@ -108,7 +109,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, _ bool) error 
 	return d.Start(ctx, p)
 }
 
-// Move moves the link.
+// Move switches the simulated link to p's slot without starting the payload.
 func (d *Driver) Move(_ context.Context, p install.Payload) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -160,7 +161,7 @@ func (d *Driver) Stop(context.Context) error {
 	return nil
 }
 
-// Commit marks the slot.
+// Commit marks p's slot as committed.
 func (d *Driver) Commit(_ context.Context, p install.Payload) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -176,9 +177,9 @@ func (d *Driver) PowerOff() {
 	d.found.Stopped = ""
 }
 
-// ByHand simulates a manual stop, or a manual start of the current slot. It returns when the node
-// has received the Turn or ctx is cancelled. Use a context that ends, because no node may be
-// running.
+// ByHand simulates a user who starts the current slot's payload (on is true) or stops it. It
+// returns when the node has received the resulting Turn or ctx is cancelled. Pass a context with a
+// deadline, because ByHand blocks if no node is running.
 func (d *Driver) ByHand(ctx context.Context, on bool) {
 	t := install.Turn{On: on, Reason: install.ByHand + ": start it when you are out of the arm"}
 	d.mu.Lock()
@@ -213,7 +214,8 @@ func (d *Driver) Stopping(context.Context) bool { return d.mayStart() != nil }
 // Crash makes the payload exit immediately. Run reports the exit.
 func (d *Driver) Crash() { d.Kill("") }
 
-// Kill is like Crash, but the exit is a signal with the given reason, unless that is empty.
+// Kill is like Crash, but reports that a signal ended the payload, with the given reason. With an
+// empty reason it is the same as Crash.
 func (d *Driver) Kill(reason string) {
 	d.mu.Lock()
 	d.killed = reason
@@ -258,7 +260,7 @@ func (d *Driver) Probe(context.Context) error {
 // Exited reports the exits that a Behaviour or Crash causes.
 func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
-// Run makes payloads exit when they are due.
+// Run simulates the payload's exits at the times that its Behaviour or Crash sets.
 func (d *Driver) Run(ctx context.Context) error {
 	for {
 		due, epoch, ok := d.due()

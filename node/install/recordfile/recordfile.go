@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// ErrLost is returned by Load when a record exists but no copy of it is readable. Give the Updater
-// a zero record and set Restarted.Lost. It then runs the slot that the driver has marked, or else
-// the current slot.
+// ErrLost is returned by Load when a record exists but no copy of it is readable. The caller should
+// then give the Updater a zero record and set Restarted.Lost. The Updater then runs the slot that
+// the driver has marked as committed, or else the current slot.
 var ErrLost = errors.New("recordfile: no readable copy of the record")
 
 // A File is the record of one component. It is not safe for concurrent use.
@@ -29,8 +29,9 @@ type File struct {
 	component string
 }
 
-// New returns the record of a component, stored at path with the siblings ".prev" and ".tmp". The
-// directory must exist and be outside both slots.
+// New returns the File for a component's update record. The record is stored at path, and the File
+// also uses path with the suffixes ".prev" and ".tmp". The directory must exist and be outside both
+// slots.
 func New(path, component string) *File { return &File{path: path, component: component} }
 
 // Load reads the record, or returns a new one if none exists. If the newest copy is damaged, it

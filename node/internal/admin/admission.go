@@ -20,8 +20,9 @@ import (
 // value. The rest of the call's timeout is left for the network.
 const joinWaitDivisor = 2
 
-// refusals describes the refusals that an operator can act on. Only the holder of an invite can
-// cause them, so unknown peers cannot fill the history.
+// refusals holds the descriptions of those reasons for refusing a join that an operator can act on.
+// Only these are recorded in the history. Only the holder of an invite can cause them, so unknown
+// peers cannot fill the history.
 var refusals = map[join.Refusal]string{
 	join.ExpiredAt: "its invite has expired",
 	join.UsedUp:    "its invite has been used up",
@@ -32,8 +33,8 @@ var refusals = map[join.Refusal]string{
 // send requests under any name.
 const maxRefusals = 16
 
-// recordRefusal records a refused join in the history. It does so once per hour, because the robot
-// keeps retrying.
+// recordRefusal records a refused join in the history. It records the same refusal at most once per
+// hour, because the robot keeps retrying.
 func (ad *Service) recordRefusal(name string, why join.Refusal) {
 	text, ok := refusals[why]
 	if !ok {
@@ -91,8 +92,9 @@ func (ad *Service) awaitAdmission(ctx context.Context, robot envelope.Key, r joi
 	}
 }
 
-// decidedMember returns the robot's entry in the roster that the order names, or nil. In a large
-// swarm the local roster is usually newer, because more robots have joined since.
+// decidedMember returns the robot's entry in the roster that the voters have decided on, or nil. It
+// does not use the local roster, which in a large swarm is usually newer because more robots have
+// joined since.
 func (ad *Service) decidedMember(v *verified.View, robot envelope.Key) *member.Member {
 	if v.Order == nil || v.Trust == nil {
 		return nil

@@ -74,16 +74,18 @@ func (ad *Service) awaitFounders(ctx context.Context, want int) {
 	}
 }
 
-// BeginAnew re-bootstraps the swarm: it starts the generation that follows after. Use it when the
-// quorum is permanently lost, or when a part of the swarm moves away. The new generation has the
-// given number of voters. They are the eligible robots that are online, and this operator's node if
-// one voter is missing.
+// BeginAnew re-bootstraps the swarm: it ends the generation whose number is given in after, and
+// starts the next generation. Use it when the quorum is permanently lost, or when a part of the
+// swarm moves away. The new generation has the given number of voters. They are the eligible robots
+// that are online, and this operator's node if one voter is missing.
 //
 // The swarm's decisions are kept as far as this node knows them. A rollout in progress ends. Robots
-// that have installed its release keep it, or below rollout.ChoiceLevel return to the active
-// release. A member that learns of the new generation ignores the old one.
+// that have installed that rollout's release keep it, unless the swarm's feature level is below
+// rollout.ChoiceLevel. In that case they return to the active release. A member that learns of the
+// new generation ignores the old one.
 //
-// The after argument prevents two generations from being started, by two operators or by a retry.
+// The caller must name the old generation so that two operators, or a retried call, cannot start
+// two generations.
 func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) error {
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
@@ -121,8 +123,9 @@ func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, er
 	return seats, nil
 }
 
-// BootstrapsAutomatically reports whether this operator's node should write the first genesis. If
-// its clock is implausible, it waits for the operator, and status shows the reason.
+// BootstrapsAutomatically reports whether this operator's node should bootstrap the swarm's first
+// generation without a command. Only the node that created the swarm does so. If that node's clock
+// is implausible, it waits for the operator instead, and "starling status" shows the reason.
 func BootstrapsAutomatically(v *verified.View) bool {
 	none := v.Order == nil || (planted.Is("second-genesis") && v.Order.Index == 0)
 	return none && v.Self == cluster.Founder && v.CheckClock() == nil
@@ -163,7 +166,8 @@ func (ad *Service) writeFirstGenesis(ctx context.Context, v *verified.View, vote
 	return ad.writeGenesis(ctx, g)
 }
 
-// writeGenesis signs and stores the genesis of a generation.
+// writeGenesis signs and stores g, the document that starts a generation with its first voters and
+// its initial state.
 func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis) error {
 	if g.Order.Generation == 0 {
 		return errCounterExhausted

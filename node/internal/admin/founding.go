@@ -27,12 +27,12 @@ const (
 )
 
 // founding selects the voters of the first generation. A robot that joins and is then switched off
-// must not become a voter. A robot therefore qualifies only if it has been online for the steady
+// must not become a voter. A robot therefore qualifies only if it has been online for a minimum
 // time (Timing.FounderUp) and is still online.
 //
-// Gossip proves both if it has reported the robot as alive throughout. That never happens on a link
-// that fades, because every fade causes a suspicion. Such a robot qualifies by responding to a
-// probe.
+// A robot meets both conditions if gossip has reported it as alive for that whole time. That never
+// happens on an intermittent radio link, because gossip marks the robot as suspect at each dropout.
+// Such a robot qualifies by responding to a probe instead.
 //
 // founding does no I/O and is safe for concurrent use.
 type founding struct {
@@ -42,8 +42,8 @@ type founding struct {
 	robots map[member.Index]presence // bounded by the roster
 }
 
-// A presence is a period in which the gaps between a robot's signs of life were all shorter than
-// the steady time.
+// A presence is a period in which a robot counts as continuously online: no gap between its signs
+// of life was as long as Timing.FounderUp.
 type presence struct {
 	since, last time.Time // the first and the latest sign of life
 	responded   time.Time // the last probe response; zero if there was none
@@ -128,7 +128,8 @@ func chooseFounders(all []candidate) (voters, probe []order.Voter) {
 	return nil, probe[:min(len(probe), maxFounderProbes)]
 }
 
-// describe names the robots that the bootstrap is waiting for. It returns "" if too few are online.
+// describe returns a status text that names the robots that the bootstrap is waiting for. It
+// returns "" if fewer candidates are online than the first generation needs as voters.
 func (f *founding) describe(all []candidate) string {
 	if len(all) < electorate.InitialVoters {
 		return ""

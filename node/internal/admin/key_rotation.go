@@ -116,8 +116,9 @@ func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.
 	return verified.Read(swarm, root, docs)
 }
 
-// rotatedRoster returns the successor of the roster in v. It adds a new gossip key to docs if a
-// member is newly revoked or the key numbers restart.
+// rotatedRoster returns the roster that follows the one in v after a key rotation. It adds a new
+// gossip key to docs if a member is newly revoked, or if the gossip key's sequence number had to be
+// reset (see nextCounter).
 func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
 	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)

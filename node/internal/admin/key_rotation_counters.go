@@ -12,9 +12,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A key rotation continues the swarm's counters. An attacker may have signed values so high that
-// they cannot be incremented, and those counters restart. Builds that never accept a lower counter
-// still accept all other key rotations.
+// A key rotation normally increments the swarm's counters. However, an attacker with a stolen key
+// may have signed a value so high that it cannot be incremented. Such a counter is reset to a lower
+// value. Builds that never accept a lower counter reject such a rotation, but still accept all
+// other key rotations.
 
 const (
 	// rootStride, multiplied by the root version, is the value at which a counter restarts. It is
@@ -30,9 +31,10 @@ const (
 var errCounterExhausted = fmt.Errorf("%w: an operator's key has signed the highest number that there is, as only a thief would; "+
 	"who holds that key: starling key rotate operator --stolen", model.ErrRequest)
 
-// nextCounter returns the value after n for a counter whose maximum is limit. void means that the
-// signer of n is not valid under the given root version. A void counter above half of limit
-// restarts.
+// nextCounter returns the next value of a counter whose current value is n and whose maximum is
+// limit. That is normally n+1. void means that the key that signed n is not valid under the trust
+// root of version root. If void is set and n is above half of limit, an attacker may have chosen n,
+// so the counter is reset to root*rootStride.
 func nextCounter(n, limit uint64, void bool, root uint64) (uint64, error) {
 	switch {
 	case void && n > limit/2:
@@ -43,8 +45,9 @@ func nextCounter(n, limit uint64, void bool, root uint64) (uint64, error) {
 	return n + 1, nil
 }
 
-// nextHaltCounter returns the counter for signing the freeze token of v again, after its key has
-// become invalid.
+// nextHaltCounter returns the counter to use when the freeze token in v is signed again because its
+// signing key has become invalid. That is normally counter+1. An implausibly high counter is
+// replaced by one that is based on the current time.
 func nextHaltCounter(v *verified.View, counter uint64, stolen bool) uint64 {
 	if counter > math.MaxInt64 || stolen && counter > halt.CounterAt(time.Now().Add(maxHaltAhead)) {
 		return max(halt.CounterAt(time.Now()), halt.Ceiling(v.SealedHalt, v.Swarm, v.Trust)+1)
@@ -52,9 +55,10 @@ func nextHaltCounter(v *verified.View, counter uint64, stolen bool) uint64 {
 	return counter + 1
 }
 
-// resetHostileValues removes values from a genesis that an attacker may have set and that no
-// rollout could repair. Those are an unsupported feature level, components that the owners never
-// signed, and a security floor above all their releases.
+// resetHostileValues removes values from a new generation's initial state that an attacker may have
+// set and that no rollout could repair. Those are an unsupported feature level, components that the
+// owners never signed, and a security floor (the lowest release counter that may run) above the
+// counter of every signed release.
 func resetHostileValues(o *order.Order, v *verified.View) {
 	o.Level, o.Halt = min(o.Level, order.Level), v.HaltCounter
 	newest := map[string]uint64{}

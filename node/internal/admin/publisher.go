@@ -17,12 +17,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// maxBackoffCalls limits the backoff after a refusal, in multiples of Timing.Call. The backoff is
-// needed because each refused proposal adds an entry to the Raft log and its history.
+// maxBackoffCalls limits the backoff after the voters refuse a proposal, in multiples of
+// Timing.Call. The backoff is needed because each refused proposal still adds an entry to the Raft
+// log and its history.
 const maxBackoffCalls = 12
 
-// A publishBackoff holds the last refused publish decision and the time at which it may be retried.
-// The delay doubles with each refusal. Different content is proposed at once.
+// A publishBackoff holds the last publish decision that the voters refused, and the time at which
+// it may be retried. The delay doubles with each refusal. It does not apply to a decision that
+// publishes different documents.
 type publishBackoff struct {
 	refused rollout.Publish
 	until   time.Time
@@ -67,7 +69,8 @@ type publisher struct {
 	joinsOnly atomic.Pointer[manifest.Digest]
 }
 
-// run proposes the local roster and trust metadata whenever they are newer than those in the order.
+// run proposes the local roster and trust metadata whenever they are newer than those that the
+// voters have decided on.
 func (pb *publisher) run(ctx context.Context) error {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
@@ -99,14 +102,15 @@ func (pb *publisher) hasUnpublished(v *verified.View) bool {
 	return v.MayPropose() && !pb.Cluster.Docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)
 }
 
-// dependsOnUnpublished reports whether a rollout start would reach the leader before the documents
-// that it is based on. The leader would refuse such a start permanently.
+// dependsOnUnpublished reports whether a request to start a rollout is based on documents that this
+// node has not published yet. The request would then reach the leader before those documents, and
+// the leader would refuse it permanently.
 func (pb *publisher) dependsOnUnpublished(v *verified.View, x *rollout.Extract) bool {
 	return pb.hasUnpublished(v) && x.Trust == v.Trust.Ref().Digest && x.Roster == v.RosterRef
 }
 
-// publishOnce proposes the local documents that the order in v lacks, provided that they are based
-// on the order's documents.
+// publishOnce proposes the local roster and trust metadata if the voters have not decided on them
+// yet. It does so only if they are based on the decided documents in v.
 func (pb *publisher) publishOnce(ctx context.Context, v *verified.View) error {
 	if !pb.hasUnpublished(v) {
 		return nil
@@ -141,9 +145,9 @@ func (pb *publisher) publishOnce(ctx context.Context, v *verified.View) error {
 	return err
 }
 
-// joinPause returns how long a roster that only adds robots waits for more joins. Every member
-// downloads each roster in full, so in a large swarm one roster per join would cost megabytes per
-// join. A swarm of 300 waits six seconds.
+// joinPause returns how long to wait for more joins before publishing a roster that only adds
+// robots. Every member downloads each roster in full, so in a large swarm one roster per join would
+// cost megabytes per join. A swarm of 300 waits six seconds.
 func (pb *publisher) joinPause(v *verified.View) time.Duration {
 	if !pb.Cluster.IsLarge(v) {
 		return 0
@@ -151,7 +155,8 @@ func (pb *publisher) joinPause(v *verified.View) time.Duration {
 	return time.Duration(len(v.Roster.Members)) * time.Second / 50
 }
 
-// mayWait reports whether the roster in v is the decided roster, or only adds robots to it.
+// mayWait reports whether publishing the roster in v may be delayed to collect more joins. That is
+// the case if it is the roster that the voters have decided on, or only adds robots to that roster.
 func (pb *publisher) mayWait(v *verified.View) bool {
 	p := pb.joinsOnly.Load()
 	return v.Order != nil && (v.RosterRef == v.Order.Roster || p != nil && *p == v.RosterRef.Digest)

@@ -20,8 +20,8 @@ const (
 	MaxNameBytes = 32
 )
 
-// HasName reports whether id is name, or name with the numeric suffix that is added when it is
-// taken.
+// HasName reports whether id equals name, or is name followed by the numeric suffix that a member
+// gets when its requested name is already taken.
 func HasName(id member.ID, name string) bool {
 	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(human.Clip(name, 27))+`-\d+$`).MatchString(string(id))
 }

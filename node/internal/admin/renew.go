@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A renewal is due after manyChanges changes of voters, or when at most fewSlots roster slots are
-// free.
+// The swarm should start a new generation (see Service.Renew) after manyChanges changes of voters,
+// or when at most fewSlots roster slots are free.
 const (
 	manyChanges = consensus.MaxChain * 3 / 4
 	fewSlots    = member.MaxMembers / 16
@@ -39,9 +39,9 @@ func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) }
 // allows only consensus.MaxChain changes of voters. Renew also frees the roster slots of revoked
 // members.
 //
-// A quorum of voters must confirm that this node knows all their decisions. They confirm that to
-// one operator at a time, because two different starts of one generation would suspend updates on
-// every robot.
+// First, a quorum of voters must confirm that this node knows all their decisions. They give this
+// confirmation to only one operator at a time. If two operators each started the same generation,
+// every robot would suspend updates.
 func (ad *Service) Renew(ctx context.Context) error {
 	if err := ad.requireDecidedRoster(ctx); err != nil {
 		return err
@@ -69,7 +69,8 @@ func (ad *Service) Renew(ctx context.Context) error {
 }
 
 // requireDecidedRoster waits until the voters have decided on the local roster, and fails on a
-// timeout. This keeps a member that was just revoked from holding voters in the old generation.
+// timeout. Renew calls it first, so that the voters know of all revocations. Otherwise a member
+// that was just revoked could keep voters from moving to the new generation.
 func (ad *Service) requireDecidedRoster(ctx context.Context) error {
 	const timeoutCalls = 6 // multiples of Timing.Call: one minute with profile lan
 	timeout := time.NewTimer(timeoutCalls * ad.Cluster.Timing.Call)

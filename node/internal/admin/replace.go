@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A replacement computer in a robot is a new member with the old member's name and labels. The
-// swarm's decisions refer to members by index and key, so it inherits nothing else, such as being a
-// voter or being in a batch.
+// When a robot's computer is replaced, the new computer joins as a new member with the old member's
+// name and labels. It inherits nothing else, such as being a voter or being in a rollout batch,
+// because the swarm's decisions refer to members by index and key.
 
 // ReplacementSchema identifies the JSON format of a Replacement.
 const ReplacementSchema = "starling.replacement/v1"
@@ -84,19 +84,22 @@ func replaceable(r *member.Roster, id member.ID) (member.Member, error) {
 	}
 }
 
-// inheritedLabels returns the labels that describe the robot and not its computer. The new computer
-// reports its own platform. Pins are dropped, because the new computer runs no release yet.
+// inheritedLabels returns the labels that a replacement computer takes over: those that describe
+// the robot and not its computer. The platform label is dropped, because the new computer reports
+// its own. Labels that pin the robot to a release are dropped too, because the new computer runs no
+// release yet.
 func inheritedLabels(labels map[string]string) map[string]string {
 	out := maps.Clone(labels)
 	maps.DeleteFunc(out, func(k, _ string) bool { return k == member.PlatformLabel || strings.HasPrefix(k, member.PinLabel("")) })
 	return out
 }
 
-// allocateReplacementSlot is like allocateSlot, for a computer that takes over the name id. No
-// unrevoked member may have that name. An empty id replaces no member.
+// allocateReplacementSlot is like allocateSlot, for a computer that takes over the name id from a
+// revoked member. The caller must ensure that no active member has that name. An empty id replaces
+// no member.
 //
-// The revoked entry is renamed to former. Its slot is reused only if no other is free, and former
-// is then empty.
+// The revoked member is renamed, and its new name is returned in former. Its roster slot is reused
+// only if no other slot is free, and former is then empty.
 func allocateReplacementSlot(r *member.Roster, id member.ID) (slot member.Index, former member.ID, ok bool) {
 	old := model.RosterEntry(r, id)
 	if old == nil {

@@ -154,8 +154,9 @@ func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *jo
 	return d.SaveMembership(m)
 }
 
-// finishRestore runs on a restored node. It revokes the lost member, if there is one, and removes
-// this node's spare label. It returns when the voters have decided on both changes.
+// finishRestore runs on an operator's node that was restored from a backup. It revokes the lost
+// node that this node replaces, if there is one, and removes the label that marks this node as a
+// spare. It returns when the voters have decided on both changes.
 func (ad *Service) finishRestore(ctx context.Context) error {
 	path := ad.Cluster.Dir.Path("replaces")
 	lost, _, err := statedir.Load[member.ID](path)
@@ -181,8 +182,9 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 	}
 }
 
-// takeOver signs the roster for finishRestore, but only after a successful pull from a member. A
-// roster that is based on an outdated one would be superseded.
+// takeOver signs the roster changes for finishRestore. It first downloads the newest metadata from
+// another member, and does nothing if that fails. A roster that is based on an outdated roster
+// would be superseded.
 func (ad *Service) takeOver(ctx context.Context, lost member.ID) (err error) {
 	if !ad.pullFromAnyMember(ctx) {
 		return nil
@@ -214,9 +216,10 @@ func (ad *Service) pullFromAnyMember(ctx context.Context) bool {
 	return false
 }
 
-// WithOperator returns the successor of r with an additional operator's node. previous is the
-// digest of r's envelope. The node is named after the first operator's node, for example
-// operator-2. A spare node stays offline until another one is lost.
+// WithOperator returns the next roster after r, with an additional operator's node that has the
+// given key. previous is the digest of r's envelope. The node is named after the first operator's
+// node, for example operator-2. If spare is true, the node is marked as a spare, which stays
+// offline until another operator's node is lost.
 func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, spare bool) (*member.Roster, error) {
 	next := nextRoster(r)
 	next.Epoch, next.Previous = r.Epoch+1, previous

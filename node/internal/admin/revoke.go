@@ -87,8 +87,8 @@ func (ad *Service) inviteWarning(key envelope.Key) string {
 	return ""
 }
 
-// revoke signs a roster with member i revoked and a new gossip key. The previous key stays valid
-// for members that have not received the new one.
+// revoke signs a roster in which member i is revoked and the gossip key is replaced. The previous
+// gossip key stays valid for members that have not received the new one.
 func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index) error {
 	key := make([]byte, gossip.KeyBytes)
 	if _, err := rand.Read(key); err != nil {

@@ -23,11 +23,12 @@ import (
 // superseding it.
 const maxRosterAttempts = 6
 
-// changeRoster calls sign to create a roster. It calls sign again if the voters choose a concurrent
-// roster from another operator's node. hasChange reports whether a roster contains the change.
+// changeRoster makes a roster change take effect even if other operators change the roster
+// concurrently. It calls sign to create a roster, and calls sign again if the voters choose another
+// operator's roster instead. hasChange reports whether a roster contains the change.
 //
-// If the voters decide nothing within Timing.Call, changeRoster returns nil. A roster that is
-// superseded later causes a warning.
+// If the voters decide nothing within Timing.Call, changeRoster returns nil. If the roster is
+// superseded after that, the node shows a warning.
 func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
 	for range maxRosterAttempts {
 		if err := sign(); err != nil {
@@ -60,8 +61,8 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 	}
 }
 
-// hasOtherOperator reports whether another node may sign rosters. It ignores gossip, because a node
-// that appears offline may still reach the voters.
+// hasOtherOperator reports whether the swarm has another node that may sign rosters. It counts such
+// a node even if gossip shows it as offline, because the node may still reach the voters.
 func hasOtherOperator(v *verified.View) bool {
 	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
 		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && m.Labels[cluster.SpareLabel] == ""
@@ -103,7 +104,8 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 	return ad.checkNotSuperseded(e)
 }
 
-// checkNotSuperseded returns an error if another roster has superseded the just signed roster e.
+// checkNotSuperseded returns an error if another roster has superseded e, the roster that this node
+// has just signed.
 func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
 	if ad.Cluster.View().RosterRef.Digest != e.Digest() {
 		return fmt.Errorf("%w: its roster came first; do it again", verified.ErrOvertaken)

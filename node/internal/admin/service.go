@@ -60,7 +60,8 @@ type Service struct {
 	responses chan struct{} // a candidate for the first voters has responded; capacity 1
 }
 
-// A job is a function for the serve goroutine, which alone signs rosters and writes to Book.
+// A job is a function to run in the serve goroutine. Only that goroutine signs rosters and writes
+// to Book.
 type job struct {
 	do   func(ctx context.Context, v *verified.View) error
 	done chan error // capacity 1

@@ -21,8 +21,9 @@ const (
 	supervisedBy = "STARLINGD_SUPERVISED_BY"
 )
 
-// Supervise combines Boot and New for an application that embeds a node. The application keeps its
-// command-line arguments.
+// Supervise enables self-update for an application that embeds a node. It calls Home.Boot, which
+// may replace this process with another version of the application, and then New. The replacement
+// process gets the same command-line arguments.
 func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Logger) (d *Driver, err error) {
 	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], CheckProgram: checkSupervised, Restart: restart, Log: log}
 	if err := os.Unsetenv(supervisedBy); err != nil { // child processes must not inherit it
@@ -40,8 +41,8 @@ func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Log
 	return New(cfg)
 }
 
-// checkSupervised rejects a program that does not call Supervise. Such a program would run but
-// never finish its trial.
+// checkSupervised rejects a new application binary that does not call Supervise. Such a binary
+// would run, but its update would never be committed.
 func checkSupervised(program string) error {
 	f, err := os.Open(program)
 	if err != nil {

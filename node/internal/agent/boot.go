@@ -24,7 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// StartedBy is the flag with which the rescue binary passes its own path to the program.
+// StartedBy is the command-line flag with which the rescue binary passes its own path to the agent
+// version that it executes. The rescue binary is the starlingd that is installed on the system.
 const StartedBy = "started-by"
 
 const (
@@ -79,8 +80,9 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Boot replaces this process with the agent that should run, by calling become, which is execve(2).
-// Boot returns if the rescue binary itself should run.
+// Boot replaces this process with the agent version that should run, by calling become, which must
+// behave like execve(2). Boot returns only if the current binary, the rescue binary that is
+// installed on the system, should run itself.
 func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 	committed, marked := h.link("committed")
 	var turns []update.Slot
@@ -106,9 +108,9 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 
 // countStart increments a slot's boot counter, or returns an error if the slot must be skipped.
 //
-// Robots lose power regardless of the release that they run. The counter of a committed agent is
-// therefore reset at each boot of the machine, and a committed agent starts even if the counter
-// cannot be written.
+// A power loss must not count against an agent version that is already committed. The counter of a
+// committed agent is therefore reset at each boot of the machine, and a committed agent starts even
+// if the counter cannot be written.
 func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 	path, limit := h.path(bootCounterFile+s.String()), update.MaxAttempts
 	was, _, err := statedir.Load[bootCounter](path)

@@ -115,8 +115,8 @@ func (d *Driver) Find(ctx context.Context) (install.Found, error) {
 	return f, err
 }
 
-// Start succeeds only if this process already is the slot's program, because only Boot can start an
-// agent.
+// Start starts nothing, because only Boot can start an agent. It returns nil if this process is
+// already the agent in p's slot, and errSkipped otherwise.
 func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	if !d.runs(p.Slot) {
 		return errSkipped
@@ -124,8 +124,8 @@ func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	return nil
 }
 
-// Activate switches the link and restarts this process. It does not restart if this process already
-// is the target of a rollback.
+// Activate points the link "current" to p's slot and restarts this process to run that agent. In a
+// rollback, it skips the restart if this process is already the agent in p's slot.
 func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) error {
 	if !back {
 		if err := d.checkSwitch(ctx, p.Slot); err != nil {
@@ -177,8 +177,8 @@ type deferredError string
 func (l deferredError) Error() string { return string(l) }
 func (l deferredError) Unwrap() error { return install.ErrLater }
 
-// check runs the program with --check. It also fails for a starlingd that lacks the StartedBy flag,
-// which would run but never finish its trial.
+// check runs the program with --check. It also rejects a starlingd that does not support the
+// StartedBy flag, because that version would run but its update would never be committed.
 func (d *Driver) check(ctx context.Context, program string) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -196,7 +196,8 @@ func (d *Driver) check(ctx context.Context, program string) error {
 	return errors.New(strings.ReplaceAll(said, filepath.Dir(d.cfg.File)+"/", ""))
 }
 
-// Exited reports a rollback target that does not run either.
+// Exited returns a channel that receives an Exit if a rollback fails because the agent version to
+// roll back to cannot start either.
 func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
 // Run resets this process's boot counter after it has run for stableAfter.

@@ -41,7 +41,8 @@ type Condition struct {
 	For time.Duration // how long it must hold before it fires
 }
 
-// An Evaluation explains why a condition is not currently observed.
+// An Evaluation classifies a tracked condition that is absent from the current observations: the
+// problem is gone, its state is unknown, or it is no longer monitored.
 type Evaluation int
 
 // Evaluations of an absent condition.

@@ -38,7 +38,8 @@ type entry struct {
 	flaps        int
 }
 
-// An ended alert is remembered for Timing.FlapWindow.
+// ended records an alert that has ended. The record is kept for Timing.FlapWindow, to detect an
+// alert that fires and resolves repeatedly.
 type ended struct {
 	at    time.Time
 	flaps int
@@ -60,7 +61,9 @@ type Tracker struct {
 	overflow   int
 }
 
-// New returns a Tracker that resumes from told, the result of an earlier Tracker's Notified.
+// New returns a Tracker with the given timing. told holds the alerts that were notified before a
+// restart, as returned by the previous Tracker's Notified method, so that they are not notified
+// again.
 func New(pace Timing, told []Alert) *Tracker {
 	t := &Tracker{timing: pace, entries: map[Key]*entry{}, ended: map[Key]ended{}, lastNotice: map[topic]time.Time{}}
 	for _, a := range told[:min(len(told), Max)] {
@@ -70,8 +73,9 @@ func New(pace Timing, told []Alert) *Tracker {
 	return t
 }
 
-// Step takes all conditions that currently hold and returns the notices to send. It calls standing
-// for each tracked condition that is not in holding. now must never decrease.
+// Step advances the tracker to now and returns the notices to send. holding lists all conditions
+// that are currently true. For each tracked condition that is not in holding, Step calls standing
+// to find out why it is absent. now must never decrease.
 func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Evaluation) []Notice {
 	seen := make(map[Key]bool, len(holding))
 	t.overflow = 0
@@ -186,9 +190,11 @@ func (t *Tracker) Active() []Alert {
 	return t.list(func(e *entry) bool { return e.phase == due || e.phase == firing })
 }
 
-// Notified returns the alerts whose firing was notified and whose end was not. The caller must
-// persist them across restarts. The set changes only when Step returns a notice.
+// Notified returns the alerts for which a firing notice has been sent, but no notice that they have
+// ended. The caller must persist them across restarts. The set changes only when Step returns a
+// notice.
 func (t *Tracker) Notified() []Alert { return t.list(func(e *entry) bool { return e.phase >= firing }) }
 
-// Overflow returns how many conditions of the last step exceeded Max.
+// Overflow returns how many conditions the last Step could not track, because the limit Max was
+// reached.
 func (t *Tracker) Overflow() int { return t.overflow }

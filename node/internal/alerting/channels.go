@@ -61,8 +61,8 @@ func (c *Config) run(ctx context.Context, m *api.AlertMessage, tries int) (bool,
 	return tries < commandTries || errors.Is(err, install.ErrLater), err
 }
 
-// client does not follow redirects, which would lose the message or leak the headers to another
-// host.
+// client is the HTTP client for webhooks. It does not follow redirects, which would lose the
+// message or leak the headers to another host.
 var client = &http.Client{Timeout: webhookTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
 // post sends m to the webhook. Its errors omit the URL, which is often secret.

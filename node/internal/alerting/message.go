@@ -72,8 +72,9 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 	return m
 }
 
-// textOf returns an alert's text, with a remark if the condition has already cleared. That happens
-// because notifications are delayed and alerts resolve only after a quiet period.
+// textOf returns an alert's text, with a remark if the condition has already cleared. An alert can
+// be sent after its condition has cleared, because notifications are delayed and alerts resolve
+// only after a quiet period.
 func textOf(a alert.Alert) string {
 	if a.Passed {
 		return a.Text + " (no longer)"

@@ -52,7 +52,7 @@ func newOutbox(ways []channel, log *slog.Logger) *outbox {
 	return o
 }
 
-// address addresses each message to all channels.
+// address returns a queue entry for each message, with all configured channels as its destinations.
 func (o *outbox) address(messages []api.AlertMessage) (out []queuedMessage) {
 	var names []string
 	for _, w := range o.channels {
@@ -66,7 +66,8 @@ func (o *outbox) address(messages []api.AlertMessage) (out []queuedMessage) {
 	return out
 }
 
-// add queues messages for those of their channels that are configured.
+// add queues the given messages. Each is queued only for those of its destination channels that are
+// currently configured.
 func (o *outbox) add(letters []queuedMessage) {
 	var lost []queuedMessage
 	o.mu.Lock()
@@ -127,8 +128,8 @@ func (o *outbox) first(i int) *api.AlertMessage {
 	return nil
 }
 
-// recordAttempt records the result of an attempt on channel i. Unless again is set, it removes the
-// message from that channel's queue.
+// recordAttempt records the result of an attempt to deliver the message id through channel i. It
+// removes the message from that channel's queue, unless again is set to request a retry.
 func (o *outbox) recordAttempt(i int, id string, err error, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

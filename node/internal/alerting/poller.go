@@ -35,8 +35,8 @@ type poller struct {
 	results map[string]pollResult
 }
 
-// setMembers sets the members to poll and returns their latest results. Results of other members
-// are discarded, so a robot that returns is polled before it is evaluated.
+// setMembers sets the members to poll and returns their latest results. It discards the results of
+// all other members, so that a robot that comes back online is not evaluated on stale metrics.
 func (a *poller) setMembers(members []string) map[string]pollResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()

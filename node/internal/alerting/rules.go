@@ -88,19 +88,21 @@ func evaluate(l snapshot, cfg *config.Alerts, names []string, swarm bool) *evalu
 	return v
 }
 
-// holds records a condition of the current rule.
+// holds records that the rule being evaluated has detected a problem. The alert fires once the
+// problem has lasted for the duration after.
 func (v *evaluation) holds(member, name string, after time.Duration, w alert.Description) {
 	w = alert.Description{Text: human.OneLine(w.Text, maxText), Next: human.OneLine(w.Next, maxText), Over: human.OneLine(w.Over, maxText)}
 	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: human.OneLine(name, maxName)}, Description: w, For: after})
 }
 
-// markUnknown records that a condition of the current rule cannot be evaluated, which keeps it from
-// resolving.
+// markUnknown records that the rule being evaluated cannot determine whether a problem exists. An
+// active alert for that problem then does not resolve.
 func (v *evaluation) markUnknown(member, name string) {
 	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: human.OneLine(name, maxName)}] = true
 }
 
-// classify explains why a condition was not recorded as holding.
+// classify returns why the evaluation found no problem for k: the rule or member is not monitored,
+// its state is unknown, or it is healthy.
 func (v *evaluation) classify(k alert.Key) alert.Evaluation {
 	switch {
 	case !slices.Contains(v.rules, k.Rule), k.Member != "" && !v.watched[k.Member]:

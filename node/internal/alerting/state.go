@@ -50,8 +50,9 @@ func (m *savedState) save(path string) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
-// cleanShutdowns returns the offline members that announced their shutdown. For a member not seen
-// since this process started, it uses before, the previous result.
+// cleanShutdowns returns the offline members that announced their shutdown. The parameter before is
+// the previous result. It supplies the value for members that have not been seen since this process
+// started.
 func cleanShutdowns(nodes []node.NodeView, before map[string]bool) map[string]bool {
 	out := map[string]bool{}
 	for i := range nodes {

@@ -9,7 +9,7 @@ import (
 
 // Founder is the index of the member that created the swarm. It is the only operator node that
 // bootstraps the first generation automatically. Otherwise two operator nodes that had not yet
-// found each other would each write a genesis, and the fork would stop the swarm.
+// found each other could each bootstrap the swarm, and the two conflicting histories would stop it.
 const Founder member.Index = 0
 
 // SpareLabel marks a spare operator node that is kept in a backup. The swarm never waits for its
@@ -55,8 +55,8 @@ func (cl *State) MayBeOnline(peer envelope.Key) bool {
 	return known && g.State <= gossip.Suspect
 }
 
-// MissesMembers reports whether all other members of the roster are offline. If any is true, one
-// offline member is enough.
+// MissesMembers reports whether other members of the roster are offline. If the parameter any is
+// false, all other members must be offline. If it is true, one offline member is enough.
 func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 	alive := 0
 	for _, m := range cl.Gossip.Members() {
@@ -75,9 +75,10 @@ func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 	return members > 0 && (alive == 0 || (any && alive < members))
 }
 
-// Candidates lists the members to send a request to: operators first, because they seed, then the
-// other live members, nearest first. Suspect members come last. They are included because a node
-// suspects healthy members after an outage of its own link, and clearing that takes several probe
+// Candidates lists the members to send a request to. Operators come first, because they are the
+// original source of releases. The other live members follow, nearest first, and members that
+// gossip marks as suspect come last. Suspect members are included because a node suspects healthy
+// members after an outage of its own link, and clearing the suspicion takes several probe
 // intervals.
 func (cl *State) Candidates() []envelope.Key {
 	if !cl.IsReady() {

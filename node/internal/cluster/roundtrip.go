@@ -10,19 +10,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A Distance is a member and its round-trip time. Zero means unknown.
+// A Distance is a member and the round-trip time to it. A round-trip time of zero means unknown.
 type Distance struct {
 	Key       envelope.Key
 	RoundTrip time.Duration
 }
 
-// randomCandidateInterval makes every nth candidate a random choice regardless of distance, so that
-// pieces also travel between distant groups of robots.
+// randomCandidateInterval is how often ByRoundTrip picks a member at random instead of by distance:
+// once in this many picks. The random picks let image pieces also travel between distant groups of
+// robots.
 const randomCandidateInterval = 4
 
-// ByRoundTrip sorts members roughly by round-trip time. Near sources are preferred because each hop
-// in a mesh costs airtime. Random jitter keeps all robots from choosing the same few sources. An
-// unknown round-trip time counts as the median. ByRoundTrip modifies all.
+// ByRoundTrip returns the members' keys, sorted roughly by round-trip time. Near sources are
+// preferred because each hop in a mesh costs airtime. Random jitter keeps all robots from choosing
+// the same few sources. An unknown round-trip time counts as the median. ByRoundTrip modifies the
+// slice that it is given.
 func ByRoundTrip(all []Distance) []envelope.Key {
 	known := make([]time.Duration, 0, len(all))
 	for _, m := range all {

@@ -120,7 +120,8 @@ func (cl *State) ID() member.ID {
 // Key returns the node's public key.
 func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
 
-// IsMember reports whether k is in the roster. The hosts use it for their connection limits.
+// IsMember reports whether k is in the roster. The node's p2p hosts call it when they apply their
+// connection limits.
 func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
 
 // IsOperator reports whether k belongs to an operator in the roster.
@@ -129,9 +130,9 @@ func (cl *State) IsOperator(k envelope.Key) bool {
 	return m != nil && m.Role == member.Operator
 }
 
-// IsEager reports whether this node may spend extra packets to save time. That is cheap in a small
-// swarm on separate links. On a shared radio or in a large swarm it would add to the congestion
-// that caused the delay.
+// IsEager reports whether this node may send extra packets to reduce latency. Extra packets are
+// cheap in a small swarm whose members have separate links. On a shared radio or in a large swarm,
+// they would add to the congestion that causes the delays.
 func (cl *State) IsEager(v *verified.View) bool { return cl.Timing.eager && !cl.IsLarge(v) }
 
 // PeerName returns a member's name, or the short form of a key that is not in the roster.

@@ -88,9 +88,9 @@ func TimingOf(profile string) (Timing, error) {
 	return t, nil
 }
 
-// IdleTimeout returns how long unused connections of a class stay open. Control connections outlast
-// a robot's rotation through all voters. Otherwise every second report in a large swarm would cost
-// a handshake during a rollout.
+// IdleTimeout returns how long unused connections of a traffic class stay open. In a large swarm, a
+// robot sends its reports to each voter in turn, so control connections stay open for longer than
+// one such cycle takes. Otherwise every second report during a rollout would need a new handshake.
 func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	if class != pace.Control {
 		return t.idle

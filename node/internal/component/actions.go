@@ -84,9 +84,9 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	}
 }
 
-// reportStatus requests a health report for a new status. Changes of progress alone are
-// rate-limited, because each report is signed and sent to all voters and operators over the links
-// that the download needs.
+// reportStatus makes the node send a health report with a new status. If only the download progress
+// has changed, reports are rate-limited. Each report is signed and sent to all voters and
+// operators, and so competes with the download for bandwidth.
 func (r *Runner) reportStatus(s update.Status) {
 	was := r.reported
 	was.Progress, was.Healthy = s.Progress, s.Healthy
@@ -101,7 +101,8 @@ func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
 	return install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
 }
 
-// hook runs the hooks at point p for release ref, whose target slot is to.
+// hook runs the hooks at point p for the release ref. The parameter to is the slot that the release
+// is installed in.
 func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref manifest.Ref) error {
 	s := r.Status()
 	in := install.HookInput{
@@ -162,8 +163,8 @@ func (r *Runner) checkVariant(v manifest.Variant) error {
 	return nil
 }
 
-// checkSlot applies checkVariant to the content of a slot. It is needed because an image that an
-// earlier release downloaded skips the check in download.
+// checkSlot applies checkVariant to the content of a slot. The download method makes the same
+// check, but does not run if the slot already holds the image from an earlier release.
 func (r *Runner) checkSlot(c update.SlotRecord) (err error) {
 	rel := r.env.Releases.Get(c.Release.Digest)
 	if rel == nil {
@@ -244,7 +245,8 @@ func shouldDefer(err error) bool {
 	return errors.Is(err, install.ErrLater) || errors.Is(err, install.ErrUnsafe) || errors.Is(err, install.ErrStopped)
 }
 
-// arm obtains permission to switch, first from the robot's hooks and then from a voter.
+// arm obtains permission to switch to the prepared release, first from the robot's hooks and then
+// from a voter.
 func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {
@@ -325,8 +327,8 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 }
 
 // startProbes starts the probes if they are not running and the state machine knows that the
-// program is up. If they started earlier, the state machine would drop their first result, and the
-// next may take minutes. Only the event loop may call startProbes and stopProbes.
+// program is up. If the probes started earlier, the state machine would drop their first result,
+// and the next result may take minutes. Only the event loop may call startProbes and stopProbes.
 func (r *Runner) startProbes(ctx context.Context, g *errgroup.Group) {
 	if r.cancelProbes != nil || r.busy || !r.current.Load().Up {
 		return

@@ -20,8 +20,8 @@ const (
 	unavailableAfter         = 30 * time.Second
 )
 
-// fetchFromPeers downloads the rest of an image from other members, and reports when none of them
-// has the missing pieces.
+// fetchFromPeers downloads the rest of an image from other members. If no member has the missing
+// pieces, it reports that in the robot's status.
 func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress func(permille int)) error {
 	during, cancel := context.WithCancel(ctx)
 	var watch sync.WaitGroup

@@ -145,7 +145,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 // A TurnError is an error from Node.Arm that means that other robots must switch before this one.
 type TurnError string
 
-// Error names the robots that switch first.
+// Error returns a message that names the robots that must switch first.
 func (t TurnError) Error() string { return string(t) }
 
 // Name returns the component's name, as used in releases.
@@ -164,7 +164,8 @@ func (r *Runner) Ready() <-chan struct{} { return r.ready }
 // program is installed.
 func (r *Runner) Started() <-chan struct{} { return r.started }
 
-// Shutdown announces a clean shutdown of this process. It must be called at most once.
+// Shutdown informs the component that this process is shutting down cleanly. It must be called at
+// most once.
 func (r *Runner) Shutdown() {
 	close(r.shutdown)
 	if d, self := r.cfg.Installer.(*agent.Driver); self {

@@ -13,9 +13,10 @@ import (
 
 // Details returns the component's details for the member view. It has no side effects.
 //
-// The pieces describe the first available of these images: the one being downloaded, that of
-// rolling (which may be zero), and that of the latest release. version formats a release for
-// display. If why is set, the result includes probe failure messages.
+// The download progress (pieces) in the result refers to one image, the first of these that is
+// available: the image being downloaded, the image of the release given in rolling (which may be
+// zero), and the image of the latest release. The function version formats a release for display.
+// If why is set, the result includes probe failure messages.
 func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
 	s := r.current.Load()
 	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}

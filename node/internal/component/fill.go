@@ -37,9 +37,9 @@ func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.
 // errPacked cancels a download because a new delta pack is smaller than the remaining chunks.
 var errPacked = errors.New("node: a pack was made")
 
-// fillRemote downloads the parts of an image that are not available locally. A complete image needs
-// no network, so the download conditions do not apply to it. If a delta pack becomes available, it
-// replaces the remaining chunk download.
+// fillRemote downloads the parts of an image that are not available locally. If nothing is missing,
+// it does not wait for the download conditions. If a delta pack becomes available during the
+// download, it downloads the pack instead of the remaining chunks.
 func (r *Runner) fillRemote(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
 	fetch := func(ctx context.Context) error { return r.fetchFromPeers(ctx, img, progress) }
 	for first := true; ; first = false {

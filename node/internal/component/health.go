@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A committed program is unhealthy once its probes have failed for the release's minimum healthy
-// time, clamped to these bounds. Passing for the same duration resets the failure. The delay keeps
-// a brief failure from holding a rollout.
+// A committed program becomes unhealthy once its probes have failed for as long as the release's
+// minimum healthy time, clamped to these bounds. The failure is cleared once the probes have passed
+// for the same duration. The delay keeps a brief failure from pausing a rollout.
 const (
 	minUnhealthyAfter = 10 * time.Second
 	maxUnhealthyAfter = time.Minute
@@ -92,12 +92,14 @@ func (r *Runner) trackHealth(e update.Event) {
 
 // Status returns the component's current state.
 //
-// A committed release that is unhealthy is reported as failed, which counts against the gates of
-// its rollout. Until it counts as unhealthy, only the probe's message is reported. Trials are
-// evaluated by the state machine instead.
+// A committed release that is unhealthy is reported as failed, which counts against the health
+// gates of its rollout. If its probes have not yet failed long enough to make it unhealthy, only
+// the probe's message is reported. The health of a release that is still on trial is evaluated by
+// the state machine instead.
 //
-// After a rollback, the status describes the abandoned release. Once the swarm has blocked that
-// release and the running one is unhealthy, the status describes the running release.
+// After a rollback, the status describes the release that was rolled back. It describes the running
+// release instead once the swarm has blocked the rolled-back release and the running release is
+// unhealthy.
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
 	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {

@@ -27,8 +27,8 @@ const (
 // modifications lists the files that a program has changed in or added to its own slot.
 type modifications struct{ changed, added []string }
 
-// reason returns the text for a health report. Changed files take priority, because they affect
-// downloads by other members.
+// reason describes the modifications for a health report. Changed files take priority over added
+// files, because other members download the image's files from this slot.
 func (w *modifications) reason() string {
 	switch {
 	case len(w.changed) > 0:
@@ -74,7 +74,7 @@ func (r *Runner) watchImage(ctx context.Context) error {
 	}
 }
 
-// noteModified logs the names that are not yet in known, and adds them to it.
+// noteModified logs the modified files in names that are not yet in known, and adds them to known.
 func (r *Runner) noteModified(version string, known *[]string, names []string, kind, what, then string) {
 	names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(*known, n) })
 	if len(names) == 0 {

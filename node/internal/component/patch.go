@@ -30,8 +30,9 @@ const (
 var errStalled = errors.New("node: nobody sends the pack")
 
 // patch builds as much of img as possible from the installed image and a delta pack, if the
-// operator has signed a pack for the two. It is only an optimization: errors are logged, and the
-// caller downloads what is still missing. later reports whether a pack may become available.
+// operator has signed a pack that leads from the installed image to img. Patching is only an
+// optimization: errors are logged, and the caller downloads what is still missing. The result later
+// reports whether a pack may still become available.
 func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update.Slot, img *store.Image, progress func(permille int)) (later bool) {
 	old := r.images.At(into.Other())
 	_, missing := img.Missing()
@@ -103,8 +104,9 @@ func applyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image
 	return a, err
 }
 
-// fetchPack downloads the pack that a notice names. It fails if no piece arrives for stallTimeout.
-// Downloaded pieces are kept for the next attempt and served to other members.
+// fetchPack downloads the delta pack that the signed announcement x describes. It fails if no piece
+// arrives for stallTimeout. Downloaded pieces are kept for the next attempt and served to other
+// members.
 func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delta.Notice, img *store.Image, stallTimeout time.Duration, progress func(permille int)) (*store.Image, error) {
 	m, err := r.node.Manifest(ctx, x.Pack)
 	if err != nil {

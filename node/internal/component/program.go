@@ -18,8 +18,8 @@ import (
 const stopPollInterval = 20 * time.Millisecond
 
 // Stop stops the program until Start is called or the machine reboots. It returns when the program
-// has fully exited. only means that the robot has no other component, which shortens the hint in
-// the status.
+// has fully exited. Set the parameter only if this is the robot's only component. The restart
+// command that the status suggests then omits the component's name.
 func (r *Runner) Stop(ctx context.Context, only bool) error {
 	reason := install.ByHand + ": starling program start"
 	if !only {
@@ -61,8 +61,8 @@ func (r *Runner) Start(ctx context.Context) error {
 	return r.Dispatch(ctx, update.StartAsked{})
 }
 
-// Dispatch sends an event to the state machine and waits until it is processed. It sends a Tick after
-// the event, which the event loop accepts only after handling the first.
+// Dispatch sends an event to the state machine and waits until it is processed. To wait, it then
+// sends a Tick, which the event loop accepts only after it has handled e.
 func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
 	for _, e := range []update.Event{e, update.Tick{}} {
 		select {
@@ -74,8 +74,8 @@ func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
 	return nil
 }
 
-// A stopMarker records that a user has stopped the program. Like systemctl stop, it applies to the
-// current boot only, so a robot that is switched on starts working.
+// A stopMarker records that a user has stopped the program. Like systemctl stop, it applies only
+// until the next boot, so that the program runs again when the robot is next switched on.
 type stopMarker struct {
 	Boot   string `json:"boot"`
 	Reason string `json:"reason"`
@@ -83,8 +83,9 @@ type stopMarker struct {
 
 func (r *Runner) stopMarkerPath() string { return filepath.Join(r.env.Dir, "stopped") }
 
-// applyStopMarker adds a recorded manual stop to the driver's findings. It removes the marker if
-// the program has been started since.
+// applyStopMarker returns found, the state that the driver found at startup, updated with any
+// manual stop that a stopMarker records. It removes the marker if the program has been started
+// since.
 func (r *Runner) applyStopMarker(found install.Found) install.Found {
 	w, ok, err := statedir.Load[stopMarker](r.stopMarkerPath())
 	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// reconcile sends the desired state from the newest order to the state machine, whenever it may
-// have changed.
+// reconcile sends the component's desired state to the state machine whenever that state may have
+// changed. It derives the state from the swarm's newest decided state (the order).
 func (r *Runner) reconcile(ctx context.Context) error {
 	for {
 		v := r.node.View()
@@ -40,8 +40,9 @@ func (r *Runner) reconcile(ctx context.Context) error {
 	}
 }
 
-// desired returns the event that v implies for the component. A freeze takes effect at once, and
-// cancels the wait for any document.
+// desired returns the event that tells the state machine the component's desired state according to
+// v. It may have to wait for documents. A freeze of updates takes effect at once, and cancels that
+// wait.
 func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, error) {
 	if v.Frozen() && !r.MustRollBack(v) {
 		return r.desiredWhileFrozen(v), nil
@@ -69,8 +70,10 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 	return r.keepConcurrentRollout(v, r.withDefaultHealthTimes(e)), err
 }
 
-// keepConcurrentRollout preserves this component's download or trial while the order shows another
-// component's rollout.
+// keepConcurrentRollout keeps this component's download or trial going during concurrent rollouts.
+// While the swarm's decided state (the order) shows another component's rollout, the event e would
+// cancel this component's update. In that case keepConcurrentRollout returns a replacement event or
+// nil. Otherwise it returns e.
 func (r *Runner) keepConcurrentRollout(v *verified.View, e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok {
 		r.lastWanted = w
@@ -90,8 +93,8 @@ func (r *Runner) keepConcurrentRollout(v *verified.View, e update.Event) update.
 	return e
 }
 
-// withDefaultHealthTimes applies the component's configured health times to a trial that no plan
-// governs.
+// withDefaultHealthTimes applies the health check durations from the component's configuration to
+// e, if no rollout plan sets them for the release's trial.
 func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok && w.MinHealthy == 0 {
 		w.MinHealthy, w.HealthyDeadline = r.cfg.MinHealthy, r.cfg.HealthyDeadline
@@ -103,8 +106,9 @@ func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
 // FrozenPrefix is the prefix of the reported reason while updates are frozen.
 const FrozenPrefix = "updates are frozen: "
 
-// desiredWhileFrozen keeps a frozen robot from preparing a release or retrying an earlier order. A
-// trial in progress continues, unless the swarm has rolled back its release.
+// desiredWhileFrozen returns the event for the state machine while updates are frozen. The event
+// keeps the robot from preparing a release or retrying an earlier update. A trial in progress
+// continues, unless the swarm has rolled back its release.
 func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	switch s := r.Status(); {
 	case s.Phase == member.Trial && v.RolledBack(v.Self, r.cfg.Name, s.Release.Digest):
@@ -115,9 +119,10 @@ func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	return update.Unwanted{Reason: human.Clip(FrozenPrefix+v.HaltReason+v.Alarm, member.MaxReason)}
 }
 
-// awaitRollbackTurn waits until this robot may roll back to the software that ran before the
-// swarm's first release. It waits only if the robot is a voter and has a slot to roll back to. The
-// state machine cannot request the permission itself, because such a rollback has no arming phase.
+// awaitRollbackTurn waits for permission to roll back to the software that ran before the swarm's
+// first release. It waits only if the robot is a voter and has a slot to roll back to. The state
+// machine cannot request the permission itself, because such a rollback skips the arming phase, in
+// which a normal update requests permission to switch.
 func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error {
 	s := r.Status()
 	whole := s.Filled[0] && s.Filled[1] && s.Phase == member.Committed

@@ -209,8 +209,8 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 	}
 }
 
-// isBlank reports whether a record shows that nothing was ever installed. If the driver still finds
-// an installation, the record was deleted.
+// isBlank reports whether an update record shows that nothing was ever installed. If the record is
+// blank but the driver finds an installation, the original record must have been deleted.
 func isBlank(rec update.Record) bool {
 	return !rec.HasCommitted && rec.Slots[update.A].State == update.Empty && rec.Slots[update.B].State == update.Empty
 }
@@ -260,9 +260,10 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	r.publish()
 }
 
-// failPoints triggers the fail point of the new phase, preceded by those of any preparation phases
-// that the step passed through. At this point the record is on disk, and no action of the new phase
-// has started.
+// failPoints triggers the crash-test hooks (fail points) after the update phase has changed. It
+// first triggers those of any preparation phases that the state machine passed through in the same
+// step, and then that of the new phase. At this point the update record is on disk, and no action
+// of the new phase has started.
 func (r *Runner) failPoints() {
 	to := r.u.Status().Phase
 	if to == r.phase {

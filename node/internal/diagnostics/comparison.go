@@ -23,8 +23,8 @@ const (
 	comparisonTimeout = 5 * time.Second
 )
 
-// A comparisonMessage is both the request and the response. The response sets Comparison if there
-// is one.
+// A comparisonMessage is both the request for a rollout's metric comparison and the response. The
+// response sets Comparison if the voter has one.
 type comparisonMessage struct {
 	Format     uint                `cbor:"0,keyasint"`
 	Rollout    uint64              `cbor:"1,keyasint"`
@@ -45,9 +45,9 @@ func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, request 
 	return canonical.Encode(m), nil
 }
 
-// ExplainMetrics describes the result and the significance of the last rollout's newest metric
-// comparison. It returns nil if the plan monitors no metrics. It requests the comparison from a
-// voter, and returns a note if no voter responds.
+// ExplainMetrics describes the newest metric comparison of the last rollout: its result and its
+// statistical significance. It returns nil if the plan monitors no metrics. It requests the
+// comparison from a voter, and returns a note if no voter responds.
 func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	v := ro.Cluster.ReadyView()
 	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < rollout.MetricsLevel {

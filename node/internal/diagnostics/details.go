@@ -95,7 +95,8 @@ func displayVersion(r manifest.Ref) string {
 	return model.ReleaseByRef("", r).String()
 }
 
-// addLinks adds the live members that have responded to a ping or exchanged pieces with this node.
+// addLinks adds to o this node's links to the live members that have responded to a ping or
+// exchanged image pieces with it.
 func (ip *Inspector) addLinks(v *verified.View, o *own.View) {
 	for _, m := range ip.Cluster.Gossip.Members() {
 		key := v.KeyOf(m.Index)

@@ -22,8 +22,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// maxEvidenceReleases limits the releases whose documents the evidence includes. Running releases come
-// first, and the newest ones in the history last.
+// maxEvidenceReleases limits how many releases have their documents included in the evidence.
+// Running releases have the highest priority. Releases that appear only in the history have the
+// lowest, and are added newest first.
 const maxEvidenceReleases = 32
 
 // An evidenceWriter writes a node's evidence files, which cmd/starling/logs.md lists. Small and
@@ -34,8 +35,8 @@ type evidenceWriter struct {
 	v       *verified.View
 }
 
-// writeAll writes this node's own files or, if of names another member, this node's records of that
-// member.
+// writeAll writes all evidence files. They normally describe this node. If the parameter of names
+// another member, they hold this node's records of that member instead.
 func (w evidenceWriter) writeAll(ctx context.Context, request, of string) {
 	self := string(w.v.ID)
 	of = cmp.Or(of, self)

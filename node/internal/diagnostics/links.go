@@ -49,9 +49,9 @@ type Link struct {
 	Down int64 `json:"down,omitempty"`
 }
 
-// Links returns the measurements of a member's links. It requests them from the member; if that
-// fails, the result has only this machine's measurement, and the reason in Unavailable.
-// Errors wrap ErrNoMember.
+// Links returns the measurements of a member's network links, which it requests from that member.
+// If the request fails, the result holds only this machine's measurement of its link to the member,
+// and Unavailable holds the reason. Errors wrap ErrNoMember.
 func (ip *Inspector) Links(ctx context.Context, id member.ID) (*Links, error) {
 	v := ip.Cluster.ReadyView()
 	if v == nil || v.Roster == nil || v.Roster.ByID(id) == nil {
@@ -85,7 +85,8 @@ func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*own.M
 	return own.ParseMeasurements(data)
 }
 
-// handleLinks handles one request at a time from each member.
+// handleLinks responds with this machine's link measurements. It handles one request at a time from
+// each member.
 func (ip *Inspector) handleLinks(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if err := own.CheckRequest(request); err != nil {
 		return nil, err
@@ -98,7 +99,8 @@ func (ip *Inspector) handleLinks(ctx context.Context, peer envelope.Key, request
 	return ip.linkMeter().measureAll(ip.Cluster.ReadyView()).Encode(), nil
 }
 
-// add appends l.Node's own measurements. It skips peers that are not in the roster.
+// add appends to l the link measurements that the member l.Node made. It skips peers that are not
+// in the roster.
 func (l *Links) add(roster *member.Roster, measured *own.Measurements) {
 	var links []Link
 	for _, p := range measured.Peers {
@@ -118,14 +120,17 @@ func viewLink(by, peer member.ID, m own.Measurement) Link {
 	return l
 }
 
-// A linkMeter combines the measurements that the parts of a node make of each peer.
+// A linkMeter combines the measurements of each peer's link from several sources: the node's
+// control and bulk connections, gossip, and image transfers.
 type linkMeter struct {
 	tcp   []func(envelope.Key) (p2p.Link, bool) // one per host; the first known round-trip time is used
 	probe func(member.Index) time.Duration      // gossip's round trip, for peers without a TCP connection
 	rates []artifacts.Rate
 }
 
-// linkMeter prefers the control host's round trip: its connections are in use most of the time.
+// linkMeter returns a linkMeter for this node. It prefers the round-trip times of control
+// connections to those of bulk connections, because control connections are in use most of the
+// time.
 func (ip *Inspector) linkMeter() linkMeter {
 	return linkMeter{[]func(envelope.Key) (p2p.Link, bool){ip.RPC.Control.Link, ip.RPC.Bulk.Link}, ip.Cluster.Gossip.RoundTrip, ip.Transfer.Exchange.Rates()}
 }

@@ -56,7 +56,8 @@ type Metrics struct {
 	switched chan struct{} // signals that a component has switched releases; capacity 1
 }
 
-// OpenMetrics reads the stored values. Run and the components' programs start the measurements.
+// OpenMetrics returns a Metrics with the values that were stored on disk. It takes no measurements
+// yet: they begin when the node runs and when the components' programs start.
 func OpenMetrics(cfg MetricsConfig) *Metrics {
 	mt := &Metrics{MetricsConfig: cfg, switched: make(chan struct{}, 1)}
 	var err error
@@ -85,8 +86,8 @@ func (mt *Metrics) Runs(component string, release manifest.Digest) {
 // Exited counts an unexpected exit of a component's program.
 func (mt *Metrics) Exited(component string) { mt.Board.Exited(time.Now(), component) }
 
-// openCollector configures the collector, which measures and checks thresholds. Run and the
-// components' programs start it.
+// openCollector configures the collector, which takes measurements and checks thresholds. The
+// collector begins measuring only when the node runs and when the components' programs start.
 func (mt *Metrics) openCollector() {
 	mt.Board.Open(measure.Config{
 		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,

@@ -65,8 +65,8 @@ type MetricDay struct {
 	Hours []*float32 `json:"hours"`
 }
 
-// MetricTrouble is a breached threshold or a failing source. Name stays the same while the problem
-// lasts.
+// MetricTrouble is a breached threshold or a failing metric source. Its Name stays the same while
+// the problem lasts, so it can be used to identify the problem.
 type MetricTrouble struct {
 	Name  string    `json:"name"`
 	Words string    `json:"words"`

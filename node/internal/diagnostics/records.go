@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/spool"
 )
 
-// Records serves logs, audit records and evidence. They may contain secrets, so only an operator's
-// node gets them from another member.
+// Records serves a node's logs, audit records and evidence bundles. These may contain secrets, so a
+// member sends them to another node only if that is an operator's node.
 type Records struct {
 	Cluster   *cluster.State
 	RPC       *rpc.Client

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// Rollouts queries the details of a rollout that only voters have.
+// Rollouts queries voters for those details of a rollout that other members do not have.
 type Rollouts struct {
 	Cluster *cluster.State
 	RPC     *rpc.Client

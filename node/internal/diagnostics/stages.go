@@ -30,8 +30,8 @@ const (
 	courseTimeout = 5 * time.Second
 )
 
-// A courseMessage is both the request and the response. The response sets Course if the voter has
-// it.
+// A courseMessage is both the request for a rollout's stages and the response. The response sets
+// Course if the voter still has that rollout.
 type courseMessage struct {
 	Format  uint            `cbor:"0,keyasint"`
 	Rollout uint64          `cbor:"1,keyasint"`

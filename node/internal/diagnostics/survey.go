@@ -25,11 +25,13 @@ const (
 	minSurveyGrace = time.Second
 )
 
-// A survey sends one request to many robots, as a plan does before a rollout starts.
+// A survey sends the same request to many robots, for example to check them before a rollout
+// starts.
 //
-// Gossip considers a robot alive for seconds after its link has failed, and such a robot must not
-// delay the start for all of surveyTimeout. But a reachable robot may also be slow, for example
-// because its disk is full, and its response matters most. A probe distinguishes the two cases.
+// Gossip considers a robot alive for some seconds after its link has failed, and such a robot must
+// not delay the survey for all of surveyTimeout. But a reachable robot may also be slow, for
+// example because its disk is full, and its response matters most. The survey therefore probes slow
+// robots, and keeps waiting only for those that respond to the probe.
 type survey struct {
 	// probe reports whether a robot responds at all. Nil waits for every robot.
 	probe func(context.Context, envelope.Key) bool
@@ -91,7 +93,8 @@ func (s survey) run(ctx context.Context, robots []*member.Member) error {
 	return errors.Join(g.Wait(), ctx.Err())
 }
 
-// giveUpIfUnreachable calls giveUp after grace, unless the robot has responded to a probe by then.
+// giveUpIfUnreachable calls giveUp once the duration grace has passed, unless the robot k has
+// responded to a probe by then.
 func (s survey) giveUpIfUnreachable(ctx context.Context, k envelope.Key, grace time.Duration, giveUp func()) {
 	deadline := time.AfterFunc(grace, giveUp)
 	defer deadline.Stop()

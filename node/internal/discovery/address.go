@@ -78,10 +78,13 @@ func (ds *Service) Host() string {
 	return ""
 }
 
-// chooseAddress selects one of this machine's addresses. own lists them, most likely first. It
-// prefers the address to which most members are connected (seen), and then the source address of
-// most routes to known members (routed). It keeps the old address unless only others qualify. It
-// returns the zero Addr if there is no address.
+// chooseAddress selects the address to advertise from own, which lists this machine's addresses,
+// most likely first. For each local address, seen counts the members that are connected to it, and
+// routed counts the routes to known members that use it as their source.
+//
+// chooseAddress prefers the address with the highest count in seen or, if there is none, in routed.
+// It keeps the old address as long as that has a nonzero count in the deciding map, or if no
+// address has a count. It returns the zero Addr if there is no address.
 func chooseAddress(old netip.Addr, own []netip.Addr, seen, routed map[netip.Addr]int) netip.Addr {
 	candidates := slices.Clone(own)
 	if lo := netip.MustParseAddr(loopbackHost); seen[lo]+routed[lo] > 0 { // there are members on this machine
@@ -135,8 +138,8 @@ func (ds *Service) connectionsByAddress() map[netip.Addr]int {
 // maxRoutes limits the number of route lookups.
 const maxRoutes = 32
 
-// routesByAddress counts the known addresses of members and of the operator node by the local source
-// address of the route to them.
+// routesByAddress looks up the route to each known address of the members and of the operator's
+// node. For each local address, it returns how many of these routes use it as their source.
 func (ds *Service) routesByAddress() map[netip.Addr]int {
 	to := slices.Clone(ds.Cluster.Membership.Addrs)
 	for _, a := range ds.Book.upTo(maxRoutes) {

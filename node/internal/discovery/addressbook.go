@@ -41,7 +41,8 @@ func OpenAddressBook(path string) (*AddressBook, error) {
 	return b, err
 }
 
-// Learn records an address. If first is true, it does not replace a known address.
+// Learn records a member's address. If first is true, it records the address only if none is known
+// for that member yet.
 func (b *AddressBook) Learn(a join.Address, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -143,9 +144,10 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 	}
 }
 
-// Resolve returns a member's bulk or control addresses: the one that it advertises, and those from
-// which it is connected. A member with two interfaces advertises only one, which may be unreachable
-// while the other works.
+// Resolve returns the addresses at which to reach a member for the given traffic class (bulk or
+// control). They are the address that the member advertises, and the addresses from which it is
+// connected. The latter are included because a member with two interfaces advertises only one,
+// which may be unreachable while the other works.
 func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 	k := ds.Cluster.Keeper
 	if k == nil {

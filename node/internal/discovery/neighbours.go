@@ -12,8 +12,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/network"
 )
 
-// neighbourSearchInterval makes every nth rejoin round search the local network for missing
-// members, even if this node has peers. Two halves of a swarm may have moved to another network.
+// neighbourSearchInterval is the number of rejoin rounds between searches of the local network for
+// offline members. A node searches at this interval even if it has peers, because the swarm may
+// have split into two halves that have both moved to another network.
 const neighbourSearchInterval = 8
 
 // localNetwork returns the network if it supports local discovery, or nil. It also returns nil for
@@ -65,9 +66,10 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 	return nil
 }
 
-// gossipSeeds returns the addresses that gossip tries in order to rejoin: those in the address
-// book, and the operator node's addresses from the invite. If members are missing, it adds
-// neighbours on the local network: always when this node is alone, and otherwise occasionally.
+// gossipSeeds returns the addresses that gossip tries when it rejoins the swarm: those in the
+// address book, and the operator node's addresses from the invite. It also adds neighbours on the
+// local network: in every round if all other members are offline, and once per
+// neighbourSearchInterval rounds if only some are.
 func (ds *Service) gossipSeeds(ctx context.Context) []string {
 	var out []string
 	v := ds.Cluster.View()

@@ -46,7 +46,8 @@ type Service struct {
 // New returns a service that has read nothing yet.
 func New(cfg Config) *Service { return &Service{Config: cfg, recheck: make(chan struct{}, 1)} }
 
-// Open reads the addresses and absences that an earlier run has stored. The node works without them.
+// Open loads the address book and the record of offline members that an earlier run has stored. It
+// only logs errors, because the node works without these files.
 func (ds *Service) Open() {
 	var err error
 	if ds.Book, err = OpenAddressBook(ds.Cluster.Dir.Path("peers")); err != nil {

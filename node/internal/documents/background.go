@@ -59,8 +59,10 @@ type manifestHint struct {
 	image manifest.Digest
 }
 
-// ExpectImage has an eager node fetch an image's manifest while the rollout is being decided. That
-// also opens the bulk connection to the operator's node. The hint is dropped if another one waits.
+// ExpectImage queues a hint that the operator's node from is about to roll out an image.
+// PrefetchManifests then fetches the image's manifest while the voters decide on the rollout, which
+// also opens the bulk connection to that node. The hint is dropped if another hint is already
+// queued, or if this node may not spend extra packets to save time (see cluster.State.IsEager).
 func (df *Fetcher) ExpectImage(from envelope.Key, image manifest.Digest) {
 	v := df.Cluster.View()
 	if m := v.Member(from); m == nil || m.Role != member.Operator || from == df.Cluster.Key() || !df.Cluster.IsEager(v) {

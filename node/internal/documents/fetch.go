@@ -62,9 +62,9 @@ func (df *Fetcher) Protocols() []rpc.Protocol {
 	}
 }
 
-// handleDocument responds with one document. In a large swarm, a voter that is still fetching the
-// document waits for it first. It does not wait if the requester is a voter, because the two might
-// be waiting for each other.
+// handleDocument responds to a request for one document. In a large swarm, a voter that is still
+// fetching the document delays its response briefly, so that the fetch can finish. It responds at
+// once if the requester is also a voter, because two voters might otherwise wait for each other.
 func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeDocumentRequest(request)
 	if err != nil {

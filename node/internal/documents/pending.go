@@ -8,10 +8,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// pendingDocuments tracks the documents that this node is fetching. All robots, including the
-// voters, need a release's manifest at the same moment. A voter that responded "not found" would
-// send its share of the swarm to the operator node. The zero value is ready to use, and it is safe
-// for concurrent use.
+// pendingDocuments tracks the documents that this node is fetching, so that a voter can delay its
+// response until it has the requested document. All robots, including the voters, need a release's
+// manifest at the same moment. If a voter responded "not found", its requesters would all contact
+// the operator node instead. The zero value is ready to use, and it is safe for concurrent use.
 type pendingDocuments struct {
 	mu   sync.Mutex
 	done map[manifest.Digest]chan struct{} // closed when the first fetch of the document returns

@@ -216,10 +216,10 @@ func (s *Snapshot) revoked(v order.Voter) bool {
 	return false
 }
 
-// voter returns the entry that m would have in the next voter set. The server ID is always new, so
-// that a replica cannot be mistaken for an earlier one. The ID may collide with an existing voter
-// of the same name, because a renewal keeps the voters but resets the version. It then gets a
-// suffix.
+// voter returns the entry that m would have in the next voter set. Its Raft server ID consists of
+// m's name and the next version of the voter set, so that the new replica cannot be mistaken for an
+// earlier one. A current voter may already have that ID, because a new generation keeps the voters
+// but resets the version. In that case the new ID gets a suffix.
 func (s *Snapshot) voter(m *member.Member) order.Voter {
 	e := &s.State.Electorate
 	id := fmt.Sprintf("%s-v%d", m.ID, e.Version+1)

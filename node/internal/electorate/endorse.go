@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// checkEligible returns an error if in may not replace remove, regardless of its availability.
+// checkEligible returns an error if the candidate in is not allowed to replace the voter remove, or
+// to be added if remove is nil. It does not consider whether the candidate is available.
 func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause) error {
 	m, n := s.Roster.At(in.Member), s.Newest.At(in.Member)
 	switch {
@@ -29,8 +30,10 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 	return (&rollout.SetVoters{Remove: remove, Add: &in}).Endorsable(s.State)
 }
 
-// operatorEligible reports whether an operator's node may take the seat. A laptop is often offline,
-// so it must not raise the quorum, and it votes only while fewer than InitialVoters robots do.
+// operatorEligible reports whether the operator's node in may become a voter. Such a node is
+// usually a laptop and often offline. It may therefore be added only if the quorum size stays the
+// same, and may replace another voter only if fewer than InitialVoters robots would remain as
+// voters.
 func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why Cause) bool {
 	seats := s.State.Electorate.Voters
 	switch {

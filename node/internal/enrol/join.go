@@ -91,9 +91,10 @@ func (jn *Joiner) Join(ctx context.Context) error {
 	}
 }
 
-// requestJoin tries each address of the invite once. If search is true, it also looks for members
-// on the local network, and tries those if no address of the invite responds. The operator's node
-// may have moved. A busy node counts as having responded.
+// requestJoin sends the join request to each address of the invite, until one responds. If search
+// is true, it also searches the local network for members, because the operator's node may have
+// changed its address. It tries those members only if no address of the invite responds. A "busy"
+// error counts as a response.
 func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
 	var found []network.Neighbour
 	var searching sync.WaitGroup
@@ -161,9 +162,10 @@ func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) err
 	return jn.Cluster.Dir.SaveMembership(jn.Cluster.Membership)
 }
 
-// MeetFounder exchanges gossip state with the node that will bootstrap the swarm, and retries for
-// up to Timing.VoterUp. A new robot may otherwise contact only robots whose roster does not contain
-// it yet. They ignore it, and the founder would not learn of it until the next periodic exchange.
+// MeetFounder exchanges gossip state with the founder, the operator's node that will bootstrap the
+// swarm. It retries for up to Timing.VoterUp. Without this exchange, a new robot might contact only
+// robots whose roster does not contain it yet. Those robots ignore the new robot, so the founder
+// would not learn of it until the next periodic exchange.
 func (jn *Joiner) MeetFounder(ctx context.Context) error {
 	for end := time.Now().Add(jn.Cluster.Timing.VoterUp); time.Now().Before(end); {
 		pause := time.After(jn.Cluster.Timing.Retry / rpc.RedialShare)

@@ -55,8 +55,9 @@ func (jn *Joiner) KeepName(ctx context.Context) error {
 	return nil
 }
 
-// saveRequestedName records for KeepName that this node requested one name, but was assigned the
-// name of the member that it replaces. Otherwise it removes that record.
+// saveRequestedName stores the name that this node requested when it joined, if it was instead
+// assigned the name of the member that it replaces. KeepName reads the stored name. In all other
+// cases, saveRequestedName removes any stored name.
 func saveRequestedName(d statedir.Dir, requested string, got member.ID) error {
 	if !manifest.ValidName(requested) || admin.HasName(got, requested) {
 		return statedir.Remove(d.Path(overruledFile))

@@ -120,7 +120,8 @@ func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 	return errors.Join(srv.Serve(l), srv.Close())
 }
 
-// handler serves /metrics. On loopback it rejects other host names, to prevent DNS rebinding.
+// handler returns the handler for /metrics. If the server listens on loopback, the handler rejects
+// requests whose Host header is neither "localhost" nor an IP address, to prevent DNS rebinding.
 func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)

@@ -114,8 +114,9 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// loadToken loads the stored token unless the node's token is at least as new. An outdated freeze
-// must not trigger hooks.
+// loadToken adopts the token in the service's own file, unless the node's file "halt" holds a token
+// that is at least as new. Adopting an outdated token could run the hooks for a freeze that is
+// over.
 func (s *Service) loadToken() {
 	sealed, err := StoredToken(s.cfg.Dir)
 	if err == nil && sealed != nil {

@@ -106,8 +106,9 @@ func (s *Swarm) Open(sealed []byte) (*halt.Token, error) {
 	return halt.Open(sealed, s.name, s.trust.Roles())
 }
 
-// clampToken limits the counter of a previously verified token under the current keys; see
-// halt.Ceiling.
+// clampToken lowers the counter of a previously verified token to halt.Ceiling, which applies once
+// the token's signing keys are revoked. If it lowers the counter, it returns nil in place of
+// sealed.
 func (s *Swarm) clampToken(t halt.Token, sealed []byte) (halt.Token, []byte) {
 	if ceiling := halt.Ceiling(sealed, s.name, s.trust); t.Counter > ceiling {
 		t.Counter, sealed = ceiling, nil

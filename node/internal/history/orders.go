@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// RecordOrders records the swarm's decisions as the keeper verifies them, and calls after for each
-// new view. was is the view at the start, so changes made while the node was offline are recorded
-// as one step.
+// RecordOrders adds events for the swarm's decisions as k verifies them, until ctx ends. It calls
+// the function after once for each new view. The first comparison is against the view was, so all
+// changes made while the node was offline are recorded together.
 func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verified.View, after func()) error {
 	latest := map[uint64]string{} // text by rollout, because orders alternate between concurrent rollouts
 	for {

@@ -7,8 +7,9 @@ import (
 )
 
 // CheckSpace returns nil if the slot's disk has space for an image of the given size, and a
-// *store.SpaceError otherwise. Data that Open and DropPack would remove counts as free space. An
-// early check therefore gives the same result as the check before the download.
+// *store.SpaceError otherwise. Data that Open and DropPack would remove counts as free space. The
+// result is therefore the same whether CheckSpace is called ahead of time or just before the
+// download.
 func (s *Slots) CheckSpace(slot update.Slot, image manifest.Digest, bytes int64) error {
 	s.mu.Lock()
 	img, pack := s.held[slot].img, s.pack.img != nil && s.into != image

@@ -14,7 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Export holds the open images of a release for an export. They cannot be removed before Close.
+// An Export holds the open images of a release while the release is exported. The images cannot be
+// removed until Close is called.
 type Export struct {
 	Images map[manifest.Digest]bundle.Held
 	Packs  []bundle.Carried
@@ -52,8 +53,9 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 	return r, nil
 }
 
-// openComplete opens a separate read-only handle on a complete image in the cache or a slot.
-// Reusing the slot does not close the handle, and reads detect the changed data.
+// openComplete opens a separate read-only handle on a complete image in the cache or a slot. If the
+// slot is later overwritten with another image, the handle stays open, and reads through it detect
+// that the data has changed.
 func (s *Cache) openComplete(d manifest.Digest) (*store.Image, error) {
 	if img := s.At(d); img != nil && img.Complete() {
 		return s.Open(d)

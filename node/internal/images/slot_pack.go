@@ -56,7 +56,8 @@ func (s *Slots) releasePack() error {
 	return h.img.Close()
 }
 
-// DropPack removes the pack, unless it produces the image except.
+// DropPack removes the component's delta pack. It keeps the pack if the image that the pack
+// produces has the digest except.
 func (s *Slots) DropPack(except manifest.Digest) error {
 	s.mu.Lock()
 	keep := s.pack.img != nil && s.into == except

@@ -65,8 +65,9 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 	return uses
 }
 
-// packUses adds the packs from one release to another. A pack is needed if its target release is,
-// but is never required, because it can be rebuilt.
+// packUses records, through use, the name and the need of each delta pack between the releases from
+// and to. A pack is needed for the same reason as the release to. That need is never marked as
+// required, because a pack can be rebuilt.
 func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *manifest.Release, use func(manifest.Digest) *Use) {
 	if from.Component != to.Component || from.Counter == to.Counter {
 		return
@@ -121,8 +122,8 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 	return Need{}
 }
 
-// isFallback reports whether d is a fallback of the release from. If that release's document is
-// missing, it assumes that d is.
+// isFallback reports whether the release from lists d as a fallback, that is, a release that robots
+// may roll back to. It also returns true if the document of from is not stored locally.
 func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
 	rel := known.Get(from.Digest)
 	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })

@@ -28,7 +28,7 @@ const (
 // the preceding bytes.
 type file string
 
-// How much of the line at a cursor's position has been shown.
+// These values state how much of the line at a cursor's position has already been shown.
 const (
 	lineNotShown    = iota // nothing; the cursor is at the start of a line
 	linePartlyShown        // its beginning

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// minRecovery is the minimum duration of a breach. It ensures that a probe sees the breach and that
-// a flapping value does not flood the history.
+// minRecovery is the minimum time that a threshold stays breached. It ensures that a health probe
+// sees the breach, and that a flapping value does not flood the event history.
 const minRecovery = 2 * time.Second
 
 // A monitor tracks one threshold. A breach starts when a value arrives and all values have been out

@@ -33,8 +33,8 @@ type fault struct {
 	since time.Time
 }
 
-// runSources reads the sources and ends recovered breaches until ctx ends. It then clears the
-// sources' faults.
+// runSources reads the metric sources of m until ctx ends, and then clears their faults. Meanwhile
+// it periodically ends the threshold breaches whose values have returned to their range.
 func (b *Collector) runSources(ctx context.Context, component string, s *scope, m install.Measures) error {
 	var g errgroup.Group
 	for _, x := range m.Sources {

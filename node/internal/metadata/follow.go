@@ -50,8 +50,9 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 	}
 }
 
-// PullAnnounced pulls the orders that other members announce, one at a time. An eager node does not
-// wait long for a slow member: it also pulls from the next member that announces the order.
+// PullAnnounced pulls the orders that other members announce in gossip, normally one at a time. If
+// a pull is slow and the node may spend extra packets (see cluster.State.IsEager), it also starts a
+// pull from the next member that announces the order.
 func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 	var pulls errgroup.Group
 	pulls.SetLimit(rpc.HedgeWidth)

@@ -22,8 +22,8 @@ func (sy *Syncer) Pull(ctx context.Context, from envelope.Key, addr string) erro
 	return sy.pullSince(ctx, from, addr, sy.Cluster.View().Pointer())
 }
 
-// pullSince is like Pull, but requests the orders after since. A pointer before the current one
-// requests proof of an order that this node already has.
+// pullSince is like Pull, but requests the orders after since. If since is before this node's
+// newest order, the request also covers the proof of an order that this node already has.
 func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string, since order.Pointer) error {
 	v := sy.Cluster.View()
 	q := join.MetaRequest{Format: join.MetaFormat, Roster: v.RosterRef.Digest, Genesis: v.GenesisRef, Order: since, Halt: v.HaltCounter, Gossip: v.GossipKey}
@@ -105,8 +105,8 @@ func (sy *Syncer) catchUp(ctx context.Context) {
 	}
 }
 
-// otherSourceInterval makes one in n pulls in a large swarm skip the usual source. Otherwise two
-// outdated robots could pull from each other forever.
+// otherSourceInterval controls how often a robot in a large swarm skips its UsualSource: on average
+// once in this many pulls. Otherwise two outdated robots could pull from each other forever.
 const otherSourceInterval = 5
 
 // Sources lists the members to pull from. In a small swarm the operators come first, because they

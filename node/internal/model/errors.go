@@ -44,7 +44,7 @@ var (
 // ErrNoVoters is returned while the swarm has not been bootstrapped.
 var ErrNoVoters = fmt.Errorf("node: the swarm has not started yet: %d robots that may decide must join first", electorate.InitialVoters)
 
-// Errors of queries to a member. Their text follows the member's name.
+// Errors of queries to a member. Their texts are worded to be printed after the member's name.
 var (
 	ErrNoAnswer  = errors.New("does not answer")
 	ErrNotSpoken = errors.New("runs an older Starling, or is starting just now")

@@ -50,6 +50,7 @@ func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 	return nil
 }
 
-// FormerName returns the name that the roster entry of a replaced computer gets. The result is
-// short enough for the number that is appended from the second replacement on.
+// FormerName returns the new name for the roster entry of a computer that was replaced: id,
+// shortened if necessary, with the suffix ".old". The result leaves space for a number, which is
+// appended if the same member is replaced more than once.
 func FormerName(id member.ID) string { return human.Clip(string(id), 23) + ".old" }

@@ -8,8 +8,8 @@ type Held struct {
 	Pieces int
 }
 
-// share splits the pieces into n ranges. For range i it returns the number of held pieces and the
-// size, which is at least one.
+// share divides the pieces into n ranges. It returns how many pieces of range i are held, and how
+// many pieces that range has, which is at least one.
 func (h Held) share(i, n int) (have, of int) {
 	from := i * h.Pieces / n
 	to := max((i+1)*h.Pieces/n, from+1)
@@ -21,9 +21,10 @@ func (h Held) share(i, n int) (have, of int) {
 	return have, to - from
 }
 
-// Parts encodes download progress as one digit for each of at most MaxParts equal ranges of an
-// image. 0 means empty and 9 means complete. Downloaded pieces of pack, which may be zero, count
-// toward the missing part but never yield a 9.
+// Parts encodes download progress as a string of digits. It divides the image into at most MaxParts
+// equal ranges, with one digit per range: 0 means empty and 9 means complete. pack is the delta
+// pack that is being downloaded for the image, or the zero value. Progress on the pack raises the
+// digits of incomplete ranges, but never to 9.
 func Parts(image, pack Held) string {
 	out := make([]byte, min(image.Pieces, MaxParts))
 	for i := range out {

@@ -13,8 +13,10 @@ func InOpenBatch(v *verified.View, release manifest.Ref) bool {
 	return r != nil && r.Release.Digest == release.Digest && r.Open.Has(int(v.Self))
 }
 
-// CompletesSoak reports whether a robot whose healthy seconds rise from from to to thereby
-// completes the soak time of a gate, or its equal share of the gate's robot-hours. g may be nil.
+// CompletesSoak reports whether a robot reaches a threshold of the stage gate g when its healthy
+// time rises from the value from to the value to, both in seconds. The thresholds are the gate's
+// soak time, and the gate's required total healthy time divided by the number of robots. It returns
+// false if g is nil.
 func CompletesSoak(g *rollout.Gate, robots int, from, to uint32) bool {
 	if g == nil {
 		return false

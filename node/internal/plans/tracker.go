@@ -53,9 +53,9 @@ func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
 	return nil
 }
 
-// track updates the set of rollouts that may be open. It keeps the rollout of o, and those of
-// earlier orders whose releases have not become active, blocked or replaced. The caller must hold
-// pt.mu.
+// track updates the set of rollouts that may be open, given the newest order o. An order names only
+// one rollout, which track adds if it is running or held. A rollout from an earlier order stays in
+// the set until its release becomes active, blocked or replaced. The caller must hold pt.mu.
 func (pt *Tracker) track(o *order.Order) {
 	if o == nil {
 		return
@@ -76,8 +76,8 @@ func (pt *Tracker) track(o *order.Order) {
 	}
 }
 
-// ConcurrentViews returns a copy of v for each other open rollout, as if the order named that
-// rollout.
+// ConcurrentViews returns one view for each open rollout other than the rollout that v's order
+// names. Each view is a copy of v whose order names that other rollout instead.
 func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	if v.Order == nil || v.Order.Rollout == nil {
 		return nil

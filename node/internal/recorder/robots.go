@@ -34,7 +34,8 @@ func (s *state) robot(i member.Index) *robot {
 	return s.robots[i]
 }
 
-// robotOf is like robot, but resets the state if another key has taken over the roster index.
+// robotOf returns the recorded state of the robot with roster index i. It first resets that state
+// if the index now belongs to a different key.
 func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 	b := s.robot(i)
 	if key := v.KeyOf(i); key != b.key {
@@ -79,8 +80,8 @@ func (s *state) restoreReport(sealed []byte) {
 	}
 }
 
-// differs reports whether two reports differ enough to be recorded. The phases before a switch
-// count as one.
+// differs reports whether two reports differ enough for the newer one to be recorded. A change
+// between the phases that prepare a switch (Fetching through Armed) does not count as a difference.
 func differs(a, b *member.Health) bool {
 	prepares := func(p member.Phase) bool { return p >= member.Fetching && p <= member.Armed }
 	return a.Running != b.Running || a.Release != b.Release || a.Result != b.Result || a.Boot != b.Boot || a.Crashes != b.Crashes ||

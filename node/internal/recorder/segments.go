@@ -16,9 +16,10 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// A segment is closed when it has grown by three times the size of the records copied into it, so
-// that copies take a quarter of the space. The growth is at least minGrowth. It is at most
-// maxGrowth, because clients download whole segments.
+// minGrowth and maxGrowth bound how many bytes are appended to an audit log segment before it is
+// closed. A new segment starts with copies of the records that are still current. It may then grow
+// by three times their size, within these bounds, so that copies take a quarter of the space. The
+// upper bound exists because clients download whole segments.
 const minGrowth, maxGrowth = 256 << 10, 4 << 20
 
 // A segmentStore manages the segment files, which are append-only. If a power cut or a full disk

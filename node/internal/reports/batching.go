@@ -62,8 +62,10 @@ func (rs *Service) awaitBatch(ctx context.Context) {
 	}
 }
 
-// isRoutine reports whether the forwarding of h may be delayed. h must not be in the table yet. If
-// robots contribute unequal shares of a gate's robot-hours, the gate may pass later by that delay.
+// isRoutine reports whether the forwarding of report h may be delayed. Call it before h is added to
+// the table, because it compares h with the robot's previous report. It assumes that all robots
+// contribute equally to the total healthy time that a stage gate requires. If they do not, the gate
+// may pass late by the forwarding delay.
 func (rs *Service) isRoutine(v *verified.View, h *member.Health) bool {
 	before, _, heard := rs.Health.Newest(h.Robot, h.Component)
 	if !heard || v.Order == nil || !Repeats(before.Health, *h) || len(rs.Plans.ConcurrentViews(v)) > 0 {

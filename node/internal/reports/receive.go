@@ -54,8 +54,9 @@ func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *memb
 	}
 }
 
-// handleNewerReport raises this member's sequence number above that of a report that another
-// machine, or an earlier run, has signed with its key.
+// handleNewerReport receives a report that was signed with this member's key by another machine or
+// an earlier run. If that report has a higher sequence number than this node's, the node's next
+// regular report continues above that number.
 func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	v := rs.Cluster.View()
 	h, _, err := member.OpenHealth(request, v.Swarm, v.KeyOf)

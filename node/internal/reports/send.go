@@ -124,8 +124,9 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 	}
 }
 
-// rotateRecipient switches to the next voter every few rounds. It counts rounds instead of reports,
-// so that all components switch together. Otherwise each component could always reach the same
+// rotateRecipient selects the next voter as the recipient of this robot's reports, once every few
+// rounds. It counts rounds instead of reports, so that the reports of all components change their
+// recipient together. Otherwise a component's reports could always go to the same subset of the
 // voters.
 func (rs *Service) rotateRecipient(round int) {
 	if round%roundsPerRecipient(rs.Cluster.View().Order) == 0 {
@@ -178,9 +179,9 @@ func deferPinned(v *verified.View, h *member.Health) {
 	}
 }
 
-// reportsLevel reports whether this node must send a separate report of its feature level. That is
-// the case if it has no components and the swarm's level is lower. Robots include the level in
-// their regular reports.
+// reportsLevel reports whether this node must send a separate report to announce the feature level
+// that it supports. That is the case if the node has no components and supports a higher level than
+// the swarm uses. A node with components includes its level in its regular reports.
 func (rs *Service) reportsLevel(v *verified.View) bool {
 	return len(rs.Programs.Components) == 0 && v.Order != nil && v.Order.Level < rs.Cluster.Level()
 }

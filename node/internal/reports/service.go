@@ -27,10 +27,10 @@ const (
 	BatchProtocol = "/starling/reports/1"
 )
 
-// newerReportProtocol notifies a member that others hold a report of it with a higher sequence
-// number, so that its current reports are being ignored. This happens to one of two machines with a
-// cloned disk, and to a machine with a wrong clock whose disk was restored from a backup. The
-// request is the newer report, signed with the member's key. The response is empty.
+// newerReportProtocol notifies a member that its reports are being ignored, because the sender
+// holds a report from that member with a higher sequence number. This happens to one of two
+// machines with a cloned disk, and to a machine with a wrong clock whose disk was restored from a
+// backup. The request is the newer report, signed with the member's key. The response is empty.
 const newerReportProtocol = "/starling/said/1"
 
 // Voter is this node's voter role. It exists whether or not the node currently votes.

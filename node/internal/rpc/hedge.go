@@ -13,8 +13,8 @@ import (
 const HedgeWidth = 3
 
 // Hedge sends the same request to the members in turn and returns the first successful response. It
-// starts the next request when one fails, or when the delay after has passed without a response. At
-// most HedgeWidth requests run at a time.
+// starts the next request when a request fails, or when no response has arrived within the duration
+// given in after. At most HedgeWidth requests run at a time.
 //
 // The remaining requests are cancelled and have ended when Hedge returns. If all requests fail,
 // their errors are joined. If from is empty, the error is verified.ErrNoDocument.

@@ -6,11 +6,13 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Measure returns the two medians that a rollout compares: over the last span, and over the week
-// before it. since is when the running release started. If onTrial is set, the week ends at since.
+// Measure returns the two medians of a metric that a rollout compares. The current median covers
+// the duration span before now, but no time before since, which is when the running release
+// started. The baseline median covers the week before that period or, if onTrial is set, the week
+// before since.
 //
-// An infrequent metric, such as one value per trip, may have no value in the span. Measure then
-// uses the values since the release started, going back at most a day.
+// An infrequent metric, such as one value per trip, may have no value within span. The current
+// median then covers the values since the release started, going back at most a day.
 func (s *Store) Measure(name string, now, since time.Time, span time.Duration, onTrial bool) rollout.Measure {
 	median := func(from, to time.Time) *rollout.Value {
 		if m, ok := Median(s.Between(name, from, to)); ok {

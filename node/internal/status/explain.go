@@ -108,8 +108,9 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 	}
 }
 
-// explainOtherComponents adds a detail for each of the robot's components other than main. If main
-// needs no update, the code and next step come from the first component that does.
+// explainOtherComponents adds a detail to x for each of the robot's components other than the
+// component named main. If main needs no update, x takes its code and next step from the first
+// component that needs an update.
 func (sn *Snapshot) explainOtherComponents(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
 	beside := sn.Concurrent
 	for i := range w.Reports {

@@ -47,8 +47,9 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	return out
 }
 
-// appendConcurrent appends a line for each concurrent rollout. It does nothing if out already has
-// such lines from the voter's state, which covers all rollouts.
+// appendConcurrent appends a line to out for each concurrent rollout. It does nothing if out
+// already has such lines. Those lines come from a voter's replicated state, which covers all
+// rollouts.
 func appendConcurrent(out []string, beside []model.RolloutView) []string {
 	const begins = "beside it, "
 	if slices.ContainsFunc(out, func(line string) bool { return strings.HasPrefix(line, begins) }) {

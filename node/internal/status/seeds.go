@@ -42,8 +42,8 @@ func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
 	return out
 }
 
-// runElsewhere has an entry for each variant of a release that another reachable robot runs. The
-// value is true if at least one of those robots has an unmodified image. Such a robot can serve
+// runElsewhere returns the variants of rel that other reachable robots run, keyed by variant name.
+// The value is true if at least one of those robots has an unmodified image. Such a robot can serve
 // every piece, regardless of how much this node has uploaded since it started.
 func (sn *Snapshot) runElsewhere(v *verified.View, rel *manifest.Release) map[string]bool {
 	out := map[string]bool{}

@@ -76,7 +76,8 @@ func (sn *Snapshot) viewOrder(v *verified.View, rosterPending bool) *model.Order
 	return view
 }
 
-// adopted counts the programs that no release has replaced yet.
+// adopted counts the reports whose running program was installed outside Starling and has not been
+// replaced by a release yet.
 func adopted(all []member.Report) (n int) {
 	for _, r := range all {
 		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent {

@@ -24,8 +24,8 @@ const leaderlessWarnAfter = time.Minute
 // to use.
 type LeaderlessTimer struct{ since atomic.Pointer[time.Time] }
 
-// Observe records the state of the quorum and returns the time since the first consecutive
-// observation without a leader. It returns 0 if there is a leader or no quorum.
+// Observe records the state of the quorum. It returns how long the quorum has been continuously
+// observed without a leader, or 0 if there is a leader or no quorum.
 func (d *LeaderlessTimer) Observe(q *model.Quorum, now time.Time) time.Duration {
 	if !q.OK || q.Leader != "" {
 		d.since.Store(nil)
@@ -82,9 +82,10 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 		"none of the %d other members is heard from here (%s)%s", s.Members.Total-1, self.Host, text)
 }
 
-// warnRevoked warns when this machine has been revoked, or when members reject it as if it had
-// been. A revoked node can know the revoking roster if it signed that roster itself, or received it
-// from a member that had not applied it yet.
+// warnRevoked warns if this node's roster shows that this machine is revoked, or if other members
+// reject its requests as they would a revoked machine's. A revoked node has the roster that revokes
+// it only if it signed that roster itself, or received it from a member that had not applied it
+// yet.
 func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 	const lost = "; the others hear nothing that is done here, and what it shows of the swarm is old"
 	what := "this machine was revoked"

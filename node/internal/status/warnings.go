@@ -183,8 +183,9 @@ func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 		"a program has changed files of its own release on %s (%s): others cannot fetch them from there", changed, what)
 }
 
-// robotsReporting returns the names of the robots with a matching report whose reason starts with
-// prefix, and the rest of the first such reason. Both are empty unless this is an operator's node.
+// robotsReporting finds the health reports whose reason starts with begin and for which counts
+// returns true. It returns the names of their robots, and the text after begin in the first such
+// reason. Both results are empty unless this is an operator's node.
 func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
 	if !sn.OperatorNode || v.Roster == nil {
 		return "", ""

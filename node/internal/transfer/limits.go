@@ -97,8 +97,9 @@ func (ts *Service) BlockedFor(release manifest.Digest) string {
 	return strings.Join(out, ", ")
 }
 
-// blocked returns BlockedFor for the release of the open rollout. Without an open rollout, or on a
-// node without components, only the configuration counts.
+// blocked returns why image downloads are currently forbidden, or "" if they are allowed. During an
+// open rollout it applies BlockedFor to the rollout's release. Without an open rollout, or on a
+// node without components, it checks only the configuration.
 func (ts *Service) blocked() string {
 	if r := plans.OpenRollout(ts.Cluster.ReadyView()); r != nil && len(ts.Programs.Components) > 0 {
 		return ts.BlockedFor(r.Release.Digest)

@@ -27,10 +27,12 @@ const noticePollDivisor = 5
 // noticeably.
 const nearbyRTT = 5 * time.Millisecond
 
-// Notice returns the verified notice of the delta pack between two images, from local storage or
-// from a few members. Unlike other documents, a notice is requested by its subject instead of its
-// digest, so it is verified before it is stored. A download waits for this call, so an eager node
-// stops at the first operator node that has no notice, and leaves the other members to AwaitNotice.
+// Notice returns the verified notice (the signed announcement) of the delta pack between two
+// images, from local storage or from a few members. Unlike other documents, a notice is requested
+// by the pair of images instead of by its digest, so it is verified before it is stored.
+//
+// A download waits for this call. An eager node (see cluster.State.IsEager) therefore stops at the
+// first operator node that has no notice, and relies on AwaitNotice to find the notice later.
 func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	v := ts.Cluster.View()
 	if x, err := ts.Cache.Notice(v, from, to); err == nil {
@@ -62,9 +64,10 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 	}
 }
 
-// requestNotice requests a notice from the first few members in whom, and stores it. If
-// operatorDecides is true, it stops when an operator node responds that it has none. On a fast
-// network the other members then get a little more time.
+// requestNotice requests a pack's notice from the first few members in whom, and stores the notice.
+// If operatorDecides is true, it gives up when an operator node responds that it has no notice. If
+// the round-trip time to that node is below nearbyRTT, it first waits briefly for the other
+// members.
 func (ts *Service) requestNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, ts.Cluster.Timing.Call)
 	defer cancel()

@@ -13,8 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// maxAckAge is how long an acknowledgement stays valid while the robot collects the others. A
-// request to an unreachable voter can take longer than that.
+// maxAckAge is how long a voter's acknowledgement stays valid while the robot collects
+// acknowledgements from the other voters. A request to an unreachable voter can take longer than
+// maxAckAge, so earlier acknowledgements may have to be requested again.
 const maxAckAge = 2 * time.Second
 
 // A lockAck is a voter's acknowledgement.
@@ -40,12 +41,14 @@ func refreshAcks(acks []lockAck, request func(order.Voter) error) (kept []lockAc
 	return kept, err
 }
 
-// acquireLock requests the voter lock from each voter in electorate order, including this node,
-// until it has fresh acknowledgements from a quorum. All robots start with the same voter, so that
-// voter usually decides between competing robots.
+// acquireLock obtains the voter lock, which lets only one voter switch releases at a time. It
+// requests the lock from each voter in electorate order, including this node, until it has fresh
+// acknowledgements from a quorum. All robots start with the same voter, so that voter usually
+// decides between competing robots.
 //
-// A refusal may be a lie, so acquireLock continues while a quorum is still possible. It first
-// pauses for a random time, which lets a competing robot complete its quorum.
+// A compromised voter may refuse without reason, so acquireLock continues after a refusal while a
+// quorum is still possible. Before it continues, it pauses for a random time, which lets a
+// competing robot complete its quorum.
 func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request func(order.Voter) error) error {
 	voters := v.Electorate.Voters
 	need := order.Quorum(len(voters))

@@ -52,9 +52,10 @@ type Permits struct {
 	refusals atomic.Uint32 // counts the refused catch-up requests
 }
 
-// Request requests the voters' permission for this robot to switch now. A robot that is shutting
-// down may not switch, because it could not report the result of its trial. Orders reach members at
-// slightly different times, so Request retries while this node or a voter is behind.
+// Request requests the voters' permission for this robot to switch releases now. A robot that is
+// shutting down may not switch, because it could not report the result of its trial. Orders reach
+// members at slightly different times, so Request retries a few times if this node and a voter do
+// not have the same newest order.
 func (pm *Permits) Request(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	for round := 1; ; round++ {
 		if pm.Cluster.Leaving.Load() {
@@ -134,9 +135,10 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))
 }
 
-// requestAnyAck returns nil as soon as one of the voters acknowledges. It does not wait for an
-// unreachable voter to time out, so several voters may acknowledge. Use it only for requests that
-// voters do not count against a limit.
+// requestAnyAck sends the signed request to the voters, and returns nil as soon as one of them
+// acknowledges it. It tries the next voter without waiting for an unreachable one to time out, so
+// several voters may acknowledge. Use it only for requests that voters do not count against a
+// limit.
 func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
 	_, err := rpc.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
 		if err := pm.requestAck(ctx, v, to, sealed); err != nil {
@@ -162,11 +164,12 @@ func (pm *Permits) armRequest(v *verified.View, component string, release manife
 	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
 }
 
-// voterOrder returns the order in which to contact the voters. For a batch the order is random,
-// which spreads the load.
+// voterOrder returns the sequence in which to contact the voters. For a switch within a batch the
+// sequence is random, which spreads the load.
 //
-// For a catch-up, all robots contact the same voter first and accept its decision, so that its
-// limit applies to the whole swarm. A refusal may be a lie, so the next attempt starts with the
+// For a catch-up (a switch outside a batch), all robots contact the same voter first and accept its
+// decision. That voter's limit on concurrent catch-ups then applies to the whole swarm. A
+// compromised voter may refuse without reason, so after a refusal the next attempt starts with the
 // next voter.
 func (pm *Permits) voterOrder(voters int, catchUp bool) []int {
 	if !catchUp {

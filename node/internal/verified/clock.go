@@ -14,8 +14,9 @@ var ErrClock = errors.New("node: this machine's clock cannot be right")
 // of the last signed time needs a user's confirmation.
 const MaxIdleTime = 366 * 24 * time.Hour
 
-// CheckClock returns an error if the local clock is too far ahead of the latest signed time. Robots
-// without a reliable clock would adopt a wrong time from a signed document.
+// CheckClock returns an error if the local clock is more than MaxIdleTime ahead of the newest time
+// in the swarm's signed documents. If this node signed a document with such a wrong time, robots
+// without a reliable clock would adopt that time.
 func (v *View) CheckClock() error {
 	now, known := time.Now(), v.TimeFloor()
 	if known.IsZero() || now.Sub(known) <= MaxIdleTime {

@@ -104,9 +104,11 @@ func (t *keyRotation) step(now time.Time, keys [][]byte) [][]byte {
 	return keys
 }
 
-// KeysFor returns the gossip keys to send to a member that has the keys up to number known. A
-// single key signals that the swarm already encrypts with it, so the member should switch at once.
-// A joining member gets all keys, to decrypt messages from members that have not switched yet.
+// KeysFor returns the gossip keys to send to a member. known is the number of the newest key that
+// the member has, or 0 for a joining member. If this node already encrypts with the newest key,
+// KeysFor returns only that key, which signals that the member should switch to it at once.
+// Otherwise it returns all keys. A joining member always gets all keys, to decrypt messages from
+// members that have not switched yet.
 func (v *View) KeysFor(known uint32) [][]byte {
 	if known > 0 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]) {
 		return v.GossipKeys[:1]

@@ -23,8 +23,9 @@ func (k *Keeper) overrules(g *order.Genesis) bool {
 	return g.Order.Trust.Root >= root
 }
 
-// overruled reports whether the orders in r follow a genesis without a valid signature. That
-// genesis may have the current generation number, and its orders must not be mistaken for a fork.
+// overruled reports whether r contains a genesis without a valid signature, for example because its
+// key was revoked. Such a genesis may have the current generation number, so the orders that follow
+// it in r could otherwise be mistaken for a fork.
 func (k *Keeper) overruled(r *join.MetaReply) bool {
 	if len(r.Genesis) == 0 {
 		return false
@@ -33,7 +34,8 @@ func (k *Keeper) overruled(r *join.MetaReply) bool {
 	return err != nil
 }
 
-// clampHalt limits the halt token's counter after the trust metadata has changed; see halt.Ceiling.
+// clampHalt lowers the halt token's counter if changed trust metadata has revoked the keys that
+// signed the token; see halt.Ceiling.
 func (k *Keeper) clampHalt(*join.MetaReply, bool) error {
 	if k.haltKeys == k.state.Trust {
 		return nil

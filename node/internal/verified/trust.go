@@ -138,8 +138,10 @@ func (k *Keeper) saveTrust(b *trust.Bundle) error {
 	return durable.WriteFile(k.dir.Path("trust"), b.Encode(), 0o600)
 }
 
-// saveBase must be called before saveTrust. After a power cut between the two, the file refers to
-// metadata that was not stored, and is ignored.
+// saveBase writes the file "trust-base". It records that no order refers to the trust metadata
+// undecided yet, and that base is the last decided metadata. It must be called before saveTrust.
+// After a power cut between the two calls, the file refers to metadata that was not stored, and is
+// ignored.
 func (k *Keeper) saveBase(undecided, base *trust.Bundle) error {
 	s := storedBase{Format: 1, Undecided: undecided.Digest(), Base: []byte{}}
 	if base != nil {
@@ -188,9 +190,10 @@ func (k *Keeper) baseSet() *trust.Set {
 	return s
 }
 
-// Extends reports whether next extends prev without losing anything. Its versions must follow
-// prev's, and it must list every release that prev lists. Its roles must equal prev's, unless prev
-// left the roles of base unchanged. base may be nil.
+// Extends reports whether the trust metadata next succeeds prev without losing any of prev's
+// changes. The versions of next must follow those of prev, and next must list every release that
+// prev lists. The roles of next must also equal those of prev, unless prev has the same roles as
+// base, the earlier metadata that prev was derived from. base may be nil.
 func Extends(prev, next, base *trust.Set) bool {
 	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
 	return err == nil && len(unlisted(prev, next)) == 0 && (sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))

@@ -150,8 +150,8 @@ func (v *View) genesisTime() time.Time {
 	return time.Now()
 }
 
-// Now returns the best estimate of the current time. It is the local time, or TimeFloor plus the
-// monotonic time elapsed since TimeFloor was learnt if that is later.
+// Now returns the best estimate of the current time. It is the later of two values: the local
+// clock, and TimeFloor plus the monotonic time that has elapsed since this node learnt TimeFloor.
 func (v *View) Now() time.Time {
 	if at := v.TimeFloor().Add(time.Since(v.Learnt)); time.Now().Before(at) {
 		return at

@@ -93,9 +93,9 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	return a
 }
 
-// fetchPublished downloads the documents that a publish decision names from the proposer. If the
-// proposer held the only copy and went offline after the decision, no voter could sign the order,
-// and all later decisions would be blocked.
+// fetchPublished downloads, from the proposing member, the trust metadata and the roster that a
+// publish decision refers to. Otherwise the proposer might hold the only copy and go offline after
+// the decision. No voter could then sign the order, and all later decisions would be blocked.
 //
 // It downloads nothing for a decision that is based on an earlier state. Apply refuses such a
 // decision, however often a member repeats it.
@@ -133,8 +133,9 @@ func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from enve
 	return nil
 }
 
-// lacksTrust reports whether this node cannot verify a rollout start yet, because it has not
-// received the swarm's current trust metadata. The proposer then retries.
+// lacksTrust reports whether a decision of kind k starts a rollout and this node cannot verify it
+// yet, because the node has not received the swarm's current trust metadata. The proposer then
+// retries.
 func lacksTrust(v *verified.View, s *rollout.State, k rollout.Kind) bool {
 	return k == rollout.KindStart && (v.Trust == nil || v.Trust.Ref().Digest != s.Trust.Digest)
 }

@@ -151,8 +151,9 @@ func checkVoters(roster *member.Roster, prev, next *rollout.State) error {
 	return nil
 }
 
-// checkStart repeats the operator's checks for a new rollout: the owner has signed the release, and
-// the extract matches the roster.
+// checkStart repeats the operator's checks for a new rollout. The owner must have signed the
+// release, and the rollout's extract (its copy of the roster data that it needs) must match the
+// roster.
 func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	doc, err := vt.Cluster.Docs.Get(join.ReleaseDocument, r.Plan.Release.Digest)
 	if err != nil {
@@ -181,9 +182,10 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	return nil
 }
 
-// checkWithheld returns an error while this voter holds a signed failure report that the state
-// lacks. This keeps a leader from passing a gate by omitting reports. It ignores a report that the
-// state could not accept because the rollout's extract has another key for the robot.
+// checkWithheld returns an error if this voter holds a robot's signed failure report that the
+// replicated state next does not include. This keeps a leader from advancing a rollout by omitting
+// failure reports. It ignores a report whose signing key differs from the robot's key in the
+// rollout's roster extract, because the state could never accept that report.
 func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 	r := next.Rollout
 	for _, i := range r.Opened.All() {

@@ -21,9 +21,9 @@ import (
 
 var errEndorsing = errors.New("looks at another change just now")
 
-// snapshot returns this voter's current knowledge of the voters and candidates. With useLeft it
-// marks the members that gossip reports as having left. The leader waits longer before it replaces
-// them, and the other voters need not agree with that.
+// snapshot returns this voter's current knowledge of the voters and candidates. If useLeft is true,
+// it marks the members that gossip reports as having left. The leader waits longer before it
+// replaces such members. The other voters do not need to agree on that longer wait.
 func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) (*electorate.Snapshot, error) {
 	state := r.State()
 	if v.Trust == nil || v.Roster == nil || v.Generation() != state.Generation {

@@ -93,8 +93,9 @@ type levels struct {
 // needsOperator reports whether the next level requires an operator's request.
 func (l *levels) needsOperator() bool { return l.swarm >= l.maxAuto }
 
-// blockers returns the members that block the next level, in index order, and the members that a
-// raise would leave behind. A revoked member counts for as long as it is a voter.
+// blockers returns the members that prevent raising the feature level, in index order. It also
+// returns the members that have been offline for so long that the level would be raised without
+// them. Revoked members are ignored unless they are still voters.
 func (l *levels) blockers() (out []model.LevelWait, left []member.ID) {
 	for i := range l.roster.Members {
 		m := &l.roster.Members[i]

@@ -60,9 +60,10 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 	vt.Log.Info("feature level raised", "level", d.Level)
 }
 
-// decideLevelRequest returns the decision for the level that peer has requested, or else the
-// verdict to respond with. The request needs no signature, but must come from an operator's node. A
-// compromised operator's node can only cause a delay with it, as a compromised leader can.
+// decideLevelRequest handles peer's request to raise the feature level. It returns the decision to
+// propose, or else the verdict to respond with. The request needs no signature, but must come from
+// an operator's node. The worst that a compromised operator's node can cause with such a request is
+// a delay, which a compromised leader can cause too.
 func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
 	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
 		return nil, Refused, "only an operator's node may ask for a feature level"
@@ -110,8 +111,9 @@ func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
 	return l.view()
 }
 
-// agentSoakEnd returns the time at which levelOfferDelay ends for the latest agent rollout. It
-// returns the zero time if there is no such recent rollout.
+// agentSoakEnd returns the end of the waiting period (levelOfferDelay) that follows the latest
+// rollout of Starling itself. Until then, status does not suggest a higher feature level. It
+// returns the zero time if no such period is in progress.
 func agentSoakEnd(history []model.Event, now time.Time) time.Time {
 	for _, e := range slices.Backward(history) {
 		if until := e.Time.Add(levelOfferDelay); e.Kind == model.OrderEvent && e.Component == manifest.AgentComponent && now.Before(until) {

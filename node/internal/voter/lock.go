@@ -93,8 +93,9 @@ func isBetweenReleases(h *member.Health) bool {
 	return h.Phase == member.Trial || h.Phase == member.Reverting
 }
 
-// NeedsLock reports whether a robot needs the voter lock to switch. That is the case if it is one
-// of several voters, unless empty says that the component runs no release yet.
+// NeedsLock reports whether a robot needs the voter lock to switch releases. A robot needs the lock
+// if it is a voter and the swarm has several voters. The exception is a component that runs no
+// release yet, which the caller indicates with empty.
 func NeedsLock(v *verified.View, robot member.Index, empty bool) bool {
 	return len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot) && !empty && !planted.Is("voters-together")
 }

@@ -66,15 +66,17 @@ type Proposer struct {
 	Unpublished func(*verified.View, *rollout.Extract) bool
 }
 
-// Submit finds the leader and sends it a decision that carries its own signatures (a start, an
-// intent, a publish or a report). It returns nil once the decision is applied, or ErrProposal with
-// the reason if the decision is refused.
+// Submit finds the leader and sends it a decision that carries its own signatures: a rollout start
+// request, an operator's command (intent), a change of trust metadata or roster, or a report. It
+// returns nil once the decision is applied, or ErrProposal with the reason if the decision is
+// refused.
 func (pr *Proposer) Submit(ctx context.Context, d *rollout.Decision) error {
 	return pr.Retry(ctx, func(v *verified.View) error { return pr.ProposeOnce(ctx, v, d) })
 }
 
-// Retry calls once repeatedly until the result is final or ctx ends. A response may be lost, so
-// ErrRepeated after a failed attempt means that the earlier attempt succeeded.
+// Retry calls the function once until it succeeds, the proposal is refused, or ctx ends. If an
+// attempt fails and a later attempt returns ErrRepeated, Retry returns nil: the earlier attempt
+// succeeded, and only its response was lost.
 func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) error {
 	last, tried := model.ErrNoVoters, false
 	for {

@@ -44,12 +44,12 @@ func (vt *Voter) moveDamagedLog(v *verified.View) error {
 	return os.Rename(dir, dir+damagedSuffix)
 }
 
-// RemoveOldLogs removes the Raft directories of past generations, which need no more votes, except
-// for the most recent one. It does the work once per generation.
+// RemoveOldLogs removes the Raft directories of past generations, because no more voting happens in
+// them. It keeps the directory of the previous generation. It does the work once per generation.
 //
-// If the generation of v has overruled one with the same or a higher number, RemoveOldLogs also
-// removes the directories from its number on. Those generations were signed by a key that has since
-// been removed.
+// The generation of v may have replaced a generation with the same or a higher number, whose
+// signing key has since been revoked. In that case RemoveOldLogs also removes the directories
+// numbered v's generation or higher.
 func (vt *Voter) RemoveOldLogs(v *verified.View) {
 	now := uint64(v.Generation())
 	if vt.swept == now && vt.sweptFor == v.GenesisRef {

@@ -29,7 +29,8 @@ const (
 
 )
 
-// errRenewing is returned by check during the signing pause.
+// errRenewing is returned by Voter.check while signing is paused because an operator is starting a
+// new generation.
 var errRenewing = errors.New("an operator starts the swarm anew just now")
 
 // errCannotConfirm means that the voter's build does not support renewProtocol.
@@ -71,8 +72,10 @@ func (w *Renewal) Promise(generation uint32, to envelope.Key, now time.Time) boo
 	return true
 }
 
-// pause starts a signing pause unless one is in progress. After a pause, it returns false for the
-// same duration, so that a compromised laptop cannot block the swarm with repeated requests.
+// pause suspends this voter's signing for the duration pause, and reports whether signing is now
+// paused. It does not extend a pause that is in progress. After a pause has ended, it refuses a new
+// one for the same duration, so that a compromised laptop cannot block the swarm with repeated
+// requests.
 func (w *Renewal) pause(now time.Time, pause time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

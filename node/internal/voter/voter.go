@@ -305,8 +305,9 @@ func (vt *Voter) Ping(ctx context.Context) error {
 	return nil
 }
 
-// keepAppliedStarts stores the release and the plan that a start carries in the Raft log. A follower
-// needs the release to sign the order, and would otherwise request it from another member.
+// keepAppliedStarts stores the release and the plan contained in each applied Raft log entry that
+// starts a rollout. A follower needs the release to sign the order, and would otherwise request it
+// from another member.
 func (vt *Voter) keepAppliedStarts(ctx context.Context, r *consensus.Replica, applied <-chan []byte) error {
 	for {
 		select {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// openImages opens the images that the options specify: the target image, its delta pack, and the
-// version that the robot has installed.
+// openImages opens the images that the options specify: the new image, the delta pack that produces
+// it, and the old image that the robot has installed.
 func (r *robot) openImages() (err error) {
 	source := r.spec.Source
 	if r.spec.Options["tree"] == "" { // one file

@@ -202,7 +202,8 @@ func (r *robot) resolve(k envelope.Key) []string {
 // neighbours implements artifacts.Peers.
 type neighbours struct{ r *robot }
 
-// Candidates lists the seed first, the others in a new random order each time.
+// Candidates returns the seed first, followed by the other members in a new random order on each
+// call.
 func (n neighbours) Candidates() []envelope.Key {
 	n.r.mu.Lock()
 	defer n.r.mu.Unlock()

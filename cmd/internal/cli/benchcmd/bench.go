@@ -226,8 +226,9 @@ func (b *benchRun) submit(ctx context.Context) error {
 	return err
 }
 
-// abort unblocks the release if this run has blocked it, and returns an error that describes the
-// remaining state.
+// abort cleans up after a run that failed with cause. If the run's rollback has left the release
+// blocked, abort restarts the rollout to unblock it. It returns an error that describes the cause
+// and the state that remains.
 func (b *benchRun) abort(ctx context.Context, cause error) error {
 	p := problem.Of(cause)
 	again := "starling bench run " + b.name()

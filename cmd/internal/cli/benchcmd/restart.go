@@ -61,7 +61,9 @@ func (b *benchRun) restart(ctx context.Context, second bool) error {
 	return err
 }
 
-// unblock is like restart, for an aborted run that may have missed the swarm's latest decision.
+// unblock restarts the rollout after an aborted run, so that the release is no longer blocked. The
+// run may have missed the swarm's latest decision, so unblock first refreshes its view, and skips
+// the restart if the rollout has already been restarted.
 func (b *benchRun) unblock(ctx context.Context) error {
 	if err := b.v.Refresh(ctx); err != nil {
 		return err

@@ -18,8 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// await polls until so returns true, while updating b.r and printing the robots' progress. If open
-// is true, it returns an error when another user ends, pauses or advances the rollout.
+// await polls the swarm until the condition so returns true or the deadline late passes, and
+// reports whether the condition was met. Meanwhile it updates b.r and prints the robots' progress.
+// If open is true, it returns an error when another user ends, pauses or advances the rollout.
 func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) (bool, error) {
 	if b.watcher == nil {
 		b.watcher = watchcmd.NewSideWatcher(b.c, b.v.Client)
@@ -78,17 +79,18 @@ func (b *benchRun) observeInstall(ctx context.Context, again string) error {
 	return b.observeSwitch(ctx, b.release.Ref(), "installed "+b.release.Version+again, b.installDeadline(), bench.ReportGrace, true, over)
 }
 
-// observeRollback waits for every bench robot to commit the previous release. The rollout ends as
-// soon as the robots start their trial of that release. The trial takes longer, and the plan's
-// deadlines do not apply to it.
+// observeRollback waits for every bench robot to commit the previous release. It must wait beyond
+// the end of the rollout, because the rollout ends as soon as the robots start their trial of that
+// release. The plan's deadlines do not apply to this trial.
 func (b *benchRun) observeRollback(ctx context.Context) error {
 	b.c.Note("waiting until the bench has been well on %s for its own min_healthy, a minute unless robot.yaml says otherwise", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
 	return b.observeSwitch(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }
 
-// observeSwitch waits until over returns true, and then up to grace for the robots to report that
-// they run the release to. It records the outcome.
+// observeSwitch records whether all bench robots have switched to the release given by to. It waits
+// until the function over returns true, and then waits at most the duration grace for the robots to
+// report that they run the release. late and open are passed to await.
 func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
 	overAt, last := time.Time{}, []node.NodeView(nil)
 	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {

@@ -17,8 +17,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// SignsAlone reports whether releases are signed here without a draft: by the only owner, or by a
-// sole operator who keeps the owner's key elsewhere.
+// SignsAlone reports whether this machine signs releases directly, without passing a draft to other
+// people. This requires an owner threshold of one. In addition, either the local owner key is
+// valid, or the swarm has just one owner and one operator, who may keep the owner key elsewhere.
 func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
 	if _, err := keystore.FinishRotation(h, trust.RoleOwner, set); err != nil {
 		return false, err

@@ -33,9 +33,10 @@ func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swar
 	return HandOver(d, r, file, "starling key publish "+human.ShellQuote(file))
 }
 
-// haltCounter returns the counter of the agent's newest freeze token, or 0 if it has none. A
-// prepared freeze has a counter ahead of the clock, and a draft cannot simply be signed again with
-// a higher counter.
+// haltCounter returns the counter of the agent's newest freeze token, or 0 if it has none. An
+// unfreeze draft must start above this counter, because raising the counter later would invalidate
+// the collected signatures. The current time is not always high enough, because a freeze that was
+// signed in advance has a counter in the future.
 func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {

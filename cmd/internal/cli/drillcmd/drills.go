@@ -164,8 +164,8 @@ func (r *drillRun) runCommand(ctx context.Context, command func(*cli.Env) *cobra
 	return json.Unmarshal(out.Bytes(), answer)
 }
 
-// failing holds the files of a release that every driver rolls back: its program exits and its
-// probe fails.
+// failing holds the files of a release that is rolled back with any driver, because its program
+// exits and its probe fails.
 var failing = map[string]string{
 	"run":                     "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
 	operator.SettingsFiles[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
@@ -216,8 +216,8 @@ func (r *drillRun) revert(ctx context.Context) error {
 	return err
 }
 
-// shipFailing starts the rollout of the failing release. The plan expires soon, even if this laptop
-// goes offline.
+// shipFailing starts the rollout of the failing release. The plan has a short validity, so that it
+// expires soon even if this laptop goes offline.
 func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 	dir, err := safefile.TempDir("starling-drill-")
 	if err != nil {

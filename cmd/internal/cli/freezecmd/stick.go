@@ -32,9 +32,10 @@ const (
 	maxStickBytes = 2 << 20
 )
 
-// Stick is a file of freezes that are signed in advance, to be kept on a USB stick. Their counters
-// are timestamps one day apart. An unfreeze carries the time of its signing, and so invalidates the
-// freezes with earlier timestamps.
+// Stick is a file of freeze commands that are signed in advance, to be kept on a USB stick. Among
+// freezes and unfreezes, the highest counter wins. The counters of the stick's freezes are future
+// timestamps, one day apart. The counter of an unfreeze is its signing time, so it invalidates only
+// the freezes with earlier timestamps.
 type Stick struct {
 	Schema  string    `json:"schema"`
 	About   string    `json:"about"`
@@ -102,8 +103,9 @@ func readStick(path string) (*Stick, error) {
 const usedSuffix = ".used"
 
 // missedCounter estimates the highest counter that the swarm may have used while this robot was
-// unreachable: the current time, or the stick's last use. It ignores values that would invalidate
-// all of the stick's freezes.
+// unreachable. Counters are timestamps, so the estimate is the later of now and the counter that
+// was last used from the stick. It ignores either value if it is so high that none of the stick's
+// freezes would exceed it.
 func (s *Stick) missedCounter(path string, now time.Time) (counter uint64) {
 	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // only a hint, like the clock
 	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)

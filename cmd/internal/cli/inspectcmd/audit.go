@@ -150,8 +150,8 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	})
 }
 
-// auditCollector returns a collector that queries every member that currently keeps an audit log.
-// Unless this is an operator's node, it queries only this machine.
+// auditCollector returns a collector of audit logs. On an operator's node, it queries every member
+// that currently keeps an audit log. On any other node, it queries only this machine.
 func auditCollector(v *operator.Operator) audited.Collector {
 	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
 	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {

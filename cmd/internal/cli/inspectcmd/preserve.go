@@ -178,8 +178,9 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 	return all, nil
 }
 
-// fetch downloads a stream into an unlinked file in the archive's directory. If expected is set, it
-// also retries a machine that has not responded yet.
+// fetch downloads the evidence that q requests into an unlinked temporary file in the archive's
+// directory. It retries if the machine stops responding. If expected is true, it also retries if
+// the machine has not responded at all yet.
 func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*preserved.Fetch, *os.File, error) {
 	file, err := p.temporary()
 	if err != nil {

@@ -72,8 +72,9 @@ func runAgent(ctx context.Context, c *cli.Env, file string, freezeService bool) 
 	})
 }
 
-// refuseLostState returns an error if an operator node has lost its state. The node would start
-// with a new key that the swarm does not know. The operator key can restore it.
+// refuseLostState returns an error if an operator's node has lost its state directory. Without this
+// check, the node would start with a new key that the swarm does not know. The error explains how
+// to restore the node from a backup or with the operator's key.
 func refuseLostState(h swarmdir.Dir, name string) error {
 	if name != swarmdir.OperatorFile {
 		return nil

@@ -186,8 +186,8 @@ func robotHome(c *cli.Env, swarm string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// localComponent shortens the timeouts for experiments on one machine. The defaults for robots are
-// much longer.
+// localComponent is a configuration fragment that shortens a component's timeouts, for experiments
+// on one machine. The defaults for robots are much longer.
 const localComponent = `components:
   app: {min_healthy: 1s, healthy_deadline: 30s, grace: 1s}
 `
@@ -268,7 +268,8 @@ func leaveSwarm(c *cli.Env, dir string, asNew bool) error {
 	return err
 }
 
-// Join runs a node without components until it is a member.
+// Join joins the swarm with the invite i. It runs a node that manages no components, and returns
+// once that node has become a member.
 func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (*JoinResult, error) {
 	if err := leaveSwarm(c, cfg.Dir, asNew); err != nil {
 		return nil, err

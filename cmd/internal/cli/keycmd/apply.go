@@ -29,8 +29,9 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// Change is a change of keys in progress: it is drafted, signed by owners, and published. Its
-// effect on members follows from the keys before and after, so any operator can publish any draft.
+// Change is a change to the swarm's keys that is in progress: it is drafted, signed by owners, and
+// published. Its effect on the swarm's members is derived only from the old and the new keys, so
+// any operator can publish any draft.
 type Change struct {
 	c        *cli.Env
 	Home     swarmdir.Dir
@@ -338,8 +339,9 @@ func (a *Change) finish(ctx context.Context, out *ChangeResult) error {
 	})
 }
 
-// updateAgentKey sends the new operator key to this laptop's agent. After a theft it also deletes
-// the key of the spare node, which has been revoked.
+// updateAgentKey sends the new operator key to this laptop's agent. If the old key was stolen, it
+// also deletes the key of the spare node (the member that a backup restores), because that node has
+// been revoked.
 func (a *Change) updateAgentKey(ctx context.Context) error {
 	if spare := a.Home.KeyFile(trust.RoleSpare); a.stolen && !safefile.Missing(spare) {
 		if err := os.Remove(spare); err != nil {

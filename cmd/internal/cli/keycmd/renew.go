@@ -124,8 +124,10 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 	})
 }
 
-// resign signs the metadata again. It leaves the owner-signed part unchanged if the owner key is
-// absent, unless redate is set and the metadata is dated in the future.
+// resign renews the signatures of the trust metadata. It always renews the operator-signed part. It
+// also renews the owner-signed part if that part expires within ownerRenewalWindow and the owner
+// key is present. If redate is set and the metadata is dated in the future, it requires the owner
+// key and signs the metadata again with the time now.
 func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
 	operator, err := c.Keys().Open(h, trust.RoleOperator)
 	if err != nil {
@@ -149,8 +151,8 @@ func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now 
 	return trust.Renew(base, signers, now)
 }
 
-// correctSwarmTime starts a new generation with the current time if the swarm's orders are dated in
-// the future.
+// correctSwarmTime re-bootstraps the swarm with the current time if its orders (the voters' signed
+// decisions) are dated in the future.
 func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.Status, now time.Time) error {
 	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
 		return nil

@@ -78,8 +78,9 @@ func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 	return a.propose(ctx)
 }
 
-// ownKey returns the key of a role that this laptop's user holds. If that key is lost, of names its
-// holder.
+// ownKey returns the public key with which this laptop's user holds a role. It normally reads the
+// local key file. If that file is lost, it looks up the key of the person whose name is in the
+// parameter of.
 func (a *Change) ownKey(role, of string) (envelope.Key, error) {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {
@@ -179,8 +180,8 @@ last three it can be left out if NAME has a key for another of them. A role has 
 	}
 }
 
-// AddKey gives a person's key a role. given holds the key, unless the person already has one for
-// another role.
+// AddKey grants a role to the person called name. given[0] is the person's public key. given may be
+// empty if the person already has a key for another role, unless the new role is owner.
 func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) error {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {

@@ -122,9 +122,9 @@ func replaceQuestion(old *node.NodeView, last bool) string {
 	return text
 }
 
-// rebootstrapCommand returns the command that re-bootstraps the swarm if the voters other than old
-// are fewer than a quorum. They could then neither replace old nor admit a member. Otherwise it
-// returns "".
+// rebootstrapCommand returns the command that re-bootstraps the swarm, or "" if no re-bootstrap is
+// needed. It is needed if old is a voter and the other voters are fewer than a quorum, because they
+// can then neither replace old nor admit a new member.
 func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old *node.NodeView) (string, error) {
 	if s.Order == nil || !old.Voter {
 		return "", nil

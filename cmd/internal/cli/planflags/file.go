@@ -87,8 +87,9 @@ func (k *Flags) LoadFile(path string) error {
 	return nil
 }
 
-// checkList refuses a list that changes its meaning when it is joined with commas: an empty "only"
-// would select all robots, and [2, 5%] would become 2.5%.
+// checkList rejects a list in a plan file whose meaning would change when its items are joined with
+// commas into a flag value. An empty "only" list would select all robots, and [2, 5%] would become
+// "2,5%", which is read as 2.5%.
 func checkList(flag string, items []string) error {
 	if flag == "only" && len(items) == 0 {
 		return errors.New("the list selects no robots: name some, or remove the line to include all")

@@ -27,7 +27,8 @@ func (w *selectionFlags) flags(cmd *cobra.Command) {
 	f.BoolVar(&w.InUse, "watch-in-use", false, "hours of watching count only while a robot works: its update lock is closed, or, without a lock, its program does not say that it charges")
 }
 
-// parse fills in the selectors. canary is the value of --canary, which may be a share instead.
+// parse parses the flags into robot selectors. canary is the value of --canary. It is ignored if it
+// is a percentage instead of a selector.
 func (w *selectionFlags) parse(r *reader, canary string) {
 	if isShare(canary) {
 		canary = ""
@@ -41,7 +42,7 @@ func (r *reader) selector(flag, text string) operator.Selector {
 	return s
 }
 
-// isShare reports whether text is meant as a percentage, even if it lacks the sign.
+// isShare reports whether text is meant as a percentage, even if it lacks the percent sign.
 func isShare(text string) bool {
 	_, err := strconv.ParseFloat(text, 64) // not human.Number: 1,2 names two robots
 	return err == nil || strings.ContainsAny(text, "%％") && !strings.Contains(text, "=")

@@ -117,10 +117,12 @@ var listItem = regexp.MustCompile(`(=\s*[+-]?\d+,\d{1,2} ?[%\pL]|[^,])*`)
 
 func splitList(text string) []string { return listItem.FindAllString(text, -1) }
 
-// floorEnd matches the count that ends one floor of a comma-separated list.
+// floorEnd matches the count and the comma that end one item of --floor, such as ":2," in
+// "role=fire:2,site=yard:1".
 var floorEnd = regexp.MustCompile(`(:\s*\d+)\s*,`)
 
-// floors parses "role=fire:2" or "role=fire:2,site=yard:1".
+// floors parses the value of --floor, such as "role=fire:2" or "role=fire:2,site=yard:1". Each item
+// is the minimum number of robots with that label that must stay in service.
 func (r *reader) floors(text string) (out []rollout.Floor) {
 	for floor := range strings.SplitSeq(floorEnd.ReplaceAllString(human.Trim(text), "$1\n"), "\n") {
 		label, count, _ := cutLast(floor, ":")

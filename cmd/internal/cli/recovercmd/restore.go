@@ -192,8 +192,9 @@ var (
 	anyHost = regexp.MustCompile(`(?m)^listen:(?:.*\n[ \t]+)?.*"(?:0\.0\.0\.0|\[::\])?:[0-9]+"`)
 )
 
-// warnUnknownLost warns if the replaced member is unknown, since its name may be mistyped. This is
-// not an error, because the member may have joined after the backup.
+// warnUnknownLost warns if the lost member that the restored node replaces is not in the roster,
+// since its name may be mistyped. This is not an error, because the member may have joined after
+// the backup was made.
 func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	if out.Replaces == "" {
 		return
@@ -358,8 +359,9 @@ func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// lostOperator returns the name of the person's only other operator node, or "none". It returns an
-// error if there are several.
+// lostOperator guesses which node is the person's lost laptop. It returns the name of their only
+// operator node whose key differs from own, or "none" if there is no such node. It returns an error
+// if there are several.
 func lostOperator(v *operator.Operator, own envelope.Key, person string) (string, error) {
 	var names []string
 	for _, m := range v.Roster.Members {

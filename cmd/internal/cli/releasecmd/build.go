@@ -279,8 +279,9 @@ func (o *BuildFlags) variant(name, path, driver string, match map[string]string)
 	return bundle.VariantSpec{Name: name, Match: match, Path: path, Driver: driver}
 }
 
-// lookUpHistory fills in the counter, the fallbacks and the needs of spec. It connects to the agent
-// only if a value must be looked up there.
+// lookUpHistory fills in the fields of spec that depend on earlier releases: the release counter,
+// the fallback releases and the dependencies on other components. It connects to the agent only if
+// a value must be looked up there.
 func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.Spec) error {
 	var v *operator.Operator
 	ask := func() error {
@@ -351,8 +352,9 @@ func fallbackFile(name string) (manifest.Ref, error) {
 	return rel.Ref(), nil
 }
 
-// BuildOrResume builds the release. If before is not zero, that release was signed by an earlier
-// attempt, and the build must reproduce it; otherwise the signed file is left alone.
+// BuildOrResume builds the release. If before is not zero, it identifies the release that an
+// earlier attempt has signed, and the build must reproduce that release exactly. If the build
+// differs, BuildOrResume returns an error and keeps the signed file.
 func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags, before manifest.Ref) (*manifest.Release, error) {
 	if before == (manifest.Ref{}) {
 		rel, _, err := build(ctx, c, args, o)

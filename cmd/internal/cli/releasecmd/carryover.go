@@ -21,8 +21,9 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// CarryOver adds to spec the active images of the kinds of robots that the build leaves out. Those
-// robots keep their image, and a new robot of the same kind gets it too. done closes the images.
+// CarryOver handles the robots that no variant in spec matches: it copies their variants from the
+// active release into spec. Those robots then keep their image, and a robot of the same kind that
+// joins later gets that image too. The caller must call done to close the images.
 func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Operator, spec *bundle.Spec) (done func(), err error) {
 	var open []*store.Image
 	done = func() {

@@ -253,8 +253,8 @@ func checkExecutable(v bundle.VariantSpec) error {
 	return nil
 }
 
-// refuseRelease rejects a .star file that is given as a program. Other drivers may ship one as
-// data.
+// refuseRelease returns an error if the program of v is itself a .star release file. It checks only
+// variants with the default driver, because other drivers may ship such a file as data.
 func refuseRelease(v bundle.VariantSpec) error {
 	info, err := os.Stat(v.Path)
 	if err != nil || !info.Mode().IsRegular() || v.Driver != bundle.DefaultDriver {

@@ -217,7 +217,8 @@ func (s *comparedRelease) packedAs(m *manifest.Manifest, layout *manifest.Layout
 	return ""
 }
 
-// pack builds and discards the pack in order to measure its size.
+// pack measures the size of the pack (the binary delta) between two images. It builds the pack,
+// discards it, and stores the sizes in d.
 func (d *diffVariant) pack(ctx context.Context, old, fresh *bundle.Bundle, from, to manifest.Digest, progress func(done, total int64)) error {
 	a, err := old.Image(from)
 	if err != nil {
@@ -238,7 +239,8 @@ func (d *diffVariant) pack(ctx context.Context, old, fresh *bundle.Bundle, from,
 	return nil
 }
 
-// notice returns the agent's notice of a pack between two images, or nil.
+// notice fetches from the agent the signed announcement of a pack (a binary delta) between two
+// images. It returns nil if there is no valid announcement.
 func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifest) *delta.Notice {
 	if s.agent == nil {
 		return nil
@@ -286,7 +288,8 @@ func printDiff(c *cli.Env, d *DiffResult) {
 	}
 }
 
-// rest returns a remark if the pack covers only part of the missing bytes.
+// rest returns a remark to append to the output if the pack (the binary delta) supplies only some
+// of the bytes that robots lack. Otherwise it returns "".
 func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""

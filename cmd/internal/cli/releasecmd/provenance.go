@@ -141,8 +141,10 @@ func compareBuilds(before, now *buildView) *BuildChange {
 	return out
 }
 
-// VerifyBuild rejects a release that does not meet d, and returns the changes since the release
-// from, which may be zero. star is the release's file if the agent does not have it yet.
+// VerifyBuild returns an error if the build information of rel does not meet the demands in d.
+// Otherwise it returns how the build differs from that of the earlier release given by from, which
+// may be zero. star is the path of rel's .star file if the agent does not have the release yet, and
+// is empty otherwise.
 func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *Demand) (*BuildChange, error) {
 	var before, now *buildView
 	if star == "" {

@@ -159,9 +159,9 @@ func relativeName(top, path string) string {
 	return filepath.Base(path)
 }
 
-// revisionOf returns the commits of the repositories that contain paths, or said if the user has
-// named a revision. It appends dirtyMark if there are uncommitted changes. On error it returns
-// said.
+// revisionOf returns the source revision to record in a release. This is said, the revision that
+// the user gave, or, if said is empty, the commits of the repositories that contain paths. It
+// appends dirtyMark if there are uncommitted changes. On error it returns said unchanged.
 func revisionOf(ctx context.Context, paths []string, said string) (string, error) {
 	var tops, commits []string
 	dirty := false

@@ -128,7 +128,8 @@ func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name st
 	return p, err
 }
 
-// Draft plans a rollout with the selection and the requirements of the flags.
+// Draft plans a rollout to the robots that the flags in k select. It returns an error if the
+// release does not state the requirements given with --requires.
 func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q operator.PlanRequest) (*Plan, error) {
 	q.Selection = k.Selection
 	p, err := v.Plan(ctx, q)

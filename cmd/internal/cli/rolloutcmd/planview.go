@@ -150,8 +150,9 @@ func formatConcurrency(p *rollout.Preview) string {
 	return fmt.Sprintf("%d at once", most)
 }
 
-// deadlineWarning returns a warning if the install deadline is shorter than the silence deadline. A
-// robot that goes silent after arming would then be deferred before it counts as failed.
+// deadlineWarning returns a warning if the plan's install deadline is shorter than its silence
+// deadline. With such a plan, a robot that stops responding during its switch is deferred before it
+// counts as failed, so the rollout can continue without it.
 func deadlineWarning(p *rollout.Plan) string {
 	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
 		return ""

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// NewRollout returns "starling rollout". watch becomes its subcommand.
+// NewRollout returns the command "starling rollout", with watch added as a subcommand.
 func NewRollout(c *cli.Env, watch *cobra.Command) *cobra.Command {
 	return cli.Group("rollout", "Plan, start, watch, hold and explain rollouts",
 		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, watchcmd.NewWait(c),

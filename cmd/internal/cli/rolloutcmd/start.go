@@ -94,7 +94,8 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 	})
 }
 
-// Start starts a drafted rollout. It shows the progress of a rollback that must come first.
+// Start starts a drafted rollout. If another release must be rolled back first, it shows the
+// progress of that rollback.
 func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Draft, o operator.StartOptions) (*node.RolloutView, error) {
 	o.AwaitRollback = func(ctx context.Context, id uint64) error {
 		r, err := watchcmd.Follow(ctx, c, v.Client, id, nil)
@@ -110,5 +111,6 @@ func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Dr
 	return r, err
 }
 
-// skipsNumbers explains the gaps between the numbers of rollouts.
+// skipsNumbers is the message that explains gaps in rollout numbers: each re-bootstrap of the swarm
+// skips one number.
 const skipsNumbers = "each new start skips a number, so that no command from before it counts after it"

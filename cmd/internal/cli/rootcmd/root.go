@@ -71,7 +71,8 @@ The way in:
 	return root
 }
 
-// onceFlags may be given only once: a user who repeats one of them expects both values to count.
+// onceFlags lists the flags that must not be repeated. A user who repeats one of them expects both
+// values to apply, but only the last would.
 var onceFlags = []string{"adopt", "check", "group", "model", "replaces", "role", "settings", "site"}
 
 // eachCommand calls visit for cmd and for all its subcommands that appear in help.

@@ -270,9 +270,10 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 // bootstraps it 30 seconds after enough robots have joined.
 const bootstrapTimeout = 2 * time.Minute
 
-// awaitBootstrap waits for the swarm to bootstrap if any robot runs an adopted program. All robots
-// install a swarm's initial release at once, but a release that replaces adopted programs must go
-// to a canary first. s is the current status, and all yields the following ones.
+// awaitBootstrap waits for the swarm to bootstrap if any robot runs an adopted program, which is
+// one that was installed before Starling took over. A release that replaces such programs must go
+// to a canary first, whereas a release shipped before the bootstrap is installed by all robots at
+// once. s is the current status, and all yields later statuses.
 func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
 	if s.Order != nil || s.Adopted == 0 {
 		return nil

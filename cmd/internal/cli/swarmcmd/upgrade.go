@@ -130,8 +130,9 @@ func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	return c.Confirm(fmt.Sprintf("Go to feature level %d?", l.Next))
 }
 
-// awaitLevel waits until this machine sees the swarm at the next feature level. If that level is
-// not raised automatically, it requests it once no rollout is running.
+// awaitLevel waits until this machine sees the swarm at the next feature level. If the swarm does
+// not move to that level automatically, awaitLevel requests the change as soon as no rollout is
+// running.
 func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.LevelView) error {
 	asked, told := false, false
 	for s, err := range v.Client.Watch(ctx) {

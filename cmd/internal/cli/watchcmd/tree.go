@@ -53,7 +53,8 @@ func treeView(c *cli.Env, act action.Func) *tree.View {
 	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(act)}
 }
 
-// withTreeErrors translates the errors of act into those that make the tree prompt for a passphrase.
+// withTreeErrors wraps act so that a wrong or missing passphrase yields tree.ErrPassphrase or
+// tree.ErrLocked. These errors make the tree view prompt for the passphrase.
 func withTreeErrors(act action.Func) action.Func {
 	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		result, err := act(ctx, passphrase, q)

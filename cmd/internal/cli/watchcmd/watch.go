@@ -37,8 +37,8 @@ func codeOf(status string) api.Code {
 	return api.Halted
 }
 
-// OutcomeOf returns nil if a rollout has completed on all robots, and otherwise the program's
-// outcome.
+// OutcomeOf returns nil if a rollout has completed on all robots. Otherwise it returns a
+// problem.Outcome, which sets the command's exit code.
 func OutcomeOf(r *node.RolloutView) error {
 	if r.Status == order.Finished.String() && len(r.Missing) > 0 {
 		return problem.Outcome{Code: api.Missing}
@@ -218,8 +218,9 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	w.printf("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
 }
 
-// blockedReason returns why a healthy rollout makes no progress, as a suffix for its line. The
-// reason is a missing quorum or leader, or offline robots that must soak.
+// blockedReason returns why a healthy rollout makes no progress, as a suffix for its status line,
+// or "" if it is not blocked. The possible reasons are a missing quorum, a missing leader, and
+// robots that are offline during their soak time.
 func blockedReason(s *node.Status, r *node.RolloutView) string {
 	for _, w := range s.Warnings {
 		if !r.Final && (w.Code == "no_quorum" || w.Code == "no_leader" || w.Code == "watch_waits") {

@@ -29,7 +29,8 @@ func main() {
 	})
 }
 
-// files writes by all routes, and cuts the power.
+// files writes files through each kind of system call that the disk intercepts, and then simulates
+// a power cut.
 func files() error {
 	set, err := disk.New(disk.Config{Dir: ".", Forgets: true})
 	if err != nil {
@@ -56,7 +57,7 @@ func files() error {
 	return err
 }
 
-// root writes below a directory that cannot be left.
+// root writes a file through an os.Root.
 func root() error {
 	r, err := os.OpenRoot("a")
 	if err != nil {
@@ -65,7 +66,7 @@ func root() error {
 	return errors.Join(r.WriteFile("root", []byte("x"), 0o600), r.Close())
 }
 
-// copied lets the kernel copy, if it will.
+// copied copies a file with io.Copy, which uses an in-kernel copy if one is available.
 func copied() error {
 	from, err := os.Open("a/os")
 	if err != nil {
@@ -79,7 +80,7 @@ func copied() error {
 	return errors.Join(err, to.Close(), from.Close())
 }
 
-// short writes through golang.org/x/sys, from the stack.
+// short writes a stack-allocated buffer through golang.org/x/sys/unix.
 func short() error {
 	fd, err := unix.Open("a/sys", unix.O_CREAT|unix.O_WRONLY, 0o600)
 	if err != nil {
@@ -91,8 +92,8 @@ func short() error {
 	return errors.Join(err, unix.Close(fd))
 }
 
-// deep writes from ever deeper in a new stack, so that it grows below system calls
-// whose buffers lie on it.
+// deep writes at increasing recursion depths in a new goroutine, so that the stack grows during
+// system calls whose buffers are on that stack.
 func deep(n int) error {
 	done := make(chan error, 1)
 	go func() { done <- deeper(n) }()
@@ -124,7 +125,8 @@ func deeper(n int) error {
 	return deeper(n - 1)
 }
 
-// clocks lets one machine's clock go wrong, and looks at it from all that it starts.
+// clocks sets one machine's clock to a wrong time, and reads that clock from the goroutines, timers
+// and contexts that the machine starts.
 func clocks() error {
 	if err := exact.UseClocks(); err != nil {
 		return err

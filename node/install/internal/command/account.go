@@ -21,8 +21,8 @@ type Account struct {
 	groups   []uint32 // includes the user's own groups
 }
 
-// LookupAccount looks up the user and groups in s. A missing one is the robot's fault and not the
-// release's, so the error defers the update.
+// LookupAccount looks up the user and groups that s names. If one of them does not exist, the robot
+// is at fault and not the release, so the returned error defers the update instead of failing it.
 func LookupAccount(s manifest.Settings) (a Account, err error) {
 	var gids []string
 	if a.User = s.User; a.User != "" {
@@ -52,8 +52,8 @@ func LookupAccount(s manifest.Settings) (a Account, err error) {
 	return a, nil
 }
 
-// lookupUser also accepts a numeric ID that is unknown on the robot, because a container image may
-// define it.
+// lookupUser looks up a user by name or numeric ID. It also accepts a numeric ID that is unknown on
+// the robot, because a container image may define it.
 func lookupUser(name string) (*user.User, error) {
 	if _, is := ParseID(name); !is {
 		return user.Lookup(name)
@@ -85,12 +85,13 @@ func (a Account) Credential() *syscall.Credential {
 	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: a.groups}
 }
 
-// Chown recursively gives the directory below, inside dir, to the user. Symlinks are not followed
-// out of it. The previous release may have run as another user.
+// Chown recursively makes the account the owner of a subdirectory of dir, whose relative path is
+// given in below. This is needed because the previous release may have run as another user. Chown
+// follows no symlinks out of the subdirectory.
 //
-// A directory that the user already owns is skipped, unless again is set because root may have
-// written to it. During the walk root owns the directory, so the next call repeats an interrupted
-// walk.
+// Chown does nothing if the account already owns the subdirectory, unless again is set. Set again
+// if root may have written to it. Root owns the subdirectory during the walk, so the next call
+// repeats an interrupted walk.
 func (a Account) Chown(dir, below string, again bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {
@@ -120,7 +121,7 @@ func (a Account) Chown(dir, below string, again bool) error {
 	return root.Lchown(".", int(a.UID), int(a.GID))
 }
 
-// ChownLog gives a log file to the user, unless it is a device or a symlink.
+// ChownLog makes the account the owner of a log file, unless the file is a device or a symlink.
 func (a Account) ChownLog(path string) error {
 	if fsutil.Missing(path) {
 		if err := os.WriteFile(path, nil, 0o640); err != nil {

@@ -47,7 +47,8 @@ func InstanceName(component, dir string) string {
 // UsesSystemd reports whether l starts processes as systemd services.
 func UsesSystemd(l Launcher) bool { return l.name != "" }
 
-// calls returns the prefix of the names of job services. The PID of the waiting process follows it.
+// calls returns the name prefix of the transient services that run jobs. In a full name, the prefix
+// is followed by the PID of the process that waits for the job.
 func (l Launcher) calls() string { return "starling-call-" + l.name + "-" }
 
 // Sweep kills commands left behind by daemons that have died, so that a script never runs
@@ -79,8 +80,8 @@ type Job struct {
 }
 
 // Run runs j and waits for its process group, which is killed when the command exits or ctx is
-// cancelled. The error has an ExitCode method if the command failed, and wraps systemd.ErrManager
-// if systemd did.
+// cancelled. If the command failed, the error has an ExitCode method. If systemd failed, the error
+// wraps systemd.ErrManager.
 func Run(ctx context.Context, l Launcher, j Job) error {
 	j.Env = append(Environ(SystemdVariables...), j.Env...)
 	if UsesSystemd(l) {

@@ -41,10 +41,10 @@ func adaptToPodmanCompose(s object) {
 	}
 }
 
-// quoteHealthcheck turns a CMD health check into a shell command where its words would be split
-// again, which can make a failing check pass. podman-compose before 1.5 passes them to a shell with
-// broken quotes, and podman's Docker API joins them with spaces. Other checks stay as they are,
-// because the image may have no shell.
+// quoteHealthcheck rewrites a CMD health check as a quoted shell command, if the tool t would
+// otherwise split its arguments incorrectly. Such splitting can make a failing check pass.
+// podman-compose before 1.5 passes the arguments to a shell with broken quotes, and podman's Docker
+// API joins them with spaces. Other checks stay unchanged, because the image may have no shell.
 func quoteHealthcheck(s object, t Tool) {
 	test := as[[]any](at(s, "healthcheck", "test"))
 	if len(test) < 2 || test[0] != "CMD" {
@@ -61,8 +61,8 @@ func quoteHealthcheck(s object, t Tool) {
 	}
 }
 
-// nameExternals names external volumes and networks. Old podman-compose would put the project's
-// name in front, and create an empty volume.
+// nameExternals gives each external volume and network an explicit name. Otherwise old versions of
+// podman-compose would prefix the project's name, and so create a new, empty volume.
 func (p *Project) nameExternals() {
 	for _, kind := range []string{"volumes", "networks"} {
 		for key, resource := range as[object](p.model[kind]) {
@@ -73,8 +73,9 @@ func (p *Project) nameExternals() {
 	}
 }
 
-// adaptToVersionedFormat serves docker-compose before 1.28, which Ubuntu 20.04 has. It pulls only
-// missing images, and the node loads all images before each start.
+// adaptToVersionedFormat adapts the project to docker-compose before 1.28, which Ubuntu 20.04 has.
+// It sets a file format version and removes pull_policy. Removing that key is safe, because the
+// tool pulls only missing images, and the node loads all images before each start.
 func (p *Project) adaptToVersionedFormat() {
 	p.model["version"] = "2.4"
 	if p.Uses("secrets") {

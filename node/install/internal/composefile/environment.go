@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// resolveEnvironment gives a service the environment that Docker's current tool would give it. It
-// may add a file to files.
+// resolveEnvironment gives a service the environment that a current version of Docker Compose would
+// give it. It may add a generated file to files.
 func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]byte) error {
 	s := p.service(service)
 	list := as[[]any](s["environment"])
@@ -57,7 +57,9 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	return err
 }
 
-// envFiles returns the env files of a service that exist: paths, or mappings if they have a format.
+// envFiles returns those env_file entries of the service s whose files exist. An entry is returned
+// as a path, or as its original mapping if it sets "format". A missing file is an error if it is
+// required.
 func (p *Project) envFiles(s object) (present []any, err error) {
 	for _, item := range as[[]any](s["env_file"]) {
 		path := as[string](item) + as[string](at(item, "path"))

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Keys returns the keys that the project sets, sorted. A service's keys are paths without names and
-// indexes, such as "healthcheck.retries". Top-level keys start with "/", as in "/volumes.driver".
-// Where support depends on the value, that follows: "volumes.type=image".
+// Keys returns the compose keys that the project sets, sorted. A service's keys are paths without
+// service names and list indexes, such as "healthcheck.retries". Top-level keys start with "/", as
+// in "/volumes.driver". If a tool's support for a key depends on its value, the value is appended,
+// as in "volumes.type=image".
 func (p *Project) Keys() []string {
 	keys := keySet{}
 	for _, name := range p.names() {
@@ -24,7 +25,8 @@ func (p *Project) Keys() []string {
 	return slices.Sorted(maps.Keys(keys))
 }
 
-// freeForm are the keys below which users choose the names.
+// freeForm lists the keys whose subkeys are chosen by the user and not defined by the compose
+// specification.
 var freeForm = strings.Fields("annotations aux_addresses build driver_opts environment extends extra_hosts " +
 	"labels options storage_opt sysctls ulimits")
 

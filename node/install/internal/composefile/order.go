@@ -51,7 +51,8 @@ func dependencies(s object) []string {
 	return names
 }
 
-// beforeColons returns the first field of each string in a list, or of a single string.
+// beforeColons returns the part before the first colon of each string in v. v is a list of strings
+// or a single string.
 func beforeColons(v any) (names []string) {
 	if one, ok := v.(string); ok {
 		v = []any{one}

@@ -121,7 +121,9 @@ func readEnvFile(path string, lookup dotenv.LookupFn) (map[string]string, error)
 	return values, nil
 }
 
-// casts converts the text of a variable where its type matters: to podman-compose, "false" is true.
+// casts returns the type conversions for values that come from variable interpolation, which yields
+// strings. They are needed where the type matters: for example, podman-compose treats the string
+// "false" as true.
 func casts() map[tree.Path]interpolation.Cast {
 	all := map[tree.Path]interpolation.Cast{
 		"services.*.scale": toInt, "services.*.deploy.replicas": toInt,
@@ -200,8 +202,9 @@ func (p *Project) RestartLimits() map[string]int {
 	return limits
 }
 
-// Overruled returns the variables whose value on this robot differs from the value that selected
-// the release's images and files.
+// Overruled returns the variables whose value on this robot differs from their value when the
+// release was built. The robot's value cannot change the images and files that the build selected
+// with such a variable.
 func (p *Project) Overruled() []string {
 	fixed := at(p.model, "x-starling", "fixed")
 	return slices.DeleteFunc(sortedKeys(fixed), func(name string) bool {

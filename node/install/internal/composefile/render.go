@@ -23,7 +23,8 @@ type Options struct {
 	Volumes  map[string][]string // the VOLUME paths of each image, by tag
 }
 
-// Render returns the files that the tool runs, by name. They contain no variables.
+// Render returns the files to pass to the compose tool, by file name. All variables in them are
+// already resolved.
 func (p *Project) Render(o Options) (map[string][]byte, error) {
 	out := &Project{dir: p.dir, env: p.env, model: as[object](mapStrings(p.model, strings.Clone))}
 	delete(out.model, "x-starling")
@@ -88,8 +89,9 @@ func child(o object, key string) object {
 	return as[object](o[key])
 }
 
-// removeDuplicates keeps the last mount or device of each target, and each port once, as Docker's
-// loader does. Entries with variables could not be compared at build time.
+// removeDuplicates keeps only the last mount or device for each target path, and each port only
+// once, as Docker's compose loader does. This runs on the robot, because entries that contain
+// variables cannot be compared when the release is built.
 func (p *Project) removeDuplicates() {
 	for _, name := range p.names() {
 		s := p.service(name)
@@ -120,8 +122,9 @@ func deviceTarget(device any) string {
 	return parts[0]
 }
 
-// anchorMounts makes the relative sources that variables have produced absolute. podman-compose
-// would look for them beside the rendered file instead of in the release.
+// anchorMounts converts relative mount sources, which variable interpolation can produce, to
+// absolute paths in the release's directory. Otherwise podman-compose would resolve them relative
+// to the rendered file.
 func (p *Project) anchorMounts(s object) {
 	mounts := as[[]any](s["volumes"])
 	for i, mount := range mounts {
@@ -144,9 +147,12 @@ func boundLog(s object, limit int64) {
 	}
 }
 
-// nameDevices makes each device appear under the name that the file uses, such as a udev link.
-// podman would name it after the link's target. In a privileged container, engines skip the list
-// wholly or partly and copy the host's device nodes without links, so it is mounted instead.
+// nameDevices makes each device appear in the container under the name that the compose file uses,
+// which may be a udev symlink. By default, podman would name the device after the symlink's target.
+//
+// In a privileged container, engines ignore all or part of the device list, and copy the host's
+// device nodes without symlinks. A device that needs another name is therefore bind-mounted
+// instead.
 func nameDevices(s object) {
 	var devices []any
 	for _, item := range as[[]any](s["devices"]) {
@@ -165,7 +171,8 @@ func nameDevices(s object) {
 	}
 }
 
-// isAlias reports whether a device is plugged in, and name is not the name of its node.
+// isAlias reports whether device is plugged in and name is only an alias for it. That is the case
+// if name differs from device, or if device is a symlink.
 func isAlias(device, name string) bool {
 	node, err := os.Stat(device)
 	if err != nil || node.Mode()&fs.ModeDevice == 0 {

@@ -38,7 +38,8 @@ type Tool struct {
 	EngineVersion Version
 }
 
-// never marks keys that no known version honours.
+// never is the placeholder version under which a supportTable lists the keys that no known version
+// supports.
 var never = Version{-1}
 
 // A supportTable lists keys under the first version known to honour them. An entry also covers the
@@ -56,9 +57,10 @@ func (t supportTable) lookup(key string) (entry string, since Version) {
 	return entry, since
 }
 
-// podmanCompose ignores keys that it does not know, so unlisted keys count as unsupported. The
-// versions are from podman_compose.py at its tags up to 1.6.0. Keys that Starling implements itself
-// are under the first version.
+// podmanCompose lists the keys that podman-compose supports, by version. It silently ignores keys
+// that it does not know, so unlisted keys count as unsupported. The versions are from
+// podman_compose.py at its tags up to 1.6.0. Keys that Starling implements itself are listed under
+// the oldest version.
 var podmanCompose = supportTable{
 	{0, 0, 1}: `annotations build cap_add cap_drop command container_name cpu_shares cpus depends_on
 		deploy.replicas deploy.resources.limits.cpus deploy.resources.limits.memory
@@ -98,7 +100,8 @@ var podmanSocket = supportTable{
 		volumes.volume.subpath`,
 }
 
-// dockerEngine lists what needs a newer Docker Engine than 20.10 (its API version history).
+// dockerEngine lists the keys that need a Docker Engine newer than 20.10. The versions are from the
+// Engine API's version history.
 var dockerEngine = supportTable{
 	{24, 0, 0}: `annotations`,
 	{25, 0, 0}: `healthcheck.start_interval networks.mac_address volumes.bind.recursive`,
@@ -106,16 +109,16 @@ var dockerEngine = supportTable{
 	{28, 0, 0}: `networks.gw_priority networks.interface_name volumes.type=image /networks.enable_ipv4`,
 }
 
-// dockerCompose lists what docker-compose 1.x accepts and ignores. Docker's tools reject keys that
-// they do not know: see RecentKeys.
+// dockerCompose lists the keys that docker-compose 1.x accepts but ignores. Keys that it does not
+// know are not listed, because Docker's tools reject those themselves; see RecentKeys.
 var dockerCompose = supportTable{
 	{1, 27, 0}: `deploy`,
 	{1, 28, 0}: `deploy.resources.reservations.devices`,
 	{2, 0, 0}:  `configs`,
 }
 
-// Unsupported returns an error that names the keys that t would ignore, or nil. It is short enough
-// for a health report.
+// Unsupported returns an error that names the project's keys that t would ignore, or nil. The error
+// text is short enough for a health report.
 func (p *Project) Unsupported(t Tool) error {
 	type layer struct {
 		name    string
@@ -171,7 +174,8 @@ type DockerInfo struct {
 	MemoryLimit, SwapLimit, PidsLimit, CPUCfsQuota, CPUShares, CPUSet *bool
 }
 
-// UnsupportedBy is like Unsupported for the way in which a Docker daemon is set up.
+// UnsupportedBy is like Unsupported, but checks the project against the configuration of a Docker
+// daemon, which info describes.
 func (p *Project) UnsupportedBy(info DockerInfo) error {
 	for _, name := range p.names() {
 		runtime := as[string](p.service(name)["runtime"])

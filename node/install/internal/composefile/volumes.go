@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// VolumeName names the volume that keeps a path of a service; the engine knows it as PROJECT_NAME.
-// podman-compose names anonymous volumes in the same way, so their data carries over.
+// VolumeName returns the name of the volume that stores the path target of a service. The engine's
+// name for the volume also has the project's name and an underscore as a prefix. podman-compose
+// names anonymous volumes in the same way, so their data carries over.
 func VolumeName(service, target string) string {
 	return fmt.Sprintf("%s_%x", service, sha256.Sum256([]byte(target)))
 }
@@ -26,8 +27,9 @@ func (p *Project) Volumes(ofImage map[string][]string) []string {
 	return sortedKeys(out.model["volumes"])
 }
 
-// nameVolumes replaces anonymous volumes and the VOLUMEs of images by named volumes, which outlive
-// their containers. Replicas must not share a volume, so theirs stay anonymous.
+// nameVolumes replaces anonymous volumes, and the paths that images declare with VOLUME, by named
+// volumes, which outlive their containers. The volumes of a service with replicas stay anonymous,
+// because replicas must not share a volume.
 func (p *Project) nameVolumes(ofImage map[string][]string) {
 	mounted := map[string][]string{} // targets by service
 	for _, group := range slices.Backward(p.StopOrder()) {

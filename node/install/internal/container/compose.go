@@ -59,7 +59,8 @@ type Compose struct {
 	tool    *composeTool // set by SelectTool
 }
 
-// Compose loads the compose release that l describes. Its methods report a failure to load it.
+// Compose loads the compose release that spec describes. If loading fails, the methods of the
+// result report the error.
 func (r *Runtime) Compose(spec Spec) *Compose {
 	c := &Compose{
 		name: r.Project(), dir: spec.Dir, rendered: filepath.Join(r.Dir, "compose-"+spec.Slot.String()),
@@ -72,7 +73,7 @@ func (r *Runtime) Compose(spec Spec) *Compose {
 // Env returns the environment of the compose tool.
 func (c *Compose) Env() []string { return c.env }
 
-// composeReleaseIn is Compose for a slot that is not about to start.
+// composeReleaseIn is like Compose, but loads the release in slot s without preparing to start it.
 func (r *Runtime) composeReleaseIn(s update.Slot) *Compose {
 	spec, err := r.Describe(s)
 	if err != nil {
@@ -93,7 +94,7 @@ func (c *Compose) SelectTool(ctx context.Context, e *Engine) (err error) {
 	return err
 }
 
-// check returns why this robot cannot run the release as it is written.
+// check returns an error if this robot cannot run the compose release as it is written.
 func (c *Compose) check(ctx context.Context, e *Engine) error {
 	if c.loadErr != nil {
 		return c.loadErr
@@ -114,8 +115,8 @@ func (c *Compose) check(ctx context.Context, e *Engine) error {
 	return c.tool.checkSyntax(ctx, c.project, c.command(file), c.env)
 }
 
-// render writes the file for the tool and returns its path. It writes only what has changed, so
-// that a restart works on a full disk.
+// render writes the resolved compose file that the compose tool reads, and returns its path. It
+// skips files that are unchanged, so that a restart works on a full disk.
 func (c *Compose) render() (string, error) {
 	if !c.resolved() {
 		return c.source(), c.loadErr

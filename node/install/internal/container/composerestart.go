@@ -10,8 +10,9 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// A restarter restarts the containers of a compose project in place of the engine. Compose tools
-// stop following a container once it has exited, so it also copies their later output to the log.
+// A restarter restarts the failed containers of a compose project, so that the engine does not have
+// to. It also copies the output of restarted containers to the log, because compose tools stop
+// following a container once it has exited.
 type restarter struct {
 	engine   *Engine
 	limits   map[string]int // restarts allowed, by service; unlimited if absent

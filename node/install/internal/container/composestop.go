@@ -17,8 +17,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// stopOrder returns the groups in which services stop, each with at least the given grace period.
-// The first group names no services: it is for containers that belong to no other group.
+// stopOrder returns the groups of services in the order in which they stop. Each group has at least
+// the given grace period. The first group names no services: it stands for the containers that
+// belong to no other group.
 func (c *Compose) stopOrder(grace time.Duration) []composefile.StopGroup {
 	if !c.resolved() { // a service may inherit its stop_grace_period
 		var seconds uint16
@@ -78,9 +79,10 @@ func (c *Compose) StopScript(grace time.Duration) string {
 // podmanScopes is the drop-in directory for the scopes in which podman runs containers.
 const podmanScopes = "/run/systemd/system/libpod-.scope.d"
 
-// ShutdownProperties returns the properties that let unit run its StopScript at shutdown, before
-// systemd stops the engine or its containers. The names of podman's scopes are not known in
-// advance, so a drop-in orders all of them while the unit runs.
+// ShutdownProperties returns the systemd properties that let the named unit run its StopScript at
+// shutdown, before systemd stops the engine or its containers. podman runs containers in scope
+// units whose names are not known in advance. While the unit runs, it therefore installs a drop-in
+// that makes all those scopes stop after it.
 func (c *Compose) ShutdownProperties(unit string) []string {
 	if !c.tool.Podman {
 		return []string{"After=docker.service"}
@@ -164,7 +166,8 @@ func (r *Runtime) StopCompose(ctx context.Context) error {
 	return nil
 }
 
-// remove removes containers. podman keeps one while another depends on it, so it may take rounds.
+// remove removes the containers in all. It may need several attempts, because podman refuses to
+// remove a container while another container depends on it.
 func (e *Engine) remove(ctx context.Context, all []string, anonymousVolumes bool) error {
 	args := []string{"rm", "--force"}
 	if anonymousVolumes {

@@ -27,7 +27,8 @@ type composeTool struct {
 	env    []string // what it needs to find the engine
 }
 
-// composeTools yields the tools that work with e, Docker's first. Finding each starts a program.
+// composeTools yields the compose tools that work with e, starting with Docker Compose. It finds
+// them lazily, because detecting a tool requires running it.
 func composeTools(ctx context.Context, e *Engine) iter.Seq[*composeTool] {
 	return func(yield func(*composeTool) bool) {
 		version, _ := e.query(ctx, "--version") // a broken engine is reported when it is used
@@ -141,10 +142,12 @@ func (t *composeTool) checkKeys(ctx context.Context, p *composefile.Project) err
 	return p.UnsupportedBy(info)
 }
 
-// rejectedKey matches the ways in which Docker's tools name a key that they do not know.
+// rejectedKey matches the error messages with which Docker's compose tools reject an unknown key,
+// and captures the key.
 var rejectedKey = regexp.MustCompile(`(?i)(?:unsupported (?:config )?option[^']*'|additional propert\w+ '?)(\w+)(?:'| is)|'(\w+)' (?:was unexpected|does not match any)`)
 
-// checkSyntax has Docker's tool validate the file, unless it is sure to know all of its keys.
+// checkSyntax runs Docker Compose to validate the compose file. It skips this for podman-compose,
+// and if the installed version is certain to know all keys of p.
 func (t *composeTool) checkSyntax(ctx context.Context, p *composefile.Project, argv, env []string) error {
 	if t.PodmanCompose || len(p.RecentKeys()) == 0 && !t.Version.Before(composefile.Version{2}) {
 		return nil

@@ -34,7 +34,8 @@ func (c engineChoice) recorded() (string, error) {
 	return strings.TrimSpace(string(data)), err
 }
 
-// candidates returns the configured or recorded engine, and otherwise all that are installed.
+// candidates returns the engines that the component may use. That is only the configured engine or
+// the engine of the last start, if there is one, and otherwise all installed engines.
 func (c engineChoice) candidates() ([]*Engine, error) {
 	if c.configured != "" {
 		return c.installed(c.configured)
@@ -53,7 +54,8 @@ func (c engineChoice) candidates() ([]*Engine, error) {
 	return all, nil
 }
 
-// available returns the engines that the configuration allows, whatever the record says.
+// available returns the installed engines that the configuration allows, regardless of which engine
+// the component used before.
 func (c engineChoice) available() []*Engine {
 	names := engines
 	if c.configured != "" {
@@ -69,7 +71,8 @@ func (c engineChoice) installed(names ...string) ([]*Engine, error) {
 	return nil, outcome.Refuse("the release needs "+strings.Join(names, " or ")+": install it", outcome.ErrUnable, outcome.ErrLater)
 }
 
-// previous returns the engine of the last start if that is not e and still responds, or else e.
+// previous returns the engine that the component used at its last start, if that engine differs
+// from e and still responds. Otherwise it returns e.
 func (c engineChoice) previous(ctx context.Context, e *Engine) *Engine {
 	if name, err := c.recorded(); err == nil && name != e.name {
 		for _, other := range findEngines([]string{name}, c.launcher) {
@@ -93,8 +96,8 @@ func (c engineChoice) save(e *Engine, log *slog.Logger) {
 	}
 }
 
-// forCompose returns the engine for a compose project. inUse says that the project has run here,
-// possibly under an older Starling, which kept no record.
+// forCompose selects the engine for a compose project. inUse means that the project has run on this
+// robot before, possibly under an older version of Starling that did not record the engine.
 func (c engineChoice) forCompose(ctx context.Context, project string, inUse bool) (*Engine, error) {
 	all, err := c.candidates()
 	if err != nil {

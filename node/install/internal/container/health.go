@@ -21,8 +21,8 @@ type healthcheck struct {
 // healthcheckDefault is the interval and the timeout that engines use if the image sets none.
 const healthcheckDefault = 30 * time.Second
 
-// Watches changes the command probes in all to run inside the named container, and appends the
-// image's HEALTHCHECK.
+// Watches returns the probes for a single-container release. They are the given probes, whose
+// commands are changed to run inside the named container, followed by the image's HEALTHCHECK.
 func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []probe.Watch {
 	e, err := r.engine()
 	if err != nil {

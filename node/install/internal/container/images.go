@@ -26,8 +26,8 @@ import (
 // the engine when no slot holds them.
 const loadedFile = "loaded"
 
-// Install loads the images of a slot into the engine. Unless rollback is set, it first checks that
-// this robot supports a compose release.
+// Install loads the images of a slot into the engine. For a compose release, it first checks that
+// this robot supports the release, unless rollback is set.
 func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	dir := r.slotDir(spec.Slot)
 	held, err := r.imagesOf(spec.Slot)
@@ -68,8 +68,9 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	return nil
 }
 
-// ownTags reports whether a compose image has tags that identify its content. Releases built by an
-// older Starling use the author's tags, which the other slot may use for another image.
+// ownTags reports whether a compose image has tags that Starling derived from its content. Releases
+// built by an older Starling keep the author's tags instead, and the release in the other slot may
+// use the same tag for a different image.
 func (i Image) ownTags() bool {
 	return len(i.RepoTags) > 0 && strings.HasSuffix(i.RepoTags[0], fmt.Sprintf("%.24s", i.id()))
 }
@@ -82,7 +83,8 @@ func (i Image) handles() []string {
 	return []string{i.id()}
 }
 
-// hasOwnTags is ownTags for the compose release in a slot.
+// hasOwnTags reports whether the images of the compose release in dir have content-derived tags;
+// see Image.ownTags.
 func hasOwnTags(dir string) bool {
 	all, err := imagesIn(filepath.Join(dir, manifest.ComposeImages))
 	return err == nil && slices.ContainsFunc(all, Image.ownTags)
@@ -135,7 +137,8 @@ func (r *Runtime) engineOf(ctx context.Context, dir string) (*Engine, error) {
 	return r.composeEngine(ctx)
 }
 
-// PruneImages removes the loaded images that no slot holds, from the engine of slot s.
+// PruneImages removes the images that this component loaded into the engine and that neither slot
+// holds any more. It uses the engine of the release in slot s.
 func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 	all, err := r.loaded()
 	if err != nil || len(all) == 0 {
@@ -197,8 +200,9 @@ type Image struct {
 
 const containerList = "manifest.json"
 
-// maxDocument limits the size of image manifests and configs, as registries do. An ordinary release
-// may contain an unrelated file with the same name.
+// maxDocument limits the size of the image manifests and configs that are read, as registries do.
+// The limit is needed because a release without containers may have an unrelated, large file with
+// the same name.
 const maxDocument = 4 << 20
 
 func readDocument(path string, into any) error { return fsutil.ReadJSON(path, maxDocument, into) }

@@ -45,7 +45,8 @@ func containerVolume(target string) string {
 	return composefile.VolumeName(manifest.ContainerDriver, target)
 }
 
-// volumeOptions mounts a named volume at each path at which the options of "run" mount nothing.
+// volumeOptions returns the "run" options that mount a named volume at each of paths. It skips the
+// paths at which options already mounts something.
 func volumeOptions(project string, paths, options []string) (out []string) {
 	mounted := mountTargets(options)
 	for _, target := range paths {
@@ -100,8 +101,8 @@ func (r *Runtime) volumesOf(s update.Slot) (names []string, known bool) {
 	return nil, false
 }
 
-// PruneVolumes removes the generated volumes that neither slot's release uses. When in doubt it
-// removes nothing.
+// PruneVolumes removes the generated volumes that neither slot's release uses. It removes nothing
+// if it cannot determine which volumes are in use.
 func (r *Runtime) PruneVolumes(ctx context.Context, committed update.Slot) error {
 	a, knownA := r.volumesOf(update.A)
 	b, knownB := r.volumesOf(update.B)

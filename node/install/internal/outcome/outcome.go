@@ -31,7 +31,7 @@ func (e *refusal) Error() string { return e.text }
 
 func (e *refusal) Unwrap() []error { return e.means }
 
-// ByHand is the prefix of the reason for every manual stop.
+// ByHand is the text with which the reported reason for every manual stop begins.
 const ByHand = "stopped by hand"
 
 // A Turn reports that an operator or the system started or stopped a payload, bypassing the driver.
@@ -63,7 +63,8 @@ type Exit struct {
 	Again bool
 }
 
-// Words joins the reason, the diagnosis and the last output, as in "exit status 3: no such camera".
+// Words returns a description of the exit that joins its reason, its diagnosis and the last output,
+// as in "exit status 3: no such camera".
 func (e Exit) Words() string {
 	text := e.Reason
 	for _, more := range []string{e.Why, e.Said} {
@@ -74,8 +75,8 @@ func (e Exit) Words() string {
 	return text
 }
 
-// Text returns the most useful part of Words that fits in a health report. It adds the log's
-// location if there is space.
+// Text is like Words, but returns only the most useful part of the description, so that it fits in
+// a health report. It adds the log's location if there is space.
 func (e Exit) Text() string {
 	text := e.Reason
 	if why := cmp.Or(e.Why, e.Said); why != "" {

@@ -16,9 +16,10 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A Monitor runs the watches of one payload and combines their results. It reports success when the
-// latest check of every watch passed, and failure when a watch has failed FailAfter times in a row.
-// In between it reports nothing, which must not be taken for success.
+// A Monitor runs the watches (scheduled health probes) of one payload and combines their results.
+// It reports success when the latest check of every watch passed, and failure when a watch has
+// failed FailAfter times in a row. If neither is the case it reports nothing, and callers must not
+// treat that as success.
 type Monitor struct {
 	watches []Watch
 	// results is unbuffered and never closed.
@@ -52,8 +53,8 @@ type result struct {
 	failed  string // the reason, once FailAfter is reached
 }
 
-// Run runs the configured watches and further until ctx is cancelled. Their start periods begin
-// with the call.
+// Run runs the configured watches, and the additional watches in further, until ctx is cancelled.
+// Each watch's start period (Watch.StartAfter) begins when Run is called.
 func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	watches := slices.Concat(p.watches, further)
 	for i := range watches {
@@ -125,7 +126,8 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	}
 }
 
-// combine sends the combined verdict after each check, if there is one.
+// combine receives the result of each check, and sends the combined result of all watches whenever
+// that is a definite success or failure.
 func (p *Monitor) combine(ctx context.Context, last *latestResults, in <-chan result) error {
 	healthy := make([]bool, len(last.of)) // the latest result of each watch
 	for {

@@ -32,8 +32,8 @@ const (
 	DefaultFailAfter = 3
 )
 
-// ErrFailNow is wrapped by a failure that counts immediately, regardless of FailAfter, such as a
-// crash loop.
+// ErrFailNow is wrapped by a probe error that fails the payload immediately, without waiting for
+// Watch.FailAfter consecutive failures. A crash loop is an example.
 var ErrFailNow = errors.New("failed at once")
 
 // A Prober runs one health check. Probe returns nil if the payload is healthy.
@@ -87,7 +87,8 @@ func (p HTTPProbe) Probe(ctx context.Context) error {
 	return err
 }
 
-// get returns at most limit bytes of a 2xx response.
+// get sends the request and returns at most limit bytes of the response body. A status other than
+// 2xx is an error.
 func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL, nil)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// PayloadPIDVar is the environment variable in which a payload's descendants inherit its PID.
+// PayloadPIDVar is the environment variable that holds the PID of a payload's main process. The
+// payload's descendants inherit it.
 const PayloadPIDVar = "STARLING_PID"
 
 // A Process identifies an operating system process.

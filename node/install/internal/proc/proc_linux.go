@@ -98,8 +98,8 @@ func listAll() []stat {
 	return all
 }
 
-// Session returns the processes in the session that pid leads or led. The kernel does not reuse the
-// PID while the session has members.
+// Session returns the processes in the Unix session whose leader is or was pid. This is safe after
+// the leader has exited, because the kernel does not reuse its PID while the session has members.
 func Session(pid int) []Process {
 	if pid <= 1 { // in a container, processes started from outside are in session 0
 		return nil
@@ -156,8 +156,8 @@ func Payloads(slots map[string]update.Slot) []Process {
 	return slices.Collect(maps.Values(tree))
 }
 
-// ancestors returns this process and its ancestors. They may have inherited the orphans of a dead
-// daemon.
+// ancestors returns the PIDs of this process and its ancestors. When a daemon dies, its child
+// processes may be reparented to one of them.
 func ancestors() map[int]bool {
 	out := map[int]bool{}
 	for pid := os.Getpid(); pid > 0 && !out[pid]; {
@@ -171,9 +171,9 @@ func ancestors() map[int]bool {
 	return out
 }
 
-// readMarkers reads a process's slot and its payload's PID from its environment. The PID is 0 if an
-// older daemon started the payload. Hooks and driver scripts have their own markers, and are not
-// payloads.
+// readMarkers reads from a process's environment which slot it belongs to, and the PID of its
+// payload's main process. That PID is 0 if an older daemon started the payload. Hooks and driver
+// scripts are marked by other variables, and do not count as payloads.
 func readMarkers(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {

@@ -27,15 +27,16 @@ import (
 // EnvironmentFile returns the path of the unit's environment file in a component's directory.
 func EnvironmentFile(dir string) string { return filepath.Join(dir, "environment") }
 
-// dropInFile holds environmentLine, which ties a unit to a component.
+// dropInFile is the name of the systemd drop-in that ties a unit to a component. It contains
+// environmentLine, which loads the component's environment file.
 const dropInFile = "50-starling.conf"
 
 func environmentLine(dir string) string {
 	return "EnvironmentFile=-" + strings.ReplaceAll(EnvironmentFile(dir), "%", "%%") + "\n"
 }
 
-// allowed returns the name of the marker target, which is active until a stop of the unit is
-// requested.
+// allowed returns the name of the marker target, an auxiliary systemd target that stays active
+// until a stop of the unit is requested. It distinguishes a manual stop from an exit.
 func (u *Supervisor) allowed() string { return allowedOf(u.Name) }
 
 func allowedOf(unit string) string {
@@ -114,8 +115,9 @@ func writeAll(dir string, files [][2]string) (changed bool, err error) {
 // system.
 var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
 
-// CheckFormerUnits returns an error if a unit other than own has run this component and is still
-// active or enabled. That unit belongs to the user, so it is not stopped.
+// CheckFormerUnits returns an error if a unit other than the current one, which own names, has run
+// this component and is still active or enabled. It does not stop that unit, because the unit
+// belongs to the user.
 func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 	for _, dir := range unitDirs {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is valid

@@ -16,8 +16,9 @@ import (
 // "systemctl edit" writes.
 const limitsFile = "zz-starling-limits.conf"
 
-// SetLimits applies those limits of a release that are lower than the unit's own. The unit must be
-// stopped. The previous release's limits are removed first, to reveal the unit's own.
+// SetLimits applies a release's resource limits to the unit, where they are lower than the limits
+// that the unit sets itself. The unit must be stopped. SetLimits first removes the previous
+// release's limits, so that it can read the unit's own limits from systemd.
 func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error {
 	name := filepath.Join(unitName(u.Name)+".d", limitsFile)
 	for _, dir := range u.UnitDirs {
@@ -72,8 +73,8 @@ const memoryCgroupV1 = "/sys/fs/cgroup/memory"
 // memory limit, or "" if none is needed. mount is memoryCgroupV1. The command needs root.
 //
 // systemd ignores MemorySwapMax under cgroup v1. A swappiness of 0 has the same effect at the limit
-// and, unlike memory.memsw.limit_in_bytes, needs no swap accounting in the kernel. The service
-// sets it itself, because cgroups are read-only in the node's sandbox.
+// and, unlike memory.memsw.limit_in_bytes, needs no swap accounting in the kernel. The service sets
+// its own swappiness, because cgroups are read-only in the node's sandbox.
 func noSwapCommand(limits manifest.Limits, mount string) string {
 	if limits.MemoryBytes <= 0 || fsutil.Missing(mount+"/memory.swappiness") {
 		return ""

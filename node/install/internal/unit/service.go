@@ -51,9 +51,9 @@ type ServiceSpec struct {
 	Devices    []string // those of Settings.Devices that are present
 }
 
-// Start starts the service and returns its state. If systemd refuses a release without settings,
-// the error wraps ErrUnable. Such a release cannot be at fault, because systemd only starts a
-// shell.
+// Start starts the service and returns its state. If systemd refuses to start the service and the
+// release has no settings, the error wraps ErrUnable, which blames the robot. Such a release cannot
+// have caused the refusal, because systemd itself only starts a shell.
 func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	name := u.Name
 	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Env)
@@ -123,9 +123,9 @@ func serviceState(ctx context.Context, name string) (State, error) {
 // servicePollInterval is how often a stopping service is queried.
 const servicePollInterval = 200 * time.Millisecond
 
-// AwaitSettled waits until a service whose main process pid has exited is either stopped or
-// restarted, and returns its state. It returns nil if systemd does not respond or abandoned returns
-// true.
+// AwaitSettled is called after pid, the main process of the named service, has exited. It waits
+// until the service has either stopped or restarted, and returns its state. It returns nil if
+// systemd does not respond or the function abandoned returns true.
 func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bool) State {
 	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
@@ -190,9 +190,9 @@ func (spec ServiceSpec) properties() []string {
 	return out
 }
 
-// Operators can stop and restart the service like any other. Two empty marker files detect this.
-// They survive a restart of the daemon but not a reboot. If both exist, the service was stopped
-// manually.
+// Operators can stop and restart the payload's service with systemctl, like any other service. Two
+// empty marker files are used to detect this: if both exist, the service was stopped manually. The
+// files survive a restart of the daemon but not a reboot.
 const (
 	markWanted  = ".wanted"  // created at each start, removed before Service.Stop stops the service
 	markStopped = ".stopped" // created on a stop request, but not when the payload exits on its own
@@ -221,7 +221,7 @@ func (u Service) Stopping() bool {
 	return u.Enabled && !fsutil.Missing(u.mark(markStopped)) && !fsutil.Missing(u.mark(markWanted))
 }
 
-// Allow clears a manual stop.
+// Allow clears the record of a manual stop, so that the payload may be started again.
 func (u Service) Allow() error {
 	if !u.Enabled {
 		return nil

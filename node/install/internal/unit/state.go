@@ -58,7 +58,7 @@ func (s State) RestartedSince(invocation string) bool {
 	return s["InvocationID"] != invocation && s.sub() == subRunning
 }
 
-// State queries the unit and its marker target.
+// State queries systemd for the unit's properties, and for whether a manual stop was requested.
 func (u *Supervisor) State(ctx context.Context) (State, error) {
 	out, err := u.Systemctl(ctx, "show", "--property="+strings.Join(unitProperties, ","), u.Name, u.allowed())
 	if err != nil {

@@ -67,9 +67,10 @@ func NewSupervisor(cfg Config) *Supervisor {
 	return u
 }
 
-// Adopt takes over the unit in state s. It reports whether the unit is running, whether something
-// other than a Supervisor started it, and the reason for a manual stop. A running unit is monitored
-// only if its slot is known.
+// Adopt takes over the unit, whose current state is s. running reports whether the unit is running,
+// and foreign whether something other than a Supervisor started it. stopped is the reason for a
+// manual stop, or "". A running unit is monitored only if slotKnown is true, that is, if the caller
+// knows which slot it runs.
 func (u *Supervisor) Adopt(ctx context.Context, s State, slotKnown bool) (running, foreign bool, stopped string) {
 	if s.manuallyStopped() {
 		u.expect(observation{watched: true, stopped: true})
@@ -117,8 +118,9 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	return nil
 }
 
-// CheckStart returns the unit's state, or ErrStopped after a manual stop. Call it as late as
-// possible, because a technician may be working on the machine.
+// CheckStart returns the unit's state, or ErrStopped after a manual stop. Call it immediately
+// before starting the unit, because a technician may stop the unit at any moment to work on the
+// machine.
 func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 	if err := CheckFormerUnits(ctx, u.Dir, unitName(u.Name)); err != nil {
 		return nil, err
@@ -156,9 +158,9 @@ func (u *Supervisor) stoppedDuringStart() error {
 	return nil
 }
 
-// Stop stops the unit. An earlier or concurrent manual stop is still detected. If systemd fails or
-// does not respond, the release is not at fault, and Run resumes monitoring from its previous
-// state.
+// Stop stops the unit. A manual stop that happens before or during the call is still detected. If
+// systemd fails or does not respond, the error wraps ErrUnable and ErrLater, because the release is
+// not at fault. Run then resumes monitoring the unit as before the call.
 func (u *Supervisor) Stop(ctx context.Context) error {
 	_, was := u.observation()
 	u.expect(observation{})
@@ -208,9 +210,10 @@ func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error 
 	}
 }
 
-// These files hold the ID of the invocation that the Supervisor last started, and of the one that
-// it is about to stop. They let the next process distinguish these actions from manual stops and
-// from starts by systemd.
+// These files hold systemd invocation IDs of the unit: the invocation that the Supervisor last
+// started, and the invocation that it is about to stop. After a restart of this process, they let
+// the new Supervisor distinguish its predecessor's starts and stops from manual stops and from
+// starts by systemd.
 const (
 	runStarted = "started"
 	runEnded   = "ended"

@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// systemdTool returns a command for one of systemd's programs. It removes NOTIFY_SOCKET, because
-// they would send their exit status there and systemd would log a warning.
+// systemdTool returns a command that runs one of systemd's programs, such as systemctl. It removes
+// NOTIFY_SOCKET from the environment. Otherwise the program would send its exit status to that
+// socket, and systemd would log a warning.
 func systemdTool(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = command.Environ("NOTIFY_SOCKET")

@@ -34,7 +34,8 @@ type transition struct {
 	turn *outcome.Turn
 }
 
-// next compares the previous observation with the unit's current state.
+// next compares the previous observation with the unit's current state s. It returns the new
+// observation, and the exit, manual start or manual stop to report, if any.
 func (was observation) next(s State) (now observation, change transition) {
 	now = observation{watched: true, exitCount: s.exitCount(), invocation: s["InvocationID"]}
 	if s.restarts() {
@@ -66,7 +67,8 @@ func (was observation) next(s State) (now observation, change transition) {
 	return now, change
 }
 
-// expect sets the observation that Run compares against, and starts a new epoch.
+// expect sets the state that Run expects the unit to be in. It also increments the epoch, a counter
+// that makes Run discard the observations that it made before this call.
 func (u *Supervisor) expect(s observation) {
 	u.mu.Lock()
 	u.epoch++
@@ -81,7 +83,8 @@ func (u *Supervisor) observation() (uint64, observation) {
 	return u.epoch, u.seen
 }
 
-// saveObservation stores a reported observation, unless a new epoch has started.
+// saveObservation stores an observation that Run has reported. It discards the observation if
+// expect has been called since it was made, which is detected by comparing epoch.
 func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -102,7 +105,7 @@ func (u *Supervisor) Stopping(ctx context.Context) bool {
 	return err == nil && s.manuallyStopped()
 }
 
-// Allow clears a manual stop.
+// Allow clears the record of a manual stop, so that the payload may be started again.
 func (u *Supervisor) Allow(ctx context.Context) error {
 	if _, err := u.Systemctl(ctx, "start", u.allowed()); err != nil {
 		return err
@@ -198,8 +201,8 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	return ctx.Err() == nil
 }
 
-// report sends an exit or a turn, and reports whether it was delivered. It gives up when a new
-// epoch starts, because the event is then obsolete.
+// report sends an exit, or a manual start or stop, on the matching channel, and reports whether it
+// was delivered. It gives up if expect is called meanwhile, because the event is then obsolete.
 func (u *Supervisor) report(ctx context.Context, epoch uint64, change transition) bool {
 	slot, ok := u.RunningSlot()
 	if !ok {
