@@ -13,7 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -25,12 +25,12 @@ const flushEvery = time.Second
 // A recording converts the snapshots of one run to frames and writes them to a file.
 type recording struct {
 	file     *os.File
-	recorder *sight.Recorder
+	recorder *viewmodel.Recorder
 	flushed  time.Time
 	err      error // the first error; nothing is written after it
 
 	converter   noteConverter
-	frame       *sight.Frame // the latest frame; nil before the first
+	frame       *viewmodel.Frame // the latest frame; nil before the first
 	own         map[string]*node.OwnView
 	queryErrors map[string]string
 	courses     map[uint64]*node.Course
@@ -46,7 +46,7 @@ func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 		file: f, converter: noteConverter{story: s.Story, firstOperator: s.Operators[0].Name},
 		own: map[string]*node.OwnView{}, queryErrors: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
 	}
-	if r.recorder, err = sight.NewRecorder(f); err == nil {
+	if r.recorder, err = viewmodel.NewRecorder(f); err == nil {
 		err = r.recorder.Flush()
 	}
 	if err != nil {
@@ -92,30 +92,30 @@ func (r *recording) read(in io.Reader) error {
 }
 
 func (r *recording) add(g *snapshot) error {
-	var f *sight.Frame
+	var f *viewmodel.Frame
 	switch {
 	case g.Look != nil:
-		f = sight.Compose(r.complete(g), r.frame)
+		f = viewmodel.BuildFrame(r.complete(g), r.frame)
 	case r.frame == nil: // the swarm is not bootstrapped yet
 		return nil
 	case g.Over:
-		f = &sight.Frame{Time: g.Time.UTC().Truncate(time.Millisecond), Head: r.frame.Head, Members: r.frame.Members}
+		f = &viewmodel.Frame{Time: g.Time.UTC().Truncate(time.Millisecond), Head: r.frame.Head, Members: r.frame.Members}
 	default:
-		f = sight.Lose(r.frame, g.Time, "no operator's laptop and no deciding robot is on")
+		f = viewmodel.MarkStale(r.frame, g.Time, "no operator's laptop and no deciding robot is on")
 	}
-	c := sight.Diff(r.frame, f)
+	c := viewmodel.Diff(r.frame, f)
 	c.Events = r.converter.events(g.Notes)
 	for i := range g.Events {
-		if e, ok := sight.EventOf(&g.Events[i], r.frame == nil); ok {
+		if e, ok := viewmodel.EventOf(&g.Events[i], r.frame == nil); ok {
 			if r.frame != nil && e.Time.Before(r.frame.Time) || e.Time.After(f.Time) { // the node's clock is wrong
 				e.Time = f.Time
 			}
 			c.Events = append(c.Events, e)
 		}
 	}
-	c.Events = append(c.Events, sight.Happened(r.frame, f)...)
+	c.Events = append(c.Events, viewmodel.DeriveEvents(r.frame, f)...)
 	if g.Over {
-		c.Events = append(c.Events, sight.Event{Time: f.Time, Kind: kindStory, Text: "the run is over"})
+		c.Events = append(c.Events, viewmodel.Event{Time: f.Time, Kind: kindStory, Text: "the run is over"})
 	}
 	r.frame = f
 	if err := r.recorder.Add(c); err != nil || time.Since(r.flushed) < flushEvery {
@@ -126,14 +126,14 @@ func (r *recording) add(g *snapshot) error {
 }
 
 // complete merges the state from earlier snapshots into the view of g, and returns that view.
-func (r *recording) complete(g *snapshot) *sight.Look {
+func (r *recording) complete(g *snapshot) *viewmodel.Responses {
 	l := g.Look
 	restoreEmpty(reflect.ValueOf(l))
 	for name := range l.Own {
 		delete(r.queryErrors, name)
 	}
 	maps.Copy(r.own, l.Own)
-	maps.Copy(r.queryErrors, l.Unsaid)
+	maps.Copy(r.queryErrors, l.OwnErrors)
 	maps.Copy(r.courses, l.Courses)
 	for _, e := range g.Events {
 		if _, known := r.started[e.Rollout]; !known && e.Rollout > 0 && r.frame != nil && r.frame.Rollout(e.Rollout) == nil {
@@ -142,7 +142,7 @@ func (r *recording) complete(g *snapshot) *sight.Look {
 			}
 		}
 	}
-	l.Own, l.Unsaid, l.Courses, l.Started = r.own, r.queryErrors, r.courses, r.started
+	l.Own, l.OwnErrors, l.Courses, l.Started = r.own, r.queryErrors, r.courses, r.started
 	return l
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -25,9 +25,9 @@ type noteConverter struct {
 	failed        string          // the last step error, to suppress repeats
 }
 
-func (t *noteConverter) events(notes []netsim.Note) (out []sight.Event) {
+func (t *noteConverter) events(notes []netsim.Note) (out []viewmodel.Event) {
 	for _, n := range notes {
-		e := sight.Event{Time: netsim.Start.Add(n.At).Truncate(time.Millisecond), Kind: kindFault, Mark: sight.Failed}
+		e := viewmodel.Event{Time: netsim.Start.Add(n.At).Truncate(time.Millisecond), Kind: kindFault, Mark: viewmodel.Failed}
 		switch n.Kind {
 		case "fault":
 			e.Text, e.Member = describeFault(n.Text)
@@ -35,11 +35,11 @@ func (t *noteConverter) events(notes []netsim.Note) (out []sight.Event) {
 			e.Text, e.Member = n.Machine+" falls "+n.Text, n.Machine
 		case "fault-over":
 			e.Text, e.Member = describeFault(n.Text)
-			e.Text, e.Mark = e.Text+" is over", sight.Done
+			e.Text, e.Mark = e.Text+" is over", viewmodel.Done
 		case "groups":
 			e.Text = "the network is cut into " + strings.NewReplacer("] [", " | ", " ", ", ", "[", "", "]", "").Replace(n.Text)
 		case "boot":
-			e.Text, e.Member, e.Mark = n.Machine+" "+n.Text, n.Machine, sight.Done
+			e.Text, e.Member, e.Mark = n.Machine+" "+n.Text, n.Machine, viewmodel.Done
 		case "violation":
 			e.Kind, e.Text = kindPromise, "a promise is broken: "+n.Text
 		case "step":

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -49,7 +49,7 @@ type snapshot struct {
 	Time time.Time
 	// Look is nil if no operator or voter is running. Its per-member maps contain only the members
 	// that were queried for this snapshot.
-	Look   *sight.Look
+	Look   *viewmodel.Responses
 	Events []node.Event  // from the observed node
 	Notes  []netsim.Note // from the simulator
 	// Over marks the final snapshot, for which no node is queried.
@@ -169,10 +169,10 @@ func (o *observer) events(n *node.Node) []node.Event {
 
 // querySwarm queries n for the swarm view, and an up-to-date voter for the progress of each
 // rollout. Failed queries are omitted, because frames are valid without them.
-func querySwarm(n *node.Node, all []netsim.Watched) *sight.Look {
-	l := &sight.Look{
+func querySwarm(n *node.Node, all []netsim.Watched) *viewmodel.Responses {
+	l := &viewmodel.Responses{
 		Status: n.Status(), Nodes: n.Nodes(), Releases: n.Releases(), Simulated: true,
-		Courses: map[uint64]*node.Course{}, Own: map[string]*node.OwnView{}, Unsaid: map[string]string{},
+		Courses: map[uint64]*node.Course{}, Own: map[string]*node.OwnView{}, OwnErrors: map[string]string{},
 	}
 	if l.Status.Rollout == nil {
 		return l
@@ -202,7 +202,7 @@ func querySwarm(n *node.Node, all []netsim.Watched) *sight.Look {
 // queryMembers adds the local views of the members that are changing or have not been queried in
 // this round, least recently queried first. It reports whether another snapshot is needed in half a
 // second.
-func (o *observer) queryMembers(l *sight.Look, all []netsim.Watched, round time.Time) (more bool) {
+func (o *observer) queryMembers(l *viewmodel.Responses, all []netsim.Watched, round time.Time) (more bool) {
 	now := time.Now()
 	due := slices.DeleteFunc(slices.Clone(all), func(m netsim.Watched) bool {
 		a := o.known[m.Name]
@@ -213,12 +213,12 @@ func (o *observer) queryMembers(l *sight.Look, all []netsim.Watched, round time.
 		a := o.known[m.Name]
 		a.node, a.lastQueried, a.busy = m.Node, now, false
 		if m.Node == nil {
-			l.Unsaid[m.Name] = m.Name + " is off"
+			l.OwnErrors[m.Name] = m.Name + " is off"
 			continue
 		}
 		own, err := m.Node.Own(cancelledCtx, "")
 		if err != nil {
-			l.Unsaid[m.Name] = err.Error()
+			l.OwnErrors[m.Name] = err.Error()
 			continue
 		}
 		if a.placed = a.placed || m.Place != (scenario.Point{}); a.placed {

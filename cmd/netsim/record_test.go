@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/node"
 )
@@ -43,16 +43,16 @@ func morningFiles(t *testing.T) (scenario, rec string) {
 }
 
 // readBack reads a recording and fails the test if it is incomplete.
-func readBack(t *testing.T, path string) *sight.History {
+func readBack(t *testing.T, path string) *viewmodel.History {
 	f, err := os.Open(path)
 	require.NoError(t, err)
 	defer f.Close()
-	h := sight.NewHistory(64 << 20)
-	require.NoError(t, sight.Read(f, h.Add))
+	h := viewmodel.NewHistory(64 << 20)
+	require.NoError(t, viewmodel.Read(f, h.Add))
 	return h
 }
 
-func frameAt(t *testing.T, h *sight.History, at time.Duration) *sight.Frame {
+func frameAt(t *testing.T, h *viewmodel.History, at time.Duration) *viewmodel.Frame {
 	for f, err := range h.From(netsim.Start.Add(at)) {
 		require.NoError(t, err)
 		return f
@@ -91,13 +91,13 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Subset(t, f.Member("cart-4").Own.Metrics, []node.MetricView{{Name: "position_x_m", Value: 90}, {Name: "position_y_m", Value: 30}})
 	require.Contains(t, f.Member("cart-1").Own.Metrics, node.MetricView{Name: "position_x_m"}, "the corner is a place too")
 	require.Empty(t, f.Member("laptop").Own.Metrics, "it was given none")
-	require.True(t, slices.ContainsFunc(h.Curves(1).Points, func(p sight.Point) bool { return p.Run == 1 && p.Metrics["speed_mps"].New != nil }), "the canary alone")
+	require.True(t, slices.ContainsFunc(h.Curves(1).Points, func(p viewmodel.Point) bool { return p.Run == 1 && p.Metrics["speed_mps"].New != nil }), "the canary alone")
 	text, err := json.Marshal(f)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "null")
 
-	require.Equal(t, "laptop is off", frameAt(t, h, 5*time.Minute+50*time.Second).Member("laptop").Unsaid)
-	require.NotEmpty(t, frameAt(t, h, 6*time.Minute+10*time.Second).Head.Lost)
+	require.Equal(t, "laptop is off", frameAt(t, h, 5*time.Minute+50*time.Second).Member("laptop").OwnError)
+	require.NotEmpty(t, frameAt(t, h, 6*time.Minute+10*time.Second).Head.StaleReason)
 
 	var moving, resting int
 	for f, err := range h.From(r.Started) {
@@ -130,7 +130,7 @@ func TestARecordedRunIsTheSameRun(t *testing.T) {
 		require.True(t, recorded.Exact, recorded.Loose)
 		require.Equal(t, plain.Digest, recorded.Digest, "seed %d", seed)
 	}
-	last, _ := readBack(t, file).Now()
+	last, _ := readBack(t, file).Latest()
 	require.Len(t, last.Members, 5)
 }
 
@@ -146,7 +146,7 @@ func TestAStoppedRunLeavesItsRecording(t *testing.T) {
 	}, "run", path, "-v", "--record", rec)
 	require.Equal(t, exitInterrupted, code, errs)
 	require.Contains(t, errs, "starling ui "+rec)
-	last, _ := readBack(t, rec).Now()
+	last, _ := readBack(t, rec).Latest()
 	require.NotNil(t, last.Rollout(1))
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -33,7 +33,7 @@ func writeForecast(messages io.Writer, path string, sub *netsim.Subject, reports
 		return err
 	}
 	// Rollouts identify a plan by the digest of its signed content, without the signatures.
-	data, err := json.Marshal(sight.Forecast{Schema: sight.ForecastSchema, Plan: sealed.Digest().String(), Runs: len(runs), Points: bands(runs)})
+	data, err := json.Marshal(viewmodel.Forecast{Schema: viewmodel.ForecastSchema, Plan: sealed.Digest().String(), Runs: len(runs), Points: bands(runs)})
 	if err != nil {
 		return err
 	}
@@ -87,14 +87,14 @@ func (a adoptionCurve) at(seconds float64) (share float64) {
 
 // bands returns the 10th, 50th and 90th percentiles of the curves, up to the last change in any
 // run. The points are evenly spaced at a multiple of 0.1 s.
-func bands(runs []adoptionCurve) (out []sight.Band) {
+func bands(runs []adoptionCurve) (out []viewmodel.Band) {
 	last := 1.0
 	for _, a := range runs {
 		if len(a) > 0 {
 			last = max(last, a[len(a)-1].seconds)
 		}
 	}
-	tenths := math.Floor(10*last/(sight.MaxForecastPoints-1)) + 1
+	tenths := math.Floor(10*last/(viewmodel.MaxForecastPoints-1)) + 1
 	for len(out) == 0 || out[len(out)-1].Seconds < last {
 		seconds := float64(len(out)) * tenths / 10
 		var shares []float64
@@ -103,7 +103,7 @@ func bands(runs []adoptionCurve) (out []sight.Band) {
 		}
 		slices.Sort(shares)
 		rank := func(tenth int) float64 { return shares[(tenth*len(shares)+9)/10-1] }
-		out = append(out, sight.Band{Seconds: seconds, Low: rank(1), Median: rank(5), High: rank(9)})
+		out = append(out, viewmodel.Band{Seconds: seconds, Low: rank(1), Median: rank(5), High: rank(9)})
 	}
 	return out
 }

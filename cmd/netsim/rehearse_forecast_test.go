@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -35,7 +35,7 @@ func TestBands(t *testing.T) {
 			runs = append(runs, adoptionCurve{{float64(i) * unit, 1}})
 		}
 		all := bands(runs)
-		require.LessOrEqual(t, len(all), sight.MaxForecastPoints, unit)
+		require.LessOrEqual(t, len(all), viewmodel.MaxForecastPoints, unit)
 		require.Equal(t, 1.0, all[len(all)-1].Low, unit)
 		for _, b := range all { // High rises after two of ten runs, Median after six, Low after all
 			require.Equal(t, []bool{b.Seconds >= 2*unit, b.Seconds >= 6*unit, b.Seconds >= 10*unit}, []bool{b.High == 1, b.Median == 1, b.Low == 1}, "%v: %v", unit, b)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/.ci/promise"
-	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/cmd/internal/auditreport"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
@@ -64,7 +64,7 @@ func TestKeys(t *testing.T) {
 		benchcmd.Schema:                benchcmd.Result{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},
-		"starling.audit/v1":            audited.Sheet{},
+		"starling.audit/v1":            auditreport.Sheet{},
 		"starling.preserved/v1":        inspectcmd.PreserveResult{},
 		"starling.prometheus-rules/v1": inspectcmd.RulesResult{},
 	} {

@@ -22,7 +22,7 @@ var internalTerm = regexp.MustCompile(`(?i)\b(payloads?|halt(s|ed)?|genesis|elec
 func TestMessagesSpeakToUsers(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/internal/status/*.go",
-		"../internal/ui/*.go", "../internal/sight/*.go", "../internal/tree/*.go", "../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
+		"../internal/ui/*.go", "../internal/viewmodel/*.go", "../internal/tree/*.go", "../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
 		found, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, found, pattern)

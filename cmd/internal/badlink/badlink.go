@@ -24,11 +24,11 @@ type Link struct {
 // MaxMembers is the maximum number of members.
 const MaxMembers = 250
 
-// Here returns the listen address of member i, for i from 1 to MaxMembers.
-func Here(i int) string { return fmt.Sprintf("10.99.0.%d", i) }
+// ListenAddr returns the listen address of member i, for i from 1 to MaxMembers.
+func ListenAddr(i int) string { return fmt.Sprintf("10.99.0.%d", i) }
 
-// There returns the address at which other members reach member i.
-func There(i int) string { return fmt.Sprintf("10.99.1.%d", i) }
+// AdvertisedAddr returns the address at which other members reach member i.
+func AdvertisedAddr(i int) string { return fmt.Sprintf("10.99.1.%d", i) }
 
 const (
 	ipv4Header = 20

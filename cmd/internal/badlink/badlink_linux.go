@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parentNetnsEnv is the environment variable in which Enter passes the parent's network namespace
+// parentNetnsEnv is the environment variable in which ReexecInNamespace passes the parent's network namespace
 // to the child. It holds the namespace instead of a boolean so that a stale value cannot make Open
 // modify the host's network.
 const parentNetnsEnv = "STARLING_BADLINK"
@@ -28,15 +28,15 @@ func currentNetns() string {
 	return name
 }
 
-// Inside reports whether this process runs in a network namespace created by Enter.
-func Inside() bool {
+// InNamespace reports whether this process runs in a network namespace created by ReexecInNamespace.
+func InNamespace() bool {
 	from, now := os.Getenv(parentNetnsEnv), currentNetns()
 	return strings.HasPrefix(from, "net:") && now != "" && now != from
 }
 
-// Enter re-executes this program with the same arguments in a new network namespace, and returns
+// ReexecInNamespace re-executes this program with the same arguments in a new network namespace, and returns
 // its exit code.
-func Enter(ctx context.Context) (int, error) {
+func ReexecInNamespace(ctx context.Context) (int, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
@@ -63,9 +63,9 @@ func Enter(ctx context.Context) (int, error) {
 }
 
 // Open assigns addresses to the given number of members and connects them with the link l until ctx
-// ends. It fails outside a namespace created by Enter.
+// ends. It fails outside a namespace created by ReexecInNamespace.
 func Open(ctx context.Context, members int, l Link) error {
-	if !Inside() || members > MaxMembers {
+	if !InNamespace() || members > MaxMembers {
 		return fmt.Errorf("bad links for %d members: not inside, or more than %d", members, MaxMembers)
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
@@ -84,9 +84,9 @@ func Open(ctx context.Context, members int, l Link) error {
 	var commands strings.Builder
 	commands.WriteString("link set lo up\nlink set air up\n")
 	for i := 1; i <= members; i++ {
-		fmt.Fprintf(&commands, "addr add %s/32 dev air\n", Here(i))
+		fmt.Fprintf(&commands, "addr add %s/32 dev air\n", ListenAddr(i))
 	}
-	commands.WriteString("route add " + There(0) + "/24 dev air src " + Here(1) + "\n")
+	commands.WriteString("route add " + AdvertisedAddr(0) + "/24 dev air src " + ListenAddr(1) + "\n")
 	ip := exec.CommandContext(ctx, "ip", "-batch", "-")
 	ip.Stdin = strings.NewReader(commands.String())
 	if out, err := ip.CombinedOutput(); err != nil {

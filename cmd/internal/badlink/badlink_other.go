@@ -7,11 +7,11 @@ import (
 	"errors"
 )
 
-// Inside always reports false, because network namespaces require Linux.
-func Inside() bool { return false }
+// InNamespace always reports false, because network namespaces require Linux.
+func InNamespace() bool { return false }
 
-// Enter returns an error, because network namespaces require Linux.
-func Enter(context.Context) (int, error) {
+// ReexecInNamespace returns an error, because network namespaces require Linux.
+func ReexecInNamespace(context.Context) (int, error) {
 	return 0, errors.New("only Linux gives a program a network of its own")
 }
 

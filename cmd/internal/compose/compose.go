@@ -20,15 +20,15 @@ import (
 // names matches compose.yaml, docker-compose.prod.yml, robot.compose.yaml and the like.
 var names = regexp.MustCompile(`(?i)^(.*[._-])?compose([._-].*)?\.ya?ml$`)
 
-// Is reports whether path is named like a compose file.
-func Is(path string) bool { return names.MatchString(filepath.Base(path)) }
+// IsComposeFile reports whether path is named like a compose file.
+func IsComposeFile(path string) bool { return names.MatchString(filepath.Base(path)) }
 
 // A Source is a compose project on this machine.
 type Source struct {
-	Path     string            // the compose file
-	Env      map[string]string // the release's env, which overrides .env
-	Platform string            // the robots' platform, such as "linux/arm64"; empty if unknown
-	Also     []string          // further files to include if they exist, relative to Path
+	Path       string            // the compose file
+	Env        map[string]string // the release's env, which overrides .env
+	Platform   string            // the robots' platform, such as "linux/arm64"; empty if unknown
+	ExtraFiles []string          // further files to include if they exist, relative to Path
 }
 
 // A Result describes a staged project.
@@ -62,7 +62,7 @@ func stage(ctx context.Context, src Source, dir string, r *report) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range append([]string{".env"}, src.Also...) {
+	for _, name := range append([]string{".env"}, src.ExtraFiles...) {
 		files.add(localFile{path: filepath.Join(p.dir, name), optional: true})
 	}
 	if err := files.copyTo(ctx, dir); err != nil {

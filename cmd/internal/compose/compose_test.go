@@ -11,8 +11,8 @@ import (
 )
 
 func TestNames(t *testing.T) {
-	require.True(t, Is("robot/docker-compose.robot.yml"))
-	require.False(t, Is("composer.yaml"))
+	require.True(t, IsComposeFile("robot/docker-compose.robot.yml"))
+	require.False(t, IsComposeFile("composer.yaml"))
 }
 
 func TestOtherVariablesAreLeftToRobots(t *testing.T) {
@@ -66,7 +66,7 @@ services:
       - ${DATA:-./data}:/data
       - {type: bind, source: "${CONF:-conf}", target: /conf, read_only: true}
 `})
-	l.Env, l.Also = map[string]string{"SITE": "hall"}, []string{"./probe", "no/such"}
+	l.Env, l.ExtraFiles = map[string]string{"SITE": "hall"}, []string{"./probe", "no/such"}
 	for link, target := range map[string]string{"loop": ".", "dangling": "nowhere", "linked": "../key"} {
 		require.NoError(t, os.Symlink(target, filepath.Join(l.root, "robot/conf", link)))
 	}

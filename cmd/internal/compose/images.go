@@ -158,7 +158,7 @@ func (s *imageSet) add(ctx context.Context, use imageUse, robots string) error {
 func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*savedImage, error) {
 	want := cmp.Or(use.platform, robots)
 	image, err := s.engine.save(ctx, &s.scratch, use.name)
-	if want != "" && s.engine == "docker" && (err != nil || !Runs(want, image.platform())) {
+	if want != "" && s.engine == "docker" && (err != nil || !CanRun(want, image.platform())) {
 		// The containerd store may hold several platforms. Docker before 28 lacks this flag, and
 		// then the first result gives the better message.
 		if other, bad := s.engine.save(ctx, &s.scratch, "--platform", want, use.name); bad == nil {
@@ -178,22 +178,22 @@ func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*save
 	}
 	has := image.platform()
 	for _, want := range []string{robots, use.platform} {
-		if want != "" && !Runs(want, has) {
+		if want != "" && !CanRun(want, has) {
 			return nil, fmt.Errorf("it is for %s, not %s: pull or build it with --platform %[2]s", has, want)
 		}
 	}
-	if s.platform == "" || Runs(has, s.platform) {
+	if s.platform == "" || CanRun(has, s.platform) {
 		s.platform = has
-	} else if !Runs(s.platform, has) {
+	} else if !CanRun(s.platform, has) {
 		return nil, fmt.Errorf("it is for %s, but other images are for %s: pull or build all with one --platform",
 			has, s.platform)
 	}
 	return image, nil
 }
 
-// Runs reports whether a machine can run an image, given their platforms. 64-bit processors run the
+// CanRun reports whether a machine can run an image, given their platforms. 64-bit processors run the
 // 32-bit images of their family.
-func Runs(machine, image string) bool {
+func CanRun(machine, image string) bool {
 	machine = (&bundle.VariantSpec{Match: map[string]string{"platform": machine}}).Robots()["platform"]
 	return machine == image || strings.HasPrefix(image, machine+"/") || // "linux" has no architecture
 		machine == "linux/arm64" && image == "linux/arm" || machine == "linux/amd64" && image == "linux/386"

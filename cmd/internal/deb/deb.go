@@ -24,8 +24,8 @@ const (
 	headerBytes = 60 // ar member header: name at bytes 0-15, size at bytes 48-57
 )
 
-// Is reports whether the file at path starts like a Debian package.
-func Is(path string) bool {
+// IsPackage reports whether the file at path starts like a Debian package.
+func IsPackage(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}

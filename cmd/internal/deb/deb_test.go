@@ -23,7 +23,7 @@ func TestPackagesAsDpkgMakesThem(t *testing.T) {
 	for _, packing := range []string{"none", "gzip", "xz", "zstd"} {
 		out, err := exec.Command("dpkg-deb", "--nocheck", "-Z"+packing, "--build", tree, file).CombinedOutput()
 		require.NoError(t, err, string(out))
-		require.True(t, Is(file))
+		require.True(t, IsPackage(file))
 		pkg, err := os.ReadFile(file)
 		require.NoError(t, err)
 		var got bytes.Buffer
@@ -34,5 +34,5 @@ func TestPackagesAsDpkgMakesThem(t *testing.T) {
 			require.Error(t, Extract(io.Discard, bytes.NewReader(pkg[:cut]), "/usr/bin/a"), "%s, cut at %d", packing, cut)
 		}
 	}
-	require.False(t, Is(tree))
+	require.False(t, IsPackage(tree))
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
 // runWithPage runs the scenario while it serves and records the web page. The page reads from the
@@ -23,7 +23,7 @@ func (d *demo) runWithPage(ctx context.Context, story func(context.Context) erro
 		sockets = append(sockets, filepath.Join(d.dir, demoRobotName(i), "state", "api.sock"))
 	}
 	page := &ui.Page{
-		History: sight.NewHistory(d.o.HistoryBytes), Watcher: &sight.Watcher{Sockets: func() []string { return sockets }, AskMembers: true},
+		History: viewmodel.NewHistory(d.o.HistoryBytes), Watcher: &viewmodel.Watcher{Sockets: func() []string { return sockets }, PollMembers: true},
 		ReadOnly: "The demo steers this swarm. starling demo --keep leaves one to you, and starling ui is its page.",
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -31,15 +31,15 @@ func (d *demo) runWithPage(ctx context.Context, story func(context.Context) erro
 	defer end()
 	watch := func() error { return page.Watcher.Run(shown, page.History.Add) }
 	if d.o.Record != "" {
-		file, err := sight.Create(d.o.Record)
+		file, err := viewmodel.Create(d.o.Record)
 		if err != nil {
 			return problem.Recording(err)
 		}
-		watch = func() error { return file.Keep(shown, page.Watcher, page.History.Add) }
+		watch = func() error { return file.Record(shown, page.Watcher, page.History.Add) }
 	}
 	g.Go(watch)
 	if !d.o.Headless {
-		door, err := ui.Local(0)
+		door, err := ui.ListenLocal(0)
 		if err != nil { // the demo is useful without the page
 			d.printf("there is no page: %v", err)
 		} else {

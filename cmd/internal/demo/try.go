@@ -66,8 +66,8 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	ctx, cancel, release := untilInterrupted(ctx)
 	defer release()
 	bad := link != badlink.Link{}
-	if bad && !badlink.Inside() {
-		code, err := badlink.Enter(ctx)
+	if bad && !badlink.InNamespace() {
+		code, err := badlink.ReexecInNamespace(ctx)
 		if err != nil {
 			return problem.New(api.Failed, "leave out --delay and --loss, or run it with sudo", "no bad links here: %v", err)
 		}
@@ -122,7 +122,7 @@ func (t *trial) runScenario(ctx context.Context, path string) error {
 func (t *trial) createSwarm(ctx context.Context, path string) error {
 	init := []string{"init", "try", "--dir", t.home(), "--profile", "local", "--listen", "127.0.0.1:0"}
 	if t.impaired {
-		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", badlink.Here(1), "--advertise", badlink.There(1)}
+		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", badlink.ListenAddr(1), "--advertise", badlink.AdvertisedAddr(1)}
 	}
 	if _, err := t.run(ctx, init...); err != nil {
 		return err
@@ -160,9 +160,9 @@ func (t *trial) config(name string, member int) string {
 	listen := `{gossip: "127.0.0.1:0", bulk: "127.0.0.1:0", control: "127.0.0.1:0"}`
 	profile := "profile: local\n"
 	if t.impaired {
-		at := badlink.Here(member)
+		at := badlink.ListenAddr(member)
 		listen = fmt.Sprintf("{gossip: %q, bulk: %q, control: %q}", at+":7946", at+":7947", at+":7948")
-		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.There(member))
+		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.AdvertisedAddr(member))
 	}
 	return fmt.Sprintf("dir: %s\nname: %s\njoin: %s\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
 		config.Word(filepath.Join(t.dir, name, "state")), config.Word(name), config.Word(filepath.Join(t.dir, "invite")),

@@ -94,7 +94,7 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 		if p, err = phrase.ReadFile(file); err != nil {
 			return nil, fmt.Errorf("read the new passphrase: %w", err)
 		}
-		p = phrase.Meant(p)
+		p = phrase.Normalize(p)
 	case given != "":
 		p = []byte(given)
 	case !s.Interactive:

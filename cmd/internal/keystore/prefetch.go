@@ -37,7 +37,7 @@ func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 	if err != nil || given == nil {
 		return
 	}
-	a := &prefetchedKey{file: file, passphrase: phrase.Meant(given), done: make(chan struct{})}
+	a := &prefetchedKey{file: file, passphrase: phrase.Normalize(given), done: make(chan struct{})}
 	s.prefetched = a
 	go func() {
 		defer close(a.done)

@@ -15,11 +15,11 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/cmd/internal/unlocked"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -68,7 +68,7 @@ func (s *Store) NewPassphrase() ([]byte, error) {
 	if err == nil && p == nil {
 		p, err = s.AskNew("New passphrase for owner.key and operator.key")
 	} else if s.PassphraseFile != "" {
-		p = phrase.Meant(p)
+		p = phrase.Normalize(p)
 	}
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 		return nil, err
 	}
 	if public, is, err := trust.PublicOf(data); err == nil && is == role { // otherwise unsealAs reports the error
-		if key, ok := unlocked.Key(h.Path("keys"), public); ok {
+		if key, ok := keyagent.Key(h.Path("keys"), public); ok {
 			return key, nil
 		}
 	}
@@ -210,7 +210,7 @@ func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 		known = append(known, k.passphrase)
 	}
 	if given != nil {
-		known = append(known, phrase.Readings(given)...)
+		known = append(known, phrase.Candidates(given)...)
 	}
 	if also != nil {
 		known = append(known, also)
@@ -317,5 +317,5 @@ func UnlockedUntil(h swarmdir.Dir, role string) (time.Time, bool) {
 	if err != nil {
 		return time.Time{}, false
 	}
-	return unlocked.Until(h.Path("keys"), public)
+	return keyagent.Expiry(h.Path("keys"), public)
 }

@@ -21,9 +21,9 @@ func ReadFile(path string) ([]byte, error) {
 	return bounded.ReadFile(path, "a passphrase file", maxFileBytes)
 }
 
-// Meant returns the passphrase as the file's author would type it: in UTF-8, without a byte-order
+// Normalize returns the passphrase as the file's author would type it: in UTF-8, without a byte-order
 // mark or trailing line endings. Spaces are kept. New keys are encrypted with this form.
-func Meant(file []byte) []byte {
+func Normalize(file []byte) []byte {
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if rest, ok := bytes.CutPrefix(file, []byte(mark)); ok {
 			units := make([]uint16, len(rest)/2)
@@ -36,12 +36,12 @@ func Meant(file []byte) []byte {
 	return bytes.TrimRight(bytes.TrimPrefix(file, []byte("\ufeff")), "\r\n")
 }
 
-// Readings returns the distinct passphrases that the content of a passphrase file may represent,
+// Candidates returns the distinct passphrases that the content of a passphrase file may represent,
 // most likely first. The candidates are the result of Meant, the raw bytes, and the text without
 // surrounding spaces. The raw bytes are included because an existing key may have been encrypted
 // with them. For a typical file, all three are equal.
-func Readings(file []byte) [][]byte {
-	out := [][]byte{Meant(file)}
+func Candidates(file []byte) [][]byte {
+	out := [][]byte{Normalize(file)}
 	for _, p := range [][]byte{file, bytes.TrimSpace(human.Text(file))} {
 		if p = bytes.TrimRight(p, "\r\n"); !slices.ContainsFunc(out, func(q []byte) bool { return bytes.Equal(p, q) }) {
 			out = append(out, p)
@@ -53,7 +53,7 @@ func Readings(file []byte) [][]byte {
 // Try calls open with each candidate passphrase of file, and returns the first result other than
 // trust.ErrPassphrase. If all candidates are wrong, it returns that error.
 func Try(file []byte, open func(passphrase []byte) error) (err error) {
-	for _, p := range Readings(file) {
+	for _, p := range Candidates(file) {
 		if err = open(p); !errors.Is(err, trust.ErrPassphrase) {
 			break
 		}

@@ -17,10 +17,10 @@ func TestAFileIsReadAsItWasMeant(t *testing.T) {
 		"empty":      {"\ufeff", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.meant, string(Meant([]byte(c.file))))
-			require.Contains(t, Readings([]byte(c.file)), bytes.TrimRight([]byte(c.file), "\r\n"), "a key may be sealed under the bare bytes")
+			require.Equal(t, c.meant, string(Normalize([]byte(c.file))))
+			require.Contains(t, Candidates([]byte(c.file)), bytes.TrimRight([]byte(c.file), "\r\n"), "a key may be sealed under the bare bytes")
 		})
 	}
-	require.Len(t, Readings([]byte("correct horse\r\n")), 1, "each reading costs a fifth of a second")
-	require.Contains(t, Readings([]byte("correct\u00a0horse \n")), []byte("correct horse"))
+	require.Len(t, Candidates([]byte("correct horse\r\n")), 1, "each reading costs a fifth of a second")
+	require.Contains(t, Candidates([]byte("correct\u00a0horse \n")), []byte("correct horse"))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -145,9 +145,9 @@ func OlderAgent(err error, path string) error {
 // Recording adds a hint to an error about the file of a recording.
 func Recording(err error) error {
 	switch {
-	case errors.Is(err, sight.ErrRecorded):
+	case errors.Is(err, viewmodel.ErrInUse):
 		return New(api.Locked, "end the other starling record, or name another file", "%v", err)
-	case errors.Is(err, sight.ErrNoRecording), errors.Is(err, sight.ErrCutOff), errors.Is(err, sight.ErrOtherSwarm):
+	case errors.Is(err, viewmodel.ErrNotRecording), errors.Is(err, viewmodel.ErrTruncated), errors.Is(err, viewmodel.ErrOtherSwarm):
 		return New(api.Usage, "name another file; this one has lost nothing", "%v", err)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/cmd/internal/action"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -171,16 +171,16 @@ func (m *model) note(a *task, most int) (lines []string) {
 	switch {
 	case a == nil || a.step == confirming || a.step == unlocking:
 	case a.step == running:
-		return st.wrap(cyan, st.shape(sight.Busy)+" ", a.request.String()+"…", m.width, 1)
+		return st.wrap(cyan, st.shape(viewmodel.Busy)+" ", a.request.String()+"…", m.width, 1)
 	case a.err != nil && a.err != errNotDone:
 		p := api.ProblemOf(a.err)
-		lines = st.wrap(red, st.shape(sight.Failed)+" ", a.request.String()+": "+p.Reason, m.width, most)
+		lines = st.wrap(red, st.shape(viewmodel.Failed)+" ", a.request.String()+": "+p.Reason, m.width, most)
 		return append(lines, st.wrap(bold, "  → ", p.Next, m.width, most)...)
 	case m.now().Sub(a.endedAt) > noteTime && !a.endedAt.IsZero():
 	case a.err != nil:
-		return st.wrap(plain, st.shape(sight.Idle)+" ", a.request.String()+": "+a.err.Error(), m.width, 1)
+		return st.wrap(plain, st.shape(viewmodel.Idle)+" ", a.request.String()+": "+a.err.Error(), m.width, 1)
 	default:
-		lines = st.wrap(green, st.shape(sight.Done)+" ", a.request.String(), m.width, 1)
+		lines = st.wrap(green, st.shape(viewmodel.Done)+" ", a.request.String(), m.width, 1)
 		for line := range strings.Lines(a.output) {
 			lines = append(lines, st.wrap(plain, "  ", line, m.width, max(1, most-1))...)
 		}
@@ -196,7 +196,7 @@ func (m *model) prompt(a *task) []string {
 	}
 	var lines []string
 	if a.wrong {
-		lines = st.wrap(red, st.shape(sight.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
+		lines = st.wrap(red, st.shape(viewmodel.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
 	}
 	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.request.String()+" (not shown):", m.width, 2)...)
 	if a == m.freeze {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -13,8 +13,8 @@ import (
 // exactly one branch.
 type branch struct {
 	name   string
-	stage  *sight.Stage // nil for the branch of the other robots
-	robots []*robot     // most urgent first
+	stage  *viewmodel.Stage // nil for the branch of the other robots
+	robots []*robot         // most urgent first
 }
 
 // others is the name of the branch for robots that are in no known stage.
@@ -25,7 +25,7 @@ func (b *branch) open() bool { return b.stage != nil && b.stage.Open }
 // A robot is the state of a member with respect to one rollout.
 type robot struct {
 	name     string
-	mark     sight.Mark
+	mark     viewmodel.Mark
 	text     string
 	since    time.Time // when it went offline; zero if it is online
 	fetching bool
@@ -37,8 +37,8 @@ type robot struct {
 
 // branchesOf assigns the robots of a scene to the stages of r. If a robot belongs to several
 // stages, the stage that is in progress takes precedence.
-func branchesOf(s Scene, r *sight.Rollout) []*branch {
-	members := make(map[string]*sight.Member, len(s.Frame.Members))
+func branchesOf(s Scene, r *viewmodel.Rollout) []*branch {
+	members := make(map[string]*viewmodel.Member, len(s.Frame.Members))
 	for _, m := range s.Frame.Members {
 		members[m.Name] = m
 	}
@@ -77,15 +77,15 @@ func branchesOf(s Scene, r *sight.Rollout) []*branch {
 	return all
 }
 
-func robotOf(m *sight.Member, component string) *robot {
+func robotOf(m *viewmodel.Member, component string) *robot {
 	out := &robot{name: m.Name, mark: m.Mark, text: m.Text}
 	switch p := m.Program(component); {
-	case m.Mark == sight.Away:
+	case m.Mark == viewmodel.Offline:
 		out.since = m.Since
 	case p != nil:
 		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == member.Fetching.String(), int(p.Progress)
 	default: // the member's mark belongs to another component
-		out.mark = sight.Idle
+		out.mark = viewmodel.Idle
 	}
 	return out
 }
@@ -95,11 +95,11 @@ func robotOf(m *sight.Member, component string) *robot {
 func (r *robot) urgency() int {
 	at := slices.Index(byUrgency, r.mark)
 	switch {
-	case r.mark == sight.Failed:
+	case r.mark == viewmodel.Failed:
 		return 0
-	case r.missing || r.turn && r.mark != sight.Done: // the rollout is waiting for these
+	case r.missing || r.turn && r.mark != viewmodel.Done:
 		return at
-	case r.mark == sight.Away || r.mark == sight.Busy:
+	case r.mark == viewmodel.Offline || r.mark == viewmodel.Busy:
 		return len(byUrgency) + at
 	}
 	return calm + at
@@ -124,7 +124,7 @@ func selectVisible(all []*branch, rows int, selected string, unfolded map[string
 			switch urgent := r.urgency() < calm; {
 			case unfolded[b.name]:
 				r.shown = true
-			case r.mark == sight.Failed || r.missing || urgent && (b.open() || !anyOpen):
+			case r.mark == viewmodel.Failed || r.missing || urgent && (b.open() || !anyOpen):
 				first = append(first, r)
 			case b.open():
 				quiet = append(quiet, r)

@@ -27,7 +27,7 @@ type model struct {
 	over, left, interrupted bool
 }
 
-// isOver is the message that View.Over was closed.
+// isOver is the message that View.Done was closed.
 type isOver struct{}
 
 func (m *model) Init() tea.Cmd { return nil }
@@ -133,7 +133,7 @@ func (m *model) View() tea.View {
 // lines renders the whole screen.
 func (m *model) lines() []string {
 	switch foot := m.footer(); {
-	case m.rollout == nil && m.scene.Frame != nil && m.scene.Frame.Head.Lost != "":
+	case m.rollout == nil && m.scene.Frame != nil && m.scene.Frame.Head.StaleReason != "":
 		return m.fill(m.banners(), foot)
 	case m.rollout == nil:
 		return m.fill([]string{m.style.draw("asking the node…")}, foot)
@@ -193,9 +193,9 @@ func (m *model) keys(keys ...string) (line string) {
 	return line
 }
 
-func (m *model) ending() Ending {
+func (m *model) ending() Result {
 	clear(m.typed)
-	end := Ending{Left: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
+	end := Result{Quit: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
 	for _, a := range []*task{m.control, m.freeze} {
 		if a.pending() {
 			if a.err = errNotDone; a.step == running {

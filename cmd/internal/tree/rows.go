@@ -8,7 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
 // A row is a line of the tree.
@@ -168,10 +168,10 @@ func (s *screen) name(at rowID, attrs ansi.Style, name string, width int) string
 }
 
 func (s *screen) watchLeft(b *branch) time.Duration {
-	if b.stage == nil || b.stage.WatchEnds.IsZero() {
+	if b.stage == nil || b.stage.SoakEnds.IsZero() {
 		return 0
 	}
-	return b.stage.WatchEnds.Sub(s.seenAt())
+	return b.stage.SoakEnds.Sub(s.seenAt())
 }
 
 func (s *screen) robotText(r *robot) string {
@@ -187,7 +187,7 @@ func (s *screen) robotText(r *robot) string {
 
 // tally renders the number of robots with each mark, with labels if they fit into width.
 func (s *screen) tally(robots []*robot, width int) string {
-	n := map[sight.Mark]int{}
+	n := map[viewmodel.Mark]int{}
 	for _, r := range robots {
 		n[r.mark]++
 	}

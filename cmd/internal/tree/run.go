@@ -1,9 +1,9 @@
 // Package tree draws a rollout on a terminal: its stages, the robots that need attention, and the
-// suggested next command. All swarm data comes from a sight.Frame, so the wording matches the web
+// suggested next command. All swarm data comes from a viewmodel.Frame, so the wording matches the web
 // page.
 //
 // A [View] is the interactive full-screen display. It shows the scenes that it receives, and has
-// keys to pause, explain and freeze. [Picture] renders one scene as static text, to remain on the
+// keys to pause, explain and freeze. [Render] renders one scene as static text, to remain on the
 // screen after the view exits.
 //
 //	Scene → branches (robots by stage, most urgent first) → rows that fit → screen
@@ -25,7 +25,7 @@ import (
 	"github.com/charmbracelet/colorprofile"
 
 	"github.com/starling-swarm/starling/cmd/internal/action"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -43,7 +43,7 @@ var (
 
 // A Scene selects one rollout in a frame.
 type Scene struct {
-	Frame   *sight.Frame
+	Frame   *viewmodel.Frame
 	Rollout uint64
 	// Missing lists the robots that are still pending after the rollout has ended. They are shown
 	// first.
@@ -58,29 +58,29 @@ type View struct {
 	// Scenes supplies the scenes to show. If a scene lacks its rollout, the last known state of the
 	// rollout is kept.
 	Scenes <-chan Scene
-	// Over is closed when there is nothing more to show. The view ends once no prompt is open and
+	// Done is closed when there is nothing more to show. The view ends once no prompt is open and
 	// no action is running, so that the rest of a passphrase is never typed into the shell.
-	Over <-chan struct{}
+	Done <-chan struct{}
 	// Act performs an action. Two calls may run at once: a freeze, and one other.
 	Act action.Func
 	// Explain returns the explanation of a robot's state.
 	Explain func(ctx context.Context, robot string) (*node.Explanation, error)
 }
 
-// An Ending describes how a view ended.
-type Ending struct {
-	// Left reports that the user pressed q. Interrupted reports Ctrl-C or a signal. If neither is
-	// set, Over was closed.
-	Left, Interrupted bool
+// An Result describes how a view ended.
+type Result struct {
+	// Quit reports that the user pressed q. Interrupted reports Ctrl-C or a signal. If neither is
+	// set, Done was closed.
+	Quit, Interrupted bool
 	// Scene is the last scene that was shown. Its Frame is nil if there was none.
 	Scene Scene
 	// Notes holds the results of actions that the user may not have seen yet.
 	Notes []string
 }
 
-// Run shows the view until Over is closed, the user quits, or ctx ends. It restores the terminal
+// Run shows the view until Done is closed, the user quits, or ctx ends. It restores the terminal
 // before it returns.
-func (v *View) Run(ctx context.Context) (Ending, error) {
+func (v *View) Run(ctx context.Context) (Result, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	defer stop()
 	m := &model{view: v, ctx: ctx, screen: screen{style: v.Style, unfolded: map[string]bool{}}}
@@ -92,7 +92,7 @@ func (v *View) Run(ctx context.Context) (Ending, error) {
 	_, err := p.Run()
 	end := m.ending()
 	if ctx.Err() != nil { // also covers write errors after a hangup
-		end.Left, end.Interrupted, err = false, true, nil
+		end.Quit, end.Interrupted, err = false, true, nil
 	}
 	stop()
 	feeding.Wait()
@@ -103,7 +103,7 @@ func (v *View) Run(ctx context.Context) (Ending, error) {
 }
 
 func (v *View) feed(ctx context.Context, p *tea.Program) {
-	for over := v.Over; ; {
+	for over := v.Done; ; {
 		select {
 		case s := <-v.Scenes:
 			p.Send(s)

@@ -29,7 +29,7 @@ type rig struct {
 	scenes chan Scene
 	over   chan struct{}
 	calls  chan call
-	ended  chan Ending
+	ended  chan Result
 }
 
 type call struct {
@@ -38,8 +38,8 @@ type call struct {
 }
 
 func newRig(t *testing.T, style Style, width, height int) *rig {
-	r := &rig{terminaltest.New(t, width, height), t, make(chan Scene), make(chan struct{}), make(chan call, 4), make(chan Ending, 1)}
-	v := &View{In: r.TTY, Out: r.TTY, Env: []string{"TERM=xterm-256color"}, Style: style, Scenes: r.scenes, Over: r.over}
+	r := &rig{terminaltest.New(t, width, height), t, make(chan Scene), make(chan struct{}), make(chan call, 4), make(chan Result, 1)}
+	v := &View{In: r.TTY, Out: r.TTY, Env: []string{"TERM=xterm-256color"}, Style: style, Scenes: r.scenes, Done: r.over}
 	v.Act = func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		c := call{strings.TrimPrefix(q.String(), "starling "), string(passphrase), make(chan error)}
 		r.calls <- c
@@ -138,7 +138,7 @@ func TestScreens(t *testing.T) {
 
 func TestThePictureNamesWhoIsMissing(t *testing.T) {
 	r := &rig{Terminal: terminaltest.New(t, 80, 24), t: t}
-	_, err := r.TTY.WriteString(Picture(done(), Style{Colour: true}, 80, 24))
+	_, err := r.TTY.WriteString(Render(done(), Style{Colour: true}, 80, 24))
 	require.NoError(t, err)
 	r.is("done-80x24")
 }
@@ -223,7 +223,7 @@ func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 	r.Shows(`leave before that is done`)
 	halt <- nil
 	end := receive(t, r.ended)
-	require.False(t, end.Left || end.Interrupted)
+	require.False(t, end.Quit || end.Interrupted)
 	require.Equal(t, []string{"✔ starling freeze", "  all have heard it"}, end.Notes)
 	r.Restored()
 }

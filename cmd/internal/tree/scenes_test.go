@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -21,48 +21,48 @@ var noon = time.Date(2027, 3, 1, 12, 4, 31, 0, time.UTC)
 // swarm returns rollout 18 in its first wave. A tenth of the robots were canaries, and half are in
 // the last wave.
 func swarm(robots int) Scene {
-	f := &sight.Frame{Time: noon, Members: []*sight.Member{{Name: "laptop", Mark: sight.Idle}}}
+	f := &viewmodel.Frame{Time: noon, Members: []*viewmodel.Member{{Name: "laptop", Mark: viewmodel.Idle}}}
 	var names []string
 	canaries, half := max(1, robots/10), (robots+1)/2
 	for i := range robots {
 		name := fmt.Sprintf("r%0*d", max(2, len(fmt.Sprint(robots))), i+1)
 		names = append(names, name)
-		f.Members = append(f.Members, &sight.Member{Name: name, Index: i + 1, Robot: true})
+		f.Members = append(f.Members, &viewmodel.Member{Name: name, Index: i + 1, Robot: true})
 		if i < (canaries+half)/2 {
-			stands(f, name, sight.Done, "committed", "runs 1.4.2")
+			stands(f, name, viewmodel.Done, "committed", "runs 1.4.2")
 		} else {
-			stands(f, name, sight.Waiting, "staged", "staged 1.4.2")
+			stands(f, name, viewmodel.Waiting, "staged", "staged 1.4.2")
 		}
 	}
-	stages := []sight.Stage{
-		{Name: "canary", Mark: sight.Done, Robots: names[:canaries], Run: canaries, Rule: "each well for 2h, 20h together, none may fail"},
-		{Name: "wave 1", Mark: sight.Busy, Open: true, Robots: names[canaries:half], Run: (canaries+half)/2 - canaries, Rule: "each well for 30m, while at work, 1 may fail"},
-		{Name: "wave 2", Mark: sight.Idle, Robots: names[half:], Rule: "each well for 30m, 2 may fail"},
-		{Name: "final watch", Mark: sight.Idle, Robots: names, Run: (canaries + half) / 2, All: true, Rule: "each well for 1h, 2 may fail"},
+	stages := []viewmodel.Stage{
+		{Name: "canary", Mark: viewmodel.Done, Robots: names[:canaries], Run: canaries, Rule: "each well for 2h, 20h together, none may fail"},
+		{Name: "wave 1", Mark: viewmodel.Busy, Open: true, Robots: names[canaries:half], Run: (canaries+half)/2 - canaries, Rule: "each well for 30m, while at work, 1 may fail"},
+		{Name: "wave 2", Mark: viewmodel.Idle, Robots: names[half:], Rule: "each well for 30m, 2 may fail"},
+		{Name: "final watch", Mark: viewmodel.Idle, Robots: names, Run: (canaries + half) / 2, All: true, Rule: "each well for 1h, 2 may fail"},
 	}
-	f.Head = &sight.Head{Swarm: "orchard.ab64ka", SeenBy: "laptop", Quorum: "4 of 4 deciding robots are there", Rollouts: []sight.Rollout{{
-		ID: 18, Component: "nav", From: "1.4.1", To: "1.4.2", Status: "running", Mark: sight.Busy, Stages: stages,
+	f.Head = &viewmodel.Head{Swarm: "orchard.ab64ka", SeenBy: "laptop", Quorum: "4 of 4 deciding robots are there", Rollouts: []viewmodel.Rollout{{
+		ID: 18, Component: "nav", From: "1.4.1", To: "1.4.2", Status: "running", Mark: viewmodel.Busy, Stages: stages,
 		Text: "rollout 18 of nav 1.4.2 is in wave 1", Next: "starling watch", Details: []string{"the canaries have passed"},
 		Robots: robots, Fetched: robots - 1, Run: (canaries + half) / 2,
 	}}}
 	return Scene{Frame: f, Rollout: 18}
 }
 
-func stands(f *sight.Frame, name string, mark sight.Mark, phase, text string) *sight.Program {
+func stands(f *viewmodel.Frame, name string, mark viewmodel.Mark, phase, text string) *viewmodel.Program {
 	m := f.Member(name)
-	m.Mark, m.Text, m.Programs = mark, text, []sight.Program{{Component: "nav", Phase: phase, Mark: mark, Text: text}}
+	m.Mark, m.Text, m.Programs = mark, text, []viewmodel.Program{{Component: "nav", Phase: phase, Mark: mark, Text: text}}
 	return &m.Programs[0]
 }
 
-func goesAway(f *sight.Frame, name string) {
+func goesAway(f *viewmodel.Frame, name string) {
 	m := f.Member(name)
-	m.Mark, m.Text, m.Since = sight.Away, "is out of reach", noon.Add(-3*time.Minute)
+	m.Mark, m.Text, m.Since = viewmodel.Offline, "is out of reach", noon.Add(-3*time.Minute)
 }
 
 func small() Scene {
 	s := swarm(5)
-	stands(s.Frame, "r03", sight.Busy, "fetching", "fetching 1.4.2").Progress = 615
-	s.Frame.Rollout(18).Stages[1].WatchEnds = noon.Add(72 * time.Second)
+	stands(s.Frame, "r03", viewmodel.Busy, "fetching", "fetching 1.4.2").Progress = 615
+	s.Frame.Rollout(18).Stages[1].SoakEnds = noon.Add(72 * time.Second)
 	goesAway(s.Frame, "r05")
 	return s
 }
@@ -72,13 +72,13 @@ func large() Scene {
 	f, r := s.Frame, s.Frame.Rollout(18)
 	r.Stages[1].Batch = r.Stages[1].Robots[40:60]
 	for i, name := range r.Stages[1].Batch {
-		if stands(f, name, sight.Busy, "trial", "trial 1.4.2"); i%2 == 0 {
-			stands(f, name, sight.Busy, "fetching", "fetching 1.4.2").Progress = uint16(i * 50)
+		if stands(f, name, viewmodel.Busy, "trial", "trial 1.4.2"); i%2 == 0 {
+			stands(f, name, viewmodel.Busy, "fetching", "fetching 1.4.2").Progress = uint16(i * 50)
 		}
 	}
-	stands(f, "r007", sight.Failed, "committed", "runs 1.4.2 and is not well: probe heartbeat fails")
-	stands(f, "r079", sight.Failed, "reverted", "failed with 1.4.2, runs 1.4.1: it ended three times within a minute")
-	stands(f, "r080", sight.Waiting, "staged", "staged 1.4.2; its update lock is closed")
+	stands(f, "r007", viewmodel.Failed, "committed", "runs 1.4.2 and is not well: probe heartbeat fails")
+	stands(f, "r079", viewmodel.Failed, "reverted", "failed with 1.4.2, runs 1.4.1: it ended three times within a minute")
+	stands(f, "r080", viewmodel.Waiting, "staged", "staged 1.4.2; its update lock is closed")
 	for _, name := range []string{"r078", "r150", "r151"} {
 		goesAway(f, name)
 	}
@@ -90,11 +90,11 @@ func large() Scene {
 func held() Scene {
 	s := large()
 	h, r := s.Frame.Head, s.Frame.Rollout(18)
-	r.Status, r.Mark, r.Stages[1].Mark = "held", sight.Waiting, sight.Waiting
+	r.Status, r.Mark, r.Stages[1].Mark = "held", viewmodel.Waiting, viewmodel.Waiting
 	r.Text = "rollout 18 of nav 1.4.2 is held in wave 1: r007 and r079 have failed, and 1 may"
 	h.Frozen, h.FreezeReason = true, "smoke in hall 2"
 	h.Warnings = append(h.Warnings, node.Warning{Code: "halted", Text: "updates are frozen", Next: "when it is safe: starling freeze --clear"})
-	s.Frame = sight.Lose(s.Frame, noon.Add(14*time.Second), "no agent answers")
+	s.Frame = viewmodel.MarkStale(s.Frame, noon.Add(14*time.Second), "no agent answers")
 	return s
 }
 
@@ -102,7 +102,7 @@ func held() Scene {
 func older() Scene {
 	s := small()
 	r := s.Frame.Rollout(18)
-	r.Stages = []sight.Stage{{Name: "wave 1", Mark: sight.Busy, Open: true, Robots: []string{"r01", "r02", "r03"}, Run: 2, Batch: []string{"r03"}}}
+	r.Stages = []viewmodel.Stage{{Name: "wave 1", Mark: viewmodel.Busy, Open: true, Robots: []string{"r01", "r02", "r03"}, Run: 2, Batch: []string{"r03"}}}
 	return s
 }
 
@@ -110,19 +110,19 @@ func older() Scene {
 func done() Scene {
 	s := swarm(200)
 	r := s.Frame.Rollout(18)
-	r.Status, r.Mark, r.Final, r.Run, r.Next = "done", sight.Done, true, 198, ""
+	r.Status, r.Mark, r.Final, r.Run, r.Next = "done", viewmodel.Done, true, 198, ""
 	r.Text = "rollout 18 of nav 1.4.2 has passed; 2 of 200 robots do not run it yet: r150, r199"
 	for i := range r.Stages {
 		st := &r.Stages[i]
-		if st.Mark, st.Open, st.Run = sight.Done, false, len(st.Robots); slices.Contains(st.Robots, "r150") {
+		if st.Mark, st.Open, st.Run = viewmodel.Done, false, len(st.Robots); slices.Contains(st.Robots, "r150") {
 			st.Run -= 2
 		}
 		for _, name := range st.Robots {
-			stands(s.Frame, name, sight.Done, "committed", "runs 1.4.2")
+			stands(s.Frame, name, viewmodel.Done, "committed", "runs 1.4.2")
 		}
 	}
 	goesAway(s.Frame, "r150")
-	stands(s.Frame, "r199", sight.Waiting, "staged", "staged 1.4.2: mission")
+	stands(s.Frame, "r199", viewmodel.Waiting, "staged", "staged 1.4.2: mission")
 	s.Missing = []string{"r150", "r199"}
 	return s
 }
@@ -133,8 +133,8 @@ const evil = "\x1b]0;title\a\x1b[2J\r\u009b2J\xff\u202e 日本語のロボット
 func hostile() Scene {
 	s := small()
 	f, r := s.Frame, s.Frame.Rollout(18)
-	stands(f, "r02", sight.Failed, "reverted", evil+evil)
-	stands(f, "r03", sight.Failed, "reverted", "ロボットは壁の前で止まりました。ロボットは壁の前で止まりました。ロボットは壁の前で止まりました。")
+	stands(f, "r02", viewmodel.Failed, "reverted", evil+evil)
+	stands(f, "r03", viewmodel.Failed, "reverted", "ロボットは壁の前で止まりました。ロボットは壁の前で止まりました。ロボットは壁の前で止まりました。")
 	f.Member("r03").Name, r.Stages[1].Robots[1] = "ロボ\x1b[1m", "ロボ\x1b[1m"
 	r.To, r.Text, r.Next, r.Details, r.Stages[1].Rule = evil, evil, evil, []string{evil}, evil
 	f.Head.SeenBy, f.Head.Swarm, f.Head.Frozen, f.Head.FreezeReason, f.Head.Quorum = evil, evil, true, evil, evil

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -15,7 +15,7 @@ type screen struct {
 	style         Style
 	width, height int
 	scene         Scene
-	rollout       *sight.Rollout // the last known state; nil before the first
+	rollout       *viewmodel.Rollout // the last known state; nil before the first
 
 	selected rowID
 	unfolded map[string]bool // by branch name
@@ -30,9 +30,9 @@ const (
 	paddedHeight = 24
 )
 
-// Picture renders a scene as static text for a terminal of the given size, without key hints or
+// Render renders a scene as static text for a terminal of the given size, without key hints or
 // scrolling.
-func Picture(scene Scene, style Style, width, height int) string {
+func Render(scene Scene, style Style, width, height int) string {
 	s := &screen{style: style, width: width, height: height}
 	if s.show(scene); s.rollout == nil {
 		return ""
@@ -54,8 +54,8 @@ func (s *screen) show(scene Scene) {
 
 // seenAt returns the time at which the scene's data was current.
 func (s *screen) seenAt() time.Time {
-	if h := s.scene.Frame.Head; h.Lost != "" {
-		return h.LostAt
+	if h := s.scene.Frame.Head; h.StaleReason != "" {
+		return h.StaleSince
 	}
 	return s.scene.Frame.Time
 }
@@ -73,8 +73,8 @@ func (s *screen) header() []string {
 	}
 	title := st.cut(st.sanitize(fmt.Sprintf("#%d %s %s", r.ID, r.Component, release)), s.width-widthOf(status))
 	seen := "as seen by " + h.SeenBy + " at " + clock(s.seenAt())
-	if h.Lost != "" {
-		seen += ", " + age(s.scene.Frame.Time.Sub(h.LostAt)) + " ago"
+	if h.StaleReason != "" {
+		seen += ", " + age(s.scene.Frame.Time.Sub(h.StaleSince)) + " ago"
 	}
 	if !r.Final && r.Fetched > r.Run {
 		seen += fmt.Sprintf("; %d have the image", r.Fetched)
@@ -95,8 +95,8 @@ func (s *screen) warnings() []node.Warning {
 // banners renders the notices for stale data and for frozen updates.
 func (s *screen) banners() (lines []string) {
 	st, h := s.style, s.scene.Frame.Head
-	if h.Lost != "" {
-		lines = st.wrap(alarm, "? ", "nothing new is seen: "+h.Lost, s.width, 2)
+	if h.StaleReason != "" {
+		lines = st.wrap(alarm, "? ", "nothing new is seen: "+h.StaleReason, s.width, 2)
 	}
 	if h.Frozen {
 		lines = append(lines, st.wrap(alarm, "! ", strings.TrimSuffix("UPDATES FROZEN: "+h.FreezeReason, ": "), s.width, 2)...)
@@ -171,7 +171,7 @@ func (s *screen) tree(foot []string) []string {
 	}
 	if at >= 0 { // keep a line free on each side for the scroll indicators
 		s.top = max(min(s.top, at-1), at+2-room)
-	} else if open := slices.IndexFunc(s.rollout.Stages, func(st sight.Stage) bool { return st.Open }); open >= 0 {
+	} else if open := slices.IndexFunc(s.rollout.Stages, func(st viewmodel.Stage) bool { return st.Open }); open >= 0 {
 		s.top = slices.IndexFunc(rows, func(r row) bool { return r.id.branch == s.rollout.Stages[open].Name }) - 1
 	} else {
 		s.top = 0

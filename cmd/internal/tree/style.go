@@ -11,7 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
 // A Style describes the capabilities of a terminal. Symbols and text never depend on Colour.
@@ -40,20 +40,20 @@ var (
 )
 
 // marks holds the symbol and label of each mark. They match the web page.
-var marks = map[sight.Mark]struct {
+var marks = map[viewmodel.Mark]struct {
 	shape, ascii, words string
 	attrs               ansi.Style
 }{
-	sight.Done:    {"✔", "+", "runs it", green},
-	sight.Busy:    {"◐", "*", "on its way", cyan},
-	sight.Waiting: {"‖", "=", "waits", yellow},
-	sight.Failed:  {"✘", "x", "failed", red},
-	sight.Away:    {"?", "?", "away", magenta},
-	sight.Idle:    {"○", "o", "keeps its release", plain},
+	viewmodel.Done:    {"✔", "+", "runs it", green},
+	viewmodel.Busy:    {"◐", "*", "on its way", cyan},
+	viewmodel.Waiting: {"‖", "=", "waits", yellow},
+	viewmodel.Failed:  {"✘", "x", "failed", red},
+	viewmodel.Offline: {"?", "?", "away", magenta},
+	viewmodel.Idle:    {"○", "o", "keeps its release", plain},
 }
 
 // byUrgency lists the marks, most urgent first.
-var byUrgency = []sight.Mark{sight.Failed, sight.Away, sight.Busy, sight.Waiting, sight.Idle, sight.Done}
+var byUrgency = []viewmodel.Mark{viewmodel.Failed, viewmodel.Offline, viewmodel.Busy, viewmodel.Waiting, viewmodel.Idle, viewmodel.Done}
 
 var toASCII = strings.NewReplacer("→", "->", "…", "...", "├", "|", "└", "`", "│", "|", "─", "-", "█", "#", "░", ".", "›", ">", "↑", "^", "↓", "v", "×", "x")
 
@@ -72,14 +72,14 @@ func (s Style) paint(attrs ansi.Style, text string) string {
 	return attrs.Styled(text)
 }
 
-func (s Style) shape(m sight.Mark) string {
+func (s Style) shape(m viewmodel.Mark) string {
 	if s.ASCII {
 		return marks[m].ascii
 	}
 	return marks[m].shape
 }
 
-func (s Style) mark(m sight.Mark) string { return s.paint(marks[m].attrs, s.shape(m)) }
+func (s Style) mark(m viewmodel.Mark) string { return s.paint(marks[m].attrs, s.shape(m)) }
 
 const (
 	// maxText limits the bytes of one text that are processed. The rest is truncated.

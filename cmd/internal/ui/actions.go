@@ -21,8 +21,8 @@ const (
 	maxWrong = 5
 )
 
-// Hands performs the actions that a user requests on the page.
-type Hands struct {
+// ActionHandler performs the actions that a user requests on the page.
+type ActionHandler struct {
 	// Run performs an action. It returns ErrPassphrase if the passphrase is neither empty nor correct.
 	Run action.Func
 	// Unlocked reports whether the operator's key can be used without a passphrase.
@@ -59,9 +59,9 @@ type Done struct {
 }
 
 // readOnly returns why actions are unavailable on the listener d, or "" if they are available.
-func (p *Page) readOnly(d *Door) string {
+func (p *Page) readOnly(d *Listener) string {
 	switch {
-	case p.Hands == nil:
+	case p.Actions == nil:
 		return p.ReadOnly
 	case d.unencrypted:
 		return "This address is for looking only. To freeze all updates, on the laptop: starling freeze. For an address that can: starling ui --phone --act"
@@ -71,7 +71,7 @@ func (p *Page) readOnly(d *Door) string {
 	return ""
 }
 
-func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error) {
+func (p *Page) act(life context.Context, d *Listener, r *http.Request) (*Done, error) {
 	if why := p.readOnly(d); why != "" {
 		return nil, problem(api.Refused, "", "%s", why)
 	}
@@ -81,7 +81,7 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	if err := body.Decode(&w); err != nil {
 		return nil, problem(api.Usage, "load the page again", "the request is not understood: %v", err)
 	}
-	kind, h := action.Kind(r.PathValue("name")), p.Hands
+	kind, h := action.Kind(r.PathValue("name")), p.Actions
 	if w.Passphrase == "" && (kind != action.Freeze || d.remote || !h.Unlocked()) {
 		return nil, problem(api.Usage, "type it", "this needs the passphrase of the operator's key")
 	}
@@ -107,7 +107,7 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	return done, err
 }
 
-func (h *Hands) do(ctx context.Context, kind action.Kind, w *Wish) (*Done, error) {
+func (h *ActionHandler) do(ctx context.Context, kind action.Kind, w *Wish) (*Done, error) {
 	q := action.Request{Kind: kind}
 	switch q.Kind {
 	case action.Unfreeze:

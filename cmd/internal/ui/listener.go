@@ -22,8 +22,8 @@ import (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// A Door is a listener that serves the page to clients that present its token.
-type Door struct {
+// A Listener is a listener that serves the page to clients that present its token.
+type Listener struct {
 	listener net.Listener
 	scheme   string
 	token    string
@@ -37,34 +37,34 @@ type Door struct {
 	Fingerprint string
 }
 
-// Local opens a listener on the loopback address. Port 0 selects a free port.
-func Local(port uint16) (*Door, error) {
+// ListenLocal opens a listener on the loopback address. Port 0 selects a free port.
+func ListenLocal(port uint16) (*Listener, error) {
 	return open(netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
 }
 
-func open(at netip.AddrPort) (*Door, error) {
+func open(at netip.AddrPort) (*Listener, error) {
 	l, err := net.Listen("tcp", at.String())
 	if err != nil {
 		return nil, err
 	}
-	return &Door{listener: l, scheme: "http", token: rand.Text()}, nil
+	return &Listener{listener: l, scheme: "http", token: rand.Text()}, nil
 }
 
 // URL returns the address to open in a browser. The token is in the fragment, which browsers do not
 // transmit.
-func (d *Door) URL() string {
+func (d *Listener) URL() string {
 	return d.scheme + "://" + d.listener.Addr().String() + "/#" + d.token
 }
 
-// Until returns when the listener expires, or the zero time if it never does.
-func (d *Door) Until() time.Time { return d.until }
+// Expires returns when the listener expires, or the zero time if it never does.
+func (d *Listener) Expires() time.Time { return d.until }
 
 // Close closes a listener that is not being served.
-func (d *Door) Close() error { return d.listener.Close() }
+func (d *Listener) Close() error { return d.listener.Close() }
 
 // Serve serves p until ctx ends or the listener expires, and then closes it. Open connections do
 // not delay this.
-func (d *Door) Serve(ctx context.Context, p *Page) error {
+func (d *Listener) Serve(ctx context.Context, p *Page) error {
 	life := ctx
 	if !d.until.IsZero() {
 		var cancel context.CancelFunc
@@ -89,7 +89,7 @@ func (d *Door) Serve(ctx context.Context, p *Page) error {
 
 // guard serves the static files to any client, because they contain no swarm data. It restricts the
 // API routes to same-origin requests with this listener's token.
-func (d *Door) guard(routes, files http.Handler) http.Handler {
+func (d *Listener) guard(routes, files http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{
 			"Content-Security-Policy": policy, "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer",
@@ -119,7 +119,7 @@ func (d *Door) guard(routes, files http.Handler) http.Handler {
 
 // isAllowedHost reports whether a Host header names this listener. It rejects DNS names, which
 // could be used for DNS rebinding. Any port is accepted, because ssh may forward a different one.
-func (d *Door) isAllowedHost(host string) bool {
+func (d *Listener) isAllowedHost(host string) bool {
 	name := (&url.URL{Host: host}).Hostname()
 	ip, err := netip.ParseAddr(name)
 	if !d.remote {

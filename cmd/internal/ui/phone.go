@@ -18,10 +18,10 @@ import (
 	"rsc.io/qr"
 )
 
-// Phone opens a listener on a network address of this machine, which expires after life. If acts is
+// ListenRemote opens a listener on a network address of this machine, which expires after life. If acts is
 // true, the listener allows actions. It then uses TLS with a new self-signed certificate, because
 // requests contain the passphrase.
-func Phone(at netip.Addr, acts bool, life time.Duration) (*Door, error) {
+func ListenRemote(at netip.Addr, acts bool, life time.Duration) (*Listener, error) {
 	d, err := open(netip.AddrPortFrom(at, 0))
 	if err != nil {
 		return nil, err
@@ -53,9 +53,9 @@ func certificate(at netip.Addr, until time.Time) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
-// Code renders text as a QR code for a terminal, with two rows per line. With colours, it is black
+// QRCode renders text as a QR code for a terminal, with two rows per line. With colours, it is black
 // on white on any terminal. Without colours, it assumes a dark background.
-func Code(text string, colours bool) (string, error) {
+func QRCode(text string, colours bool) (string, error) {
 	code, err := qr.Encode(text, qr.L)
 	if err != nil {
 		return "", err

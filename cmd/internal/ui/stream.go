@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -51,13 +51,13 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 		_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, data)
 		return err == nil && out.Flush() == nil
 	}
-	var sent *sight.Frame
+	var sent *viewmodel.Frame
 	for f, err := range frames {
 		if err != nil {
 			emit("problem", api.ProblemOf(err))
 			return
 		}
-		if !emit("change", sight.Diff(sent, f)) {
+		if !emit("change", viewmodel.Diff(sent, f)) {
 			return // the page reports a stream that lacks the end event
 		}
 		sent = f
@@ -66,10 +66,10 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 }
 
 // follow yields the newest frame each time it changes.
-func (p *Page) follow(ctx context.Context) iter.Seq2[*sight.Frame, error] {
-	return func(yield func(*sight.Frame, error) bool) {
+func (p *Page) follow(ctx context.Context) iter.Seq2[*viewmodel.Frame, error] {
+	return func(yield func(*viewmodel.Frame, error) bool) {
 		for {
-			f, changed := p.History.Now()
+			f, changed := p.History.Latest()
 			if f != nil && !yield(f, nil) || p.Watcher == nil {
 				return
 			}
@@ -83,19 +83,19 @@ func (p *Page) follow(ctx context.Context) iter.Seq2[*sight.Frame, error] {
 }
 
 // play yields the frame that was current at each playback step, with its Time set to that step.
-func (p *Page) play(ctx context.Context, at time.Time, speed int) iter.Seq2[*sight.Frame, error] {
-	return func(yield func(*sight.Frame, error) bool) {
+func (p *Page) play(ctx context.Context, at time.Time, speed int) iter.Seq2[*viewmodel.Frame, error] {
+	return func(yield func(*viewmodel.Frame, error) bool) {
 		from, to := p.History.Span()
 		if at.Before(from) {
 			at = from
 		}
 		tick := time.NewTicker(playEvery)
 		defer tick.Stop()
-		var held *sight.Frame
+		var held *viewmodel.Frame
 		// show yields held for each step before end, and reports whether to continue.
 		show := func(end time.Time) bool {
 			for ; held != nil && at.Before(end); at = at.Add(playEvery * time.Duration(speed)) {
-				if !yield(&sight.Frame{Time: at, Head: held.Head, Members: held.Members}, nil) || speed == 0 {
+				if !yield(&viewmodel.Frame{Time: at, Head: held.Head, Members: held.Members}, nil) || speed == 0 {
 					return false
 				}
 				select {
@@ -117,7 +117,7 @@ func (p *Page) play(ctx context.Context, at time.Time, speed int) iter.Seq2[*sig
 			held = f
 		}
 		if held != nil && show(to) {
-			yield(&sight.Frame{Time: to, Head: held.Head, Members: held.Members}, nil)
+			yield(&viewmodel.Frame{Time: to, Head: held.Head, Members: held.Members}, nil)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -22,13 +22,13 @@ var update = flag.Bool("update", false, "write web/src/types.ts")
 func TestTypesOfThePage(t *testing.T) {
 	var out strings.Builder
 	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")
-	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", sight.Done, sight.Idle, sight.Waiting, sight.Busy, sight.Failed, sight.Away)
+	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", viewmodel.Done, viewmodel.Idle, viewmodel.Waiting, viewmodel.Busy, viewmodel.Failed, viewmodel.Offline)
 	var todo []reflect.Type
 	seen := map[reflect.Type]bool{}
 	var name func(reflect.Type) string
 	name = func(of reflect.Type) string {
 		switch {
-		case of == reflect.TypeFor[sight.Mark]():
+		case of == reflect.TypeFor[viewmodel.Mark]():
 			return "Mark"
 		case of == reflect.TypeFor[time.Time]() || of.Kind() == reflect.String:
 			return "string"
@@ -49,7 +49,7 @@ func TestTypesOfThePage(t *testing.T) {
 		}
 		return of.Name()
 	}
-	for _, v := range []any{Hello{}, sight.Change{}, sight.Curves{}, Found{}, Wish{}, Done{}, api.Problem{}, node.Explanation{}, node.MetricsView{}, node.Logs{}} {
+	for _, v := range []any{Hello{}, viewmodel.Change{}, viewmodel.Curves{}, Found{}, Wish{}, Done{}, api.Problem{}, node.Explanation{}, node.MetricsView{}, node.Logs{}} {
 		name(reflect.TypeOf(v))
 	}
 	for i := 0; i < len(todo); i++ {

@@ -1,6 +1,6 @@
 // Package ui serves the web page that shows a live or recorded swarm.
 //
-// A [Page] holds the content: a sight.History and, for a live swarm, a watcher and an action
+// A [Page] holds the content: a viewmodel.History and, for a live swarm, a watcher and an action
 // handler. It is served on one or more listeners, each with its own token and permissions. The
 // page's sources are in web/ and are built into dist/. README.md describes the build and lists the
 // routes.
@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -35,13 +35,13 @@ const (
 
 // A Page holds the content of the web page. It can be served on several listeners.
 type Page struct {
-	History *sight.History
+	History *viewmodel.History
 	// Watcher polls a live swarm. For a recording it is nil, and Name is the recording's file name.
-	Watcher *sight.Watcher
+	Watcher *viewmodel.Watcher
 	Name    string
-	// Hands performs and signs the user's actions. If it is nil, ReadOnly explains why and what to
+	// Actions performs and signs the user's actions. If it is nil, ReadOnly explains why and what to
 	// do instead.
-	Hands    *Hands
+	Actions  *ActionHandler
 	ReadOnly string
 }
 
@@ -60,13 +60,13 @@ type Hello struct {
 
 // Found is the result of an event search, newest first.
 type Found struct {
-	Events []sight.Event `json:"events"`
-	Total  int           `json:"total"`
+	Events []viewmodel.Event `json:"events"`
+	Total  int               `json:"total"`
 }
 
 // handler returns the HTTP handler for the listener d. Actions run under the context life, so they
 // continue if their request is cancelled.
-func (p *Page) handler(life context.Context, d *Door) http.Handler {
+func (p *Page) handler(life context.Context, d *Listener) http.Handler {
 	routes := http.NewServeMux()
 	handle := func(pattern string, f func(*http.Request) (any, error)) {
 		routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -82,7 +82,7 @@ func (p *Page) handler(life context.Context, d *Door) http.Handler {
 	handle("GET /api/rollouts/{id}/curves", p.curves)
 	handle("GET /api/members/{name}", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) { return cl.Explain(ctx, id) }))
 	handle("GET /api/members/{name}/metrics", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
-		p.Watcher.Ask(ctx, string(id)) // refresh the member that is being viewed
+		p.Watcher.QueryMember(ctx, string(id)) // refresh the member that is being viewed
 		return cl.Metrics(ctx, id, true)
 	}))
 	logs := p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
@@ -106,10 +106,10 @@ func (p *Page) handler(life context.Context, d *Door) http.Handler {
 	return d.guard(routes, http.FileServerFS(files))
 }
 
-func (p *Page) hello(d *Door) *Hello {
+func (p *Page) hello(d *Listener) *Hello {
 	h := &Hello{Recording: p.Name, ReadOnly: p.readOnly(d), Until: d.until}
 	h.From, h.To = p.History.Span()
-	h.Unlocked = h.ReadOnly == "" && !d.remote && p.Hands.Unlocked()
+	h.Unlocked = h.ReadOnly == "" && !d.remote && p.Actions.Unlocked()
 	return h
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/cmd/internal/action"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
 var (
@@ -32,17 +32,17 @@ var (
 
 // A visit is a page on a listener, with an action handler that only records its calls.
 type visit struct {
-	door     *Door
+	door     *Listener
 	page     *Page
 	ran      []action.Request
 	unlocked bool
 }
 
-func visitAt(t *testing.T, d *Door, err error) *visit {
+func visitAt(t *testing.T, d *Listener, err error) *visit {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = d.Close() }) // Serve may have closed it
-	v := &visit{door: d, page: &Page{History: sight.NewHistory(1 << 20)}}
-	v.page.Hands = &Hands{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+	v := &visit{door: d, page: &Page{History: viewmodel.NewHistory(1 << 20)}}
+	v.page.Actions = &ActionHandler{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		if len(passphrase) > 0 && string(passphrase) != "right" {
 			return action.Result{}, ErrPassphrase
 		}
@@ -52,10 +52,10 @@ func visitAt(t *testing.T, d *Door, err error) *visit {
 	return v
 }
 
-func local(t *testing.T) *visit { d, err := Local(0); return visitAt(t, d, err) }
+func local(t *testing.T) *visit { d, err := ListenLocal(0); return visitAt(t, d, err) }
 
 func phone(t *testing.T, acts bool, life time.Duration) *visit {
-	d, err := Phone(loopback, acts, life)
+	d, err := ListenRemote(loopback, acts, life)
 	return visitAt(t, d, err)
 }
 
@@ -152,7 +152,7 @@ func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
 
 func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
 	v := local(t)
-	v.page.Hands.rolloutMu.Lock()
+	v.page.Actions.rolloutMu.Lock()
 	require.Contains(t, v.ask("/api/actions/pause", signed).Body.String(), "another action")
 	require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
 }
@@ -196,7 +196,7 @@ func TestAPhoneThatActsHasTheCertificateThatIsPrinted(t *testing.T) {
 func TestThePastIsPlayedAtItsPace(t *testing.T) {
 	v := local(t)
 	for i, second := range []time.Duration{0, 4, 6, 7, 22} {
-		require.NoError(t, v.page.History.Add(&sight.Change{Time: noon.Add(second * time.Second), Whole: true, Head: &sight.Head{Swarm: fmt.Sprint(i)}}))
+		require.NoError(t, v.page.History.Add(&viewmodel.Change{Time: noon.Add(second * time.Second), KeyFrame: true, Head: &viewmodel.Head{Swarm: fmt.Sprint(i)}}))
 	}
 	synctest.Test(t, func(t *testing.T) {
 		played := func(second time.Duration, speed int) (out string) {

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -184,7 +184,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		instead := "; or take it off the bench: starling node label " + id + " role="
 		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
 		case n.State != gossip.Alive.String():
-			return problem.New(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, sight.StateWords(n))
+			return problem.New(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, viewmodel.DescribeState(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
 			return problem.New(api.Refused, "starling pin "+id+" --clear"+instead, "%s of the bench is pinned", id)
 		case n.Held:

@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
@@ -277,7 +277,7 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 		verdict = "has passed"
 	}
 	lines := []string{fmt.Sprintf("release %s %s (%s) %s its %s by %q: %d of %d runs failed",
-		all[i].Component, all[i].Ref.Version, r.Release, verdict, sight.StageWords(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
+		all[i].Component, all[i].Ref.Version, r.Release, verdict, viewmodel.StageName(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
 	if r.Summary != "" {
 		lines = append(lines, fmt.Sprintf("it says: %q", r.Summary))
 	}

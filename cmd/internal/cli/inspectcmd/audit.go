@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/cmd/internal/auditreport"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -112,7 +112,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 		return err
 	}
 	defer v.Client.Close()
-	f := &audited.File{Swarm: v.Status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.Trust.Bundle().Encode()}
+	f := &auditreport.File{Swarm: v.Status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.Trust.Bundle().Encode()}
 	if f.Roster, err = v.Client.Roster(ctx); err != nil {
 		return err
 	}
@@ -121,9 +121,9 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	}
 	sheet, err := f.Sheet()
 	switch {
-	case errors.Is(err, audited.ErrNoRobot):
+	case errors.Is(err, auditreport.ErrNoRobot):
 		return problem.New(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
-	case errors.Is(err, audited.ErrNotCovered):
+	case errors.Is(err, auditreport.ErrNotCovered):
 		return problem.New(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+human.ShellQuote(robot),
 			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
 	case err != nil:
@@ -152,9 +152,9 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 
 // auditCollector returns a collector of audit logs. On an operator's node, it queries every member
 // that currently keeps an audit log. On any other node, it queries only this machine.
-func auditCollector(v *operator.Operator) audited.Collector {
-	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
-	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
+func auditCollector(v *operator.Operator) auditreport.Collector {
+	c := auditreport.Collector{FollowVoters: v.Status.Self.Role == member.Operator.String()}
+	c.Request = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 		ctx, cancel := context.WithTimeout(ctx, auditPageTimeout)
 		defer cancel()
 		p, err := v.Client.Audit(ctx, q)
@@ -169,7 +169,7 @@ func auditCollector(v *operator.Operator) audited.Collector {
 	}
 	seats := v.Swarm().Voters()
 	for _, m := range v.Roster.Members {
-		if !m.Revoked && (m.ID == v.Status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
+		if !m.Revoked && (m.ID == v.Status.Self.ID || c.FollowVoters && (m.Role != member.Robot || seats.Has(m.Index))) {
 			c.First = append(c.First, m)
 		}
 	}
@@ -193,14 +193,14 @@ func verifyAudit(c *cli.Env, file, root string) error {
 	if err == nil && pin != nil && *pin != claimed {
 		return problem.New(api.BadSignature, "if it is of another swarm that you know, name that one's root with --root", "%s is signed under trust root %s, not under %s", file, claimed, pin)
 	}
-	var sheet *audited.Sheet
+	var sheet *auditreport.Sheet
 	if err == nil {
 		sheet, err = f.Sheet()
 	}
 	switch {
-	case errors.Is(err, audited.ErrNoAudit):
+	case errors.Is(err, auditreport.ErrNotAuditFile):
 		return problem.New(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
-	case errors.Is(err, audited.ErrDamaged):
+	case errors.Is(err, auditreport.ErrDamaged):
 		return problem.New(api.BadSignature, "do not rely on it; ask for another copy", "%s is %v", file, err)
 	case errors.Is(err, canonical.ErrFuture):
 		return problem.New(api.Usage, "update starling", "%s was written by a newer Starling, or is damaged", file)
@@ -216,15 +216,15 @@ func verifyAudit(c *cli.Env, file, root string) error {
 	})
 }
 
-func readAudit(file string) (*audited.File, error) {
+func readAudit(file string) (*auditreport.File, error) {
 	if info, err := os.Stat(file); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
-		return nil, audited.ErrNoAudit
+		return nil, auditreport.ErrNotAuditFile
 	}
-	data, err := bounded.ReadFile(file, "an audit export", audited.MaxFileBytes)
+	data, err := bounded.ReadFile(file, "an audit export", auditreport.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	return audited.Decode(data)
+	return auditreport.Decode(data)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/preserved"
+	"github.com/starling-swarm/starling/cmd/internal/incident"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -119,7 +119,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	var checked *preserved.Checked
+	var checked *incident.VerifiedArchive
 	err = safefile.Replacing(p.file, safefile.PartPrefix, func() error {
 		checked, err = p.write(all)
 		return err
@@ -144,8 +144,8 @@ func (p *preservation) existsError() error {
 
 // collect fetches as much of the robot's files as possible, and then this node's records about the
 // robot.
-func (p *preservation) collect(ctx context.Context) (all preserved.Collection, err error) {
-	all = preserved.Collection{Swarm: p.v.Status.Swarm, Of: p.name, Seal: func(list manifest.Digest) ([]byte, error) {
+func (p *preservation) collect(ctx context.Context) (all incident.Collection, err error) {
+	all = incident.Collection{Swarm: p.v.Status.Swarm, Member: p.name, Sign: func(list manifest.Digest) ([]byte, error) {
 		signed, err := p.v.Client.Evidence(ctx, &node.EvidenceRequest{Seal: list.String()})
 		if err != nil {
 			return nil, err
@@ -161,7 +161,7 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 		if err != nil && (here || file == nil || ctx.Err() != nil || problem.HasCode(err, api.Unreachable) || errors.As(err, &disk)) {
 			return all, err
 		}
-		all.Robot, all.Key, all.Request = f.Stream(file), m.Key, f.Request
+		all.Robot, all.Key, all.RequestID = f.Stream(file), m.Key, f.RequestID
 		if err != nil && f.Bytes == 0 {
 			all.Missing = []string{"everything from " + p.name + " itself: " + api.ProblemOf(err).Reason}
 		} else if err != nil {
@@ -181,7 +181,7 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 // fetch downloads the evidence that q requests into an unlinked temporary file in the archive's
 // directory. It retries if the machine stops responding. If expected is true, it also retries if
 // the machine has not responded at all yet.
-func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*preserved.Fetch, *os.File, error) {
+func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*incident.Download, *os.File, error) {
 	file, err := p.temporary()
 	if err != nil {
 		return nil, nil, err
@@ -192,11 +192,11 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 	}
 	bar, told, wait := p.c.StartProgress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultWait)
 	defer bar.Done()
-	f := &preserved.Fetch{Ask: p.v.Client.Evidence, Progress: func(done, total int64) {
+	f := &incident.Download{Call: p.v.Client.Evidence, Progress: func(done, total int64) {
 		told = false
 		bar.Update(done, total)
 	}}
-	f.Again = func(err error, silent time.Duration, heard bool) bool {
+	f.ShouldRetry = func(err error, silent time.Duration, heard bool) bool {
 		passing := problem.HasCode(err, api.Partly) && (heard || expected) || problem.HasCode(err, api.Refused, api.Unreachable) && (heard || p.wait > 0 && q.Node != "")
 		if passing && silent < wait && !told {
 			bar.Done()
@@ -205,7 +205,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 		}
 		return passing && silent < wait
 	}
-	return f, file, f.To(ctx, file, q)
+	return f, file, f.Run(ctx, file, q)
 }
 
 func (p *preservation) temporary() (*os.File, error) {
@@ -219,19 +219,19 @@ func (p *preservation) temporary() (*os.File, error) {
 
 // write writes, syncs and verifies the archive, and then gives it its final name. It fails if
 // another file has taken that name meanwhile.
-func (p *preservation) write(all preserved.Collection) (*preserved.Checked, error) {
+func (p *preservation) write(all incident.Collection) (*incident.VerifiedArchive, error) {
 	f, err := p.temporary()
 	if err != nil {
 		return nil, err
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // it may have been renamed; else the next command sweeps it
-	if err = preserved.Write(f, all); err == nil {
+	if err = incident.Write(f, all); err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	checked, err := preserved.Check(f.Name())
+	checked, err := incident.Verify(f.Name())
 	if err != nil {
 		return nil, err
 	}
@@ -251,7 +251,7 @@ func (p *preservation) write(all preserved.Collection) (*preserved.Checked, erro
 type PreserveResult struct {
 	Schema string `json:"schema"`
 	File   string `json:"file"`
-	preserved.Checked
+	incident.VerifiedArchive
 }
 
 func checkPreserved(c *cli.Env, file, root string) error {
@@ -259,9 +259,9 @@ func checkPreserved(c *cli.Env, file, root string) error {
 	if err != nil {
 		return err
 	}
-	checked, err := preserved.Check(file)
+	checked, err := incident.Verify(file)
 	switch {
-	case errors.Is(err, preserved.ErrNotPreserved):
+	case errors.Is(err, incident.ErrNotPreserved):
 		return problem.New(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
 	case errors.Is(err, evidence.ErrDamaged):
 		return problem.New(api.BadSignature, "do not rely on it; look for another copy", "%s is %v", file, err)
@@ -279,7 +279,7 @@ func checkPreserved(c *cli.Env, file, root string) error {
 }
 
 // printPreserved prints what an archive contains and what is missing from it.
-func printPreserved(c *cli.Env, file string, p *preserved.Checked, trusted string) {
+func printPreserved(c *cli.Env, file string, p *incident.VerifiedArchive, trusted string) {
 	if c.JSON {
 		c.PrintJSON(PreserveResult{"starling.preserved/v1", file, *p})
 		return

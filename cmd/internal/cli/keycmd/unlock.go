@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/unlocked"
 )
 
 // UnlockResult is the output of "starling key unlock".
@@ -59,8 +59,8 @@ func unlock(ctx context.Context, c *cli.Env, life string, owner bool) error {
 	if err != nil {
 		return err
 	}
-	if d < time.Second || d > unlocked.MaxTime {
-		return problem.Usage(fmt.Sprintf("--for %q: want a time such as 10m or 8h, up to %s", life, human.FormatDuration(unlocked.MaxTime)))
+	if d < time.Second || d > keyagent.MaxTime {
+		return problem.Usage(fmt.Sprintf("--for %q: want a time such as 10m or 8h, up to %s", life, human.FormatDuration(keyagent.MaxTime)))
 	}
 	h, err := c.Home()
 	if err != nil {
@@ -88,7 +88,7 @@ func unlock(ctx context.Context, c *cli.Env, life string, owner bool) error {
 	}
 	out.Until = time.Now().Add(d).UTC().Truncate(time.Second)
 	holder := exec.CommandContext(context.WithoutCancel(ctx), self, "key", "hold", folder) // it outlives this command
-	if err := unlocked.Start(ctx, holder, folder, out.Until, keys...); err != nil {
+	if err := keyagent.Start(ctx, holder, folder, out.Until, keys...); err != nil {
 		return fmt.Errorf("nothing is unlocked: %w", err)
 	}
 	return c.Result(out, func() {
@@ -106,7 +106,7 @@ func keyHold(c *cli.Env) *cobra.Command {
 			if _, typed := c.Terminal(); typed {
 				return problem.Usage("this is run by starling key unlock")
 			}
-			if err := unlocked.Hold(cmd.Context(), args[0], c.In, c.Out); err != nil {
+			if err := keyagent.Serve(cmd.Context(), args[0], c.In, c.Out); err != nil {
 				return err
 			}
 			return problem.ExitStatus(0) // skip the expiry warnings, which nobody would see
@@ -132,7 +132,7 @@ that runs keeps the operator's key, with which it lets robots in.`,
 			if _, err := os.Stat(h.Path("keys")); err != nil { // a mistyped --dir must not be reported as locked
 				return fmt.Errorf("find the keys: %w", err)
 			}
-			held, err := unlocked.Lock(h.Path("keys"))
+			held, err := keyagent.Lock(h.Path("keys"))
 			if err != nil {
 				return fmt.Errorf("lock the keys: %w", err)
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -48,7 +48,7 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 			runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
 			break
 		}
-		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, human.FormatLabels(w.Labels)})
+		rows = append(rows, []string{string(w.ID), viewmodel.DescribeState(w), viewmodel.DescribeRole(w), runs, phase, said, human.FormatLabels(w.Labels)})
 		agents = append(agents, formatAgentRelease(w))
 	}
 	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
@@ -124,8 +124,8 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 
 func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
-		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
-		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
+		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, viewmodel.DescribeRole(w))},
+		{"state", fmt.Sprintf("%s since %s, as seen by %s", viewmodel.DescribeState(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
 		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
 	}
 	for _, r := range w.Reports {

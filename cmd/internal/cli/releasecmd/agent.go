@@ -77,7 +77,7 @@ func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 // stageAgent copies starlingd into the new directory dir. path is a Debian package or starlingd
 // itself.
 func stageAgent(path, dir string) (platform string, err error) {
-	packed := deb.Is(path)
+	packed := deb.IsPackage(path)
 	if safefile.Missing(path) && !bundle.IsArchive(path) {
 		return "", problem.New(api.Usage, "check the path", "there is no %s", path)
 	}

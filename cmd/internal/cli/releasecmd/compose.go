@@ -92,7 +92,7 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 		return p, fmt.Errorf("make a directory for the images: %w", err)
 	}
 	result, err := compose.Stage(ctx, compose.Source{
-		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], Also: probeFiles(operator.ProbeCommands(v)),
+		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], ExtraFiles: probeFiles(operator.ProbeCommands(v)),
 	}, p.dir)
 	if errors.Is(err, compose.ErrNoImages) {
 		return p, problem.New(api.Failed, "pull or build them first: docker compose pull, docker compose build", "%v", err)
@@ -107,7 +107,7 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 // detectCompose selects the compose driver if v.Path is named like a compose file. If the driver is
 // compose and v.Path is a directory, it sets v.Path to the compose file in that directory.
 func detectCompose(v *bundle.VariantSpec) {
-	if v.Driver == bundle.DefaultDriver && compose.Is(v.Path) {
+	if v.Driver == bundle.DefaultDriver && compose.IsComposeFile(v.Path) {
 		v.Driver = manifest.ComposeDriver
 	}
 	for _, name := range manifest.ComposeFiles {

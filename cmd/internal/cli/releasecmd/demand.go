@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/cmd/internal/locks"
+	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -94,11 +94,11 @@ func (d *Demand) Check(component string, b *buildView) error {
 	case b.Unread != "":
 		lack(bring, "what it pins is not known: %s", b.Unread)
 	case len(b.Locks) == 0:
-		lack("build it with --lock FILE, one of "+strings.Join(locks.Names(), ", "), "it names no lock files")
+		lack("build it with --lock FILE, one of "+strings.Join(lockfile.Names(), ", "), "it names no lock files")
 	}
 	for _, f := range b.Locks {
-		if d.locks && f.Fault != "" {
-			lack("mend the lock file, and build it again", "%s could not be read: %s", f.Path, f.Fault)
+		if d.locks && f.Error != "" {
+			lack("mend the lock file, and build it again", "%s could not be read: %s", f.Path, f.Error)
 		} else if d.locks && len(f.Unpinned) > 0 {
 			lack("pin every version, as pip list --format=freeze does, and build it again", "%s does not pin %s", f.Path, strings.Join(human.Shorten(f.Unpinned, 8), ", "))
 		}

@@ -21,7 +21,7 @@ func checkProcessor(v *bundle.VariantSpec, source, platform string, robots []mem
 	for _, robot := range robots {
 		has := robot.Labels[member.PlatformLabel]
 		// The label describes the node's build, which may be 32-bit on a 64-bit system.
-		if has == "" || !matchesLabels(v.Robots(), robot.Labels) || compose.Runs(has, platform) || compose.Runs(platform, has) {
+		if has == "" || !matchesLabels(v.Robots(), robot.Labels) || compose.CanRun(has, platform) || compose.CanRun(platform, has) {
 			continue
 		}
 		return problem.New(api.Failed, "pull or build the images with --platform "+has+

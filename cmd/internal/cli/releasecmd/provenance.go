@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/locks"
+	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/join"
@@ -25,12 +25,12 @@ const provenanceTimeout = 10 * time.Second
 
 // A buildView is the verified build information of a release.
 type buildView struct {
-	Version  string       `json:"version"`
-	Revision string       `json:"revision"` // empty if the release names none
-	Dirty    bool         `json:"dirty"`
-	Builder  string       `json:"builder"` // the key that signed the provenance
-	Tool     string       `json:"tool"`
-	Locks    []locks.File `json:"locks"`
+	Version  string          `json:"version"`
+	Revision string          `json:"revision"` // empty if the release names none
+	Dirty    bool            `json:"dirty"`
+	Builder  string          `json:"builder"` // the key that signed the provenance
+	Tool     string          `json:"tool"`
+	Locks    []lockfile.File `json:"locks"`
 	// Unverified is the reason why Revision and Builder are unknown. Unread is the reason why Locks
 	// is unknown.
 	Unverified string `json:"unverified,omitempty"`
@@ -38,26 +38,26 @@ type buildView struct {
 }
 
 func (b *buildView) setProvenance(p *bundle.Provenance, builder envelope.Key) {
-	b.Revision, b.Dirty, b.Builder, b.Tool = locks.Plain(p.Source), isDirty(p.Source), builder.String(), locks.Plain(p.Tool)
+	b.Revision, b.Dirty, b.Builder, b.Tool = lockfile.Sanitize(p.Source), isDirty(p.Source), builder.String(), lockfile.Sanitize(p.Tool)
 }
 
 // setLocks merges the lock file records of all images. read returns the record of one image. The
 // records differ only if an image was carried over from the previous release.
 func (b *buildView) setLocks(rel *manifest.Release, read func(image manifest.Digest) ([]byte, error)) {
-	b.Locks = []locks.File{}
+	b.Locks = []lockfile.File{}
 	for _, v := range rel.Variants {
 		data, err := read(v.Manifest)
-		record := &locks.Record{}
+		record := &lockfile.Record{}
 		if err == nil && data != nil {
-			record, err = locks.Decode(data)
+			record, err = lockfile.Decode(data)
 		}
 		if err != nil {
-			b.Locks, b.Unread = []locks.File{}, problem.Of(err).Reason
+			b.Locks, b.Unread = []lockfile.File{}, problem.Of(err).Reason
 			return
 		}
 		known := len(b.Locks)
 		for _, f := range record.Files {
-			if !slices.ContainsFunc(b.Locks[:known], func(g locks.File) bool { return g.Path == f.Path && g.SHA256 == f.SHA256 }) {
+			if !slices.ContainsFunc(b.Locks[:known], func(g lockfile.File) bool { return g.Path == f.Path && g.SHA256 == f.SHA256 }) {
 				b.Locks = append(b.Locks, f)
 			}
 		}
@@ -126,17 +126,17 @@ func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildView {
 
 // BuildChange describes a build, and what has changed since the previous one.
 type BuildChange struct {
-	Now    *buildView     `json:"now"`
-	Before *buildView     `json:"before,omitempty"`
-	Pins   []locks.Change `json:"dependencies"`
+	Now    *buildView        `json:"now"`
+	Before *buildView        `json:"before,omitempty"`
+	Pins   []lockfile.Change `json:"dependencies"`
 }
 
 // compareBuilds compares two builds. before may be nil. Dependencies are compared only if both
 // builds have lock files.
 func compareBuilds(before, now *buildView) *BuildChange {
-	out := &BuildChange{Now: now, Before: before, Pins: []locks.Change{}}
+	out := &BuildChange{Now: now, Before: before, Pins: []lockfile.Change{}}
 	if before != nil && len(before.Locks) > 0 && len(now.Locks) > 0 {
-		out.Pins = locks.Compare(before.Locks, now.Locks)
+		out.Pins = lockfile.Compare(before.Locks, now.Locks)
 	}
 	return out
 }
@@ -164,7 +164,7 @@ func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *man
 		within, cancel := context.WithTimeout(ctx, provenanceTimeout)
 		defer cancel()
 		if old, _, err := v.FetchRelease(within, from); err != nil {
-			before = &buildView{Version: from.Version, Locks: []locks.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not here"}
+			before = &buildView{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not here"}
 		} else {
 			before = FetchBuild(ctx, c, v, old)
 		}
@@ -224,8 +224,8 @@ func PrintBuild(c *cli.Env, x *BuildChange, most int) {
 			warn("what %s pins is not known: %s", b.Version, b.Unread)
 		}
 		for _, f := range b.Locks {
-			if f.Fault != "" {
-				warn("what %s of %s pins is not known, and is not compared: %s", f.Path, b.Version, f.Fault)
+			if f.Error != "" {
+				warn("what %s of %s pins is not known, and is not compared: %s", f.Path, b.Version, f.Error)
 			}
 		}
 	}
@@ -240,7 +240,7 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 	for _, f := range x.Now.Locks {
 		if n := len(f.Unpinned); n > 0 {
 			files = append(files, fmt.Sprintf("%s (%d, %d not pinned)", f.Path, len(f.Packages), n))
-		} else if f.Fault == "" {
+		} else if f.Error == "" {
 			files = append(files, fmt.Sprintf("%s (%d)", f.Path, len(f.Packages)))
 		}
 	}
@@ -249,9 +249,9 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 	}
 	count, rows := map[string]int{}, [][]string{}
 	for _, p := range x.Pins {
-		if count[p.What()]++; len(rows) < most {
+		if count[p.Action()]++; len(rows) < most {
 			versions := slices.DeleteFunc([]string{strings.Join(p.From, ", "), strings.Join(p.To, ", ")}, func(s string) bool { return s == "" })
-			rows = append(rows, []string{"  " + p.What(), p.Kind, p.Name, strings.Join(versions, " → ")})
+			rows = append(rows, []string{"  " + p.Action(), p.Kind, p.Name, strings.Join(versions, " → ")})
 		}
 	}
 	text := "dependencies in " + strings.Join(human.Shorten(files, 8), ", ")

@@ -14,7 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/locks"
+	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node/api"
@@ -47,11 +47,11 @@ func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warni
 		return warnings, err
 	}
 	for _, f := range files {
-		if f.Fault != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: %s; the release does not say what it pins", f.Path, f.Fault))
+		if f.Error != "" {
+			warnings = append(warnings, fmt.Sprintf("%s: %s; the release does not say what it pins", f.Path, f.Error))
 		}
 	}
-	record, err := locks.Encode(files)
+	record, err := lockfile.Encode(files)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func under(dir, path string) bool {
 // lockFiles reads the lock files that --lock names. Without that flag, it reads those in each path
 // and its parents up to the project root. The project root is the root of the repository, or else
 // the working directory.
-func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.File, err error) {
+func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfile.File, err error) {
 	here, seen := resolvePath("."), map[string]bool{}
 	for _, name := range o.locks {
 		if filepath.Base(name) == "go.sum" { // go.mod lists the versions that are actually built
@@ -122,9 +122,9 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.F
 		if seen[path] {
 			continue
 		}
-		f := locks.Read(path, relativeName(cmp.Or(repositoryOf(path), here), path))
-		if f.Fault != "" {
-			return nil, problem.New(api.Usage, "correct it, or leave it out; --lock none alone leaves all out", "--lock %s: %s", name, f.Fault)
+		f := lockfile.Read(path, relativeName(cmp.Or(repositoryOf(path), here), path))
+		if f.Error != "" {
+			return nil, problem.New(api.Usage, "correct it, or leave it out; --lock none alone leaves all out", "--lock %s: %s", name, f.Error)
 		}
 		out, seen[path] = append(out, f), true
 	}
@@ -139,8 +139,8 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []locks.F
 			}
 		}
 		for dir := path; !seen[dir]; dir = filepath.Dir(dir) {
-			for _, file := range locks.In(dir) {
-				out = append(out, locks.Read(file, relativeName(top, file)))
+			for _, file := range lockfile.Find(dir) {
+				out = append(out, lockfile.Read(file, relativeName(top, file)))
 			}
 			if seen[dir] = true; dir == top {
 				break
@@ -215,7 +215,7 @@ func git(ctx context.Context, top string, args ...string) (string, error) {
 	out, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		first, _, _ := bytes.Cut(exit.Stderr, []byte("\n"))
-		return "", fmt.Errorf("git %s says: %s", args[0], locks.Plain(string(first)))
+		return "", fmt.Errorf("git %s says: %s", args[0], lockfile.Sanitize(string(first)))
 	}
 	return string(out), err
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
@@ -60,7 +60,7 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.Note("%s result by %s on %s: %d of %d runs failed; %s", sight.StageWords(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
+	c.Note("%s result by %s on %s: %d of %d runs failed; %s", viewmodel.StageName(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
 	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err
 	}

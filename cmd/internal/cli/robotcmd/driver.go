@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/contract"
+	"github.com/starling-swarm/starling/cmd/internal/drivercheck"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node/api"
@@ -80,13 +80,13 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	if err != nil {
 		return fmt.Errorf("make a directory for the slots: %w", err)
 	}
-	defer func() { err = errors.Join(err, contract.Remove(dir)) }()
+	defer func() { err = errors.Join(err, drivercheck.Remove(dir)) }()
 	out := DriverResult{Schema: "starling.driver/v1", Script: script, Good: true, Clauses: []clauseView{}}
 	untried := 0
-	_, err = contract.Play(ctx, contract.Config{Script: script, Dir: dir, Release: release, Told: func(f contract.Finding) {
-		out.Clauses = append(out.Clauses, clauseView{f.Clause, string(f.Result), f.What, f.Advice})
-		out.Good = out.Good && f.Result != contract.Fails
-		if f.Result == contract.Skipped && f.Advice == "" {
+	_, err = drivercheck.Run(ctx, drivercheck.Config{Script: script, Dir: dir, Release: release, OnFinding: func(f drivercheck.Finding) {
+		out.Clauses = append(out.Clauses, clauseView{f.Clause, string(f.Result), f.Problem, f.Advice})
+		out.Good = out.Good && f.Result != drivercheck.Failed
+		if f.Result == drivercheck.Skipped && f.Advice == "" {
 			untried++
 		}
 		if !c.JSON {
@@ -112,14 +112,14 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 }
 
 // printClause prints the result of one clause.
-func printClause(c *cli.Env, f *contract.Finding) {
+func printClause(c *cli.Env, f *drivercheck.Finding) {
 	switch f.Result {
-	case contract.Holds:
+	case drivercheck.Passed:
 		c.Print("%s  %s", c.Color(cli.Green, "holds"), f.Clause)
-	case contract.Fails:
-		c.Print("%s  %s: %s", c.Color(cli.Red, "fails"), f.Clause, f.What)
+	case drivercheck.Failed:
+		c.Print("%s  %s: %s", c.Color(cli.Red, "fails"), f.Clause, f.Problem)
 		c.Print("       → %s", f.Advice)
-	case contract.Skipped:
+	case drivercheck.Skipped:
 		if f.Advice != "" {
 			c.Print("%s  %s: %s", c.Color(cli.Yellow, "skipped"), f.Clause, f.Advice)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -105,7 +105,7 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 		rows = append(rows, []string{"simulation", "-", "-", "-", "-", "", "waits for its result: netsim rehearse, or starling report sign --stage sim"})
 	}
 	for _, s := range p.Preview.Stages {
-		name := sight.StageWords(s.Stage.String(), s.Wave)
+		name := viewmodel.StageName(s.Stage.String(), s.Wave)
 		names := human.JoinFirst(v.Roster.Names(s.Robots), 8, " ")
 		if s.Stage == order.Soak {
 			names = "all"

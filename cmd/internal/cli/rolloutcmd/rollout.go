@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -51,7 +51,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "WHY"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
-					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, sight.StageWords(r.Stage, r.Wave), formatReason(r)})
+					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, viewmodel.StageName(r.Stage, r.Wave), formatReason(r)})
 				}
 				c.Table(rows)
 				c.Print("%d were ever started, as %s knows", all.Started-min(skipped, all.Started), all.SeenBy)
@@ -88,7 +88,7 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 				c.Print("%s", r.Text)
 				c.Table([][]string{
 					{"release", formatRelease(&r.RolloutView)},
-					{"status", r.Status + ", stage " + sight.StageWords(r.Stage, r.Wave)},
+					{"status", r.Status + ", stage " + viewmodel.StageName(r.Stage, r.Wave)},
 					{"switching", cli.OrDash(strings.Join(r.Open, " "))},
 					{"robots", cli.OrDash(cli.FormatCounts(r.Counts))},
 				})

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -20,8 +20,8 @@ import (
 )
 
 func TestTheHistoryDoesNotTellWhichWave(t *testing.T) {
-	require.Equal(t, "wave 2", sight.StageWords("wave", 2))
-	require.Equal(t, "wave", sight.StageWords("wave", 0))
+	require.Equal(t, "wave 2", viewmodel.StageName("wave", 2))
+	require.Equal(t, "wave", viewmodel.StageName("wave", 0))
 }
 
 func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
 // RecordResult is the output of "starling record".
@@ -38,20 +38,20 @@ its last two seconds. It has no logs and no keys.`,
 			if err != nil {
 				return err
 			}
-			file, err := sight.Create(args[0])
+			file, err := viewmodel.Create(args[0])
 			if err != nil {
 				return problem.Recording(err)
 			}
-			if file.Earlier != nil {
-				c.Note("%s goes on after %s; Ctrl-C ends it", args[0], file.Earlier.Time.Local().Format(time.DateTime))
+			if file.LastFrame != nil {
+				c.Note("%s goes on after %s; Ctrl-C ends it", args[0], file.LastFrame.Time.Local().Format(time.DateTime))
 			} else {
 				c.Note("recording to %s; Ctrl-C ends it", args[0])
 			}
 			done, began := RecordResult{Schema: "starling.recorded/v1", File: args[0]}, time.Now()
-			err = file.Keep(cmd.Context(), w, func(change *sight.Change) error {
+			err = file.Record(cmd.Context(), w, func(change *viewmodel.Change) error {
 				done.Events += len(change.Events)
 				for _, e := range change.Events {
-					if e.Kind == sight.KindGap {
+					if e.Kind == viewmodel.KindGap {
 						c.Note("%s  %s", e.Time.Local().Format(time.TimeOnly), e.Text)
 					}
 				}

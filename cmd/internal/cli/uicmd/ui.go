@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -87,7 +87,7 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 			if err != nil {
 				return err
 			}
-			if o.act && page.Hands == nil {
+			if o.act && page.Actions == nil {
 				return problem.New(api.Refused, "leave --act out", "this page can do nothing. %s", page.ReadOnly)
 			}
 			return servePage(cmd.Context(), c, page, status, o)
@@ -105,7 +105,7 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 
 // newWatcher returns a watcher of this swarm and its current status. It fails if the node is
 // unreachable. forecast is the path of a forecast file, or empty.
-func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*sight.Watcher, *node.Status, error) {
+func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*viewmodel.Watcher, *node.Status, error) {
 	expected, err := readForecast(forecast)
 	if err != nil {
 		return nil, nil, err
@@ -122,15 +122,15 @@ func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*sight.Watche
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
 	status, err := cl.Status(ctx)
-	return &sight.Watcher{Sockets: func() []string { return []string{socket} }, AskMembers: true, Forecast: expected}, status, err
+	return &viewmodel.Watcher{Sockets: func() []string { return []string{socket} }, PollMembers: true, Forecast: expected}, status, err
 }
 
-func readForecast(path string) (*sight.Forecast, error) {
+func readForecast(path string) (*viewmodel.Forecast, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := sight.ReadForecast(path)
-	if errors.Is(err, sight.ErrForecast) {
+	f, err := viewmodel.ReadForecast(path)
+	if errors.Is(err, viewmodel.ErrNotForecast) {
 		return nil, problem.New(api.Usage, "netsim rehearse --forecast FILE writes one", "%v", err)
 	}
 	return f, err
@@ -141,14 +141,14 @@ func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Sta
 	if err != nil {
 		return nil, nil, err
 	}
-	page := &ui.Page{History: sight.NewHistory(LiveHistoryBytes), Watcher: w}
+	page := &ui.Page{History: viewmodel.NewHistory(LiveHistoryBytes), Watcher: w}
 	switch h, err := c.Home(); {
 	case o.readOnly:
 		page.ReadOnly = "This page was started with --read-only. In a terminal, to freeze all updates: starling freeze"
 	case err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)):
 		page.ReadOnly = "The operator's key is not on this machine. With a stick that was prepared, sudo starling freeze --from FILE freezes all updates from here."
 	default:
-		page.Hands = &ui.Hands{Run: Actions(c), Unlocked: func() bool {
+		page.Actions = &ui.ActionHandler{Run: Actions(c), Unlocked: func() bool {
 			_, unlocked := keystore.UnlockedUntil(h, trust.RoleOperator)
 			return unlocked
 		}}
@@ -166,39 +166,39 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 		return nil, err
 	}
 	defer file.Close()
-	history := sight.NewHistory(playedHistoryBytes)
-	err = sight.Read(file, func(change *sight.Change) error { return errors.Join(ctx.Err(), history.Add(change)) })
-	last, _ := history.Now()
+	history := viewmodel.NewHistory(playedHistoryBytes)
+	err = viewmodel.Read(file, func(change *viewmodel.Change) error { return errors.Join(ctx.Err(), history.Add(change)) })
+	last, _ := history.Latest()
 	switch {
-	case last != nil && errors.Is(err, sight.ErrCutOff):
+	case last != nil && errors.Is(err, viewmodel.ErrTruncated):
 		c.Note("%s is still being recorded, or was cut off: it is shown up to %s", path, last.Time.Local().Format(time.DateTime))
-	case errors.Is(err, sight.ErrNoRecording):
+	case errors.Is(err, viewmodel.ErrNotRecording):
 		return nil, problem.New(api.Usage, "starling record FILE and netsim run --record FILE write one", "%s %v", path, err)
-	case last == nil && (err == nil || errors.Is(err, sight.ErrCutOff)):
+	case last == nil && (err == nil || errors.Is(err, viewmodel.ErrTruncated)):
 		return nil, problem.New(api.Usage, "starling record FILE", "%s has ended before its first frame", path)
 	case err != nil:
 		return nil, err
 	}
 	page := &ui.Page{History: history, Name: filepath.Base(path), ReadOnly: "This is a recording. For the living swarm: starling ui, or to freeze all updates: starling freeze"}
-	return page, history.Add(&sight.Change{Time: last.Time, Forecast: expected})
+	return page, history.Add(&viewmodel.Change{Time: last.Time, Forecast: expected})
 }
 
 // servePage serves the page until ctx ends, which is not an error. status is nil for a recording.
 func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Status, o uiOptions) error {
-	local, err := ui.Local(o.port)
+	local, err := ui.ListenLocal(o.port)
 	if err != nil {
 		return problem.New(api.Usage, "leave --port out, or name another", "the page cannot be served: %v", err)
 	}
-	doc, doors, code := PageResult{Schema: "starling.page/v1", URL: local.URL(), ReadOnly: page.Hands == nil}, []*ui.Door{local}, ""
+	doc, doors, code := PageResult{Schema: "starling.page/v1", URL: local.URL(), ReadOnly: page.Actions == nil}, []*ui.Listener{local}, ""
 	if o.phone {
 		phone, err := listenForPhone(status, o)
 		if err == nil {
-			code, err = ui.Code(phone.URL(), c.Color(cli.Red, "") != "")
+			code, err = ui.QRCode(phone.URL(), c.Color(cli.Red, "") != "")
 		}
 		if err != nil {
 			return errors.Join(err, local.Close())
 		}
-		doors, doc.PhoneURL, doc.PhoneUntil, doc.Fingerprint = append(doors, phone), phone.URL(), phone.Until(), phone.Fingerprint
+		doors, doc.PhoneURL, doc.PhoneUntil, doc.Fingerprint = append(doors, phone), phone.URL(), phone.Expires(), phone.Fingerprint
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, d := range doors {
@@ -230,7 +230,7 @@ func printPage(c *cli.Env, doc PageResult, code string) {
 
 // listenForPhone listens on the address in --phone-at, or else on the address at which robots reach
 // this machine.
-func listenForPhone(status *node.Status, o uiOptions) (*ui.Door, error) {
+func listenForPhone(status *node.Status, o uiOptions) (*ui.Listener, error) {
 	const next = "starling ui --phone-at ADDRESS, with one that ip -brief address shows"
 	at, err := netip.ParseAddr(o.phoneAt)
 	if o.phoneAt == "" && status != nil {
@@ -242,7 +242,7 @@ func listenForPhone(status *node.Status, o uiOptions) (*ui.Door, error) {
 	case err != nil || at.IsUnspecified() || at.Zone() != "":
 		return nil, problem.New(api.Usage, next, "--phone-at %q: want one IP address, without a port", o.phoneAt)
 	}
-	d, err := ui.Phone(at.Unmap(), o.act, phoneAccessTime)
+	d, err := ui.ListenRemote(at.Unmap(), o.act, phoneAccessTime)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return nil, problem.New(api.Usage, next, "%s is no address of this machine", at)
 	} else if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -90,7 +90,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	}
 	w := &treeWatch{c: c, cl: cl, view: view}
 	w.id.Store(r.ID)
-	var end tree.Ending
+	var end tree.Result
 	if !r.Final || len(r.Missing) > 0 {
 		r, end, err = w.live(ctx)
 	}
@@ -102,7 +102,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	for _, line := range end.Notes {
 		c.Print("%s", plain.Lines(line))
 	}
-	if err != nil && end.Left {
+	if err != nil && end.Quit {
 		c.Print("%s", problem.Of(err).Reason) // quitting is not reported as an error
 		return nil, problem.Outcome{Code: api.Interrupted}
 	}
@@ -110,14 +110,14 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 }
 
 // live shows the view while the rollout is followed.
-func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Ending, err error) {
+func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Result, err error) {
 	socket, err := w.c.Socket()
 	if err != nil {
 		return nil, end, err
 	}
-	eyes := &sight.Watcher{Sockets: func() []string { return []string{socket} }}
+	eyes := &viewmodel.Watcher{Sockets: func() []string { return []string{socket} }}
 	scenes, over := make(chan tree.Scene), make(chan struct{})
-	w.view.Scenes, w.view.Over = scenes, over
+	w.view.Scenes, w.view.Done = scenes, over
 	w.view.Explain = func(ctx context.Context, robot string) (*node.Explanation, error) {
 		if cl := eyes.Client(); cl != nil {
 			return cl.Explain(ctx, member.ID(robot))
@@ -134,8 +134,8 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 		r, err = w.follow(following)
 	})
 	beside.Go(func() {
-		var f *sight.Frame
-		_ = eyes.Run(looking, func(change *sight.Change) error { // Run fails only if this callback does
+		var f *viewmodel.Frame
+		_ = eyes.Run(looking, func(change *viewmodel.Change) error { // Run fails only if this callback does
 			f = change.Apply(f)
 			select {
 			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load()}:
@@ -148,7 +148,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.End
 	stopFollowing()
 	stopLooking()
 	beside.Wait()
-	switch gone := end.Left || end.Interrupted; {
+	switch gone := end.Quit || end.Interrupted; {
 	case failed != nil:
 		err = problem.New(api.Failed, "starling watch --lines", "%v", failed)
 	case err == nil:
@@ -194,7 +194,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
 	ctx, cancel := context.WithTimeout(ctx, finalTreeTimeout)
 	defer cancel()
-	var look sight.Look
+	var look viewmodel.Responses
 	var err error
 	if look.Status, err = w.cl.Status(ctx); err == nil {
 		look.Nodes, err = w.cl.Nodes(ctx)
@@ -212,11 +212,11 @@ func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
 	if course, err := w.cl.Course(ctx, r.ID); err == nil {
 		look.Courses = map[uint64]*node.Course{r.ID: course}
 	}
-	w.print(tree.Scene{Frame: sight.Compose(&look, nil), Rollout: r.ID, Missing: r.Missing})
+	w.print(tree.Scene{Frame: viewmodel.BuildFrame(&look, nil), Rollout: r.ID, Missing: r.Missing})
 }
 
 func (w *treeWatch) print(scene tree.Scene) {
 	if width, height, err := term.GetSize(int(w.view.Out.Fd())); err == nil { // fails if the terminal has been closed
-		fmt.Fprint(w.c.Out, tree.Picture(scene, w.view.Style, width, height))
+		fmt.Fprint(w.c.Out, tree.Render(scene, w.view.Style, width, height))
 	}
 }

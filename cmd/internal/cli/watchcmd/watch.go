@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -267,10 +267,10 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
-		return "is " + sight.StateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
+		return "is " + viewmodel.DescribeState(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
-		return sight.ReportWords(rep)
+		return viewmodel.DescribeReport(rep)
 	}
 	return ""
 }

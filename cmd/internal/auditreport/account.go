@@ -1,0 +1,174 @@
+package auditreport
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// afterwards is the period after the queried time for which the audit also shows the robot's
+// reports. Users rarely know the time of an incident to within a minute.
+const afterwards = 10 * time.Minute
+
+// An account is what the audit log of one member (the recorder) shows about the robot at the
+// queried time.
+type account struct {
+	*recorderLog
+	runs      map[string]*running // by component
+	inContact bool                // the recorder was recording and the robot was reporting
+	last      time.Time           // the last known contact with the robot
+	thinned   bool
+	missed    time.Time // when the recorder last dropped a record
+	next      []Line
+}
+
+type running struct {
+	report *member.Health // the newest report
+	at     time.Time      // when it was recorded
+	since  time.Time      // time of the first report that named this release
+	before time.Time      // the same for the previous release; zero if unknown
+	seen   bool           // contact was unbroken, so since is the exact time of the switch
+}
+
+// report verifies and returns the health report in e. It returns nil if e is not a valid report
+// from m.
+func (w *recorderLog) report(e entry, m *member.Member) *member.Health {
+	if e.Kind != audit.Switch && e.Kind != audit.Report || !strings.HasPrefix(e.Name, strconv.Itoa(int(m.Index))+"/") {
+		return nil
+	}
+	h, _, err := member.OpenHealth(e.Data, w.swarm.name, func(member.Index) envelope.Key { return m.Key })
+	if err != nil && e.roster != nil && int(m.Index) < len(e.roster.Members) && e.roster.Members[m.Index].Key == m.Key && !e.carried {
+		w.fault("it has a report that %s has not signed", m.ID)
+	}
+	if err != nil {
+		return nil
+	}
+	return h
+}
+
+func contactOf(e entry, m *member.Member) (c audit.Contact, ok bool) {
+	ok = e.Kind == audit.Presence && e.Name == strconv.Itoa(int(m.Index)) && canonical.Decode(e.Data, 64, &c) == nil
+	return c, ok
+}
+
+func (w *recorderLog) accountOf(m *member.Member, at time.Time) *account {
+	h := &account{recorderLog: w, runs: map[string]*running{}}
+	for _, e := range w.before {
+		if c, ok := contactOf(e, m); ok {
+			if h.inContact, h.thinned, h.last = !c.Silent, c.Thinned, e.Time; c.Silent {
+				h.last = time.UnixMilli(c.Last)
+			}
+		} else if r := w.report(e, m); r != nil {
+			h.addReport(e, r)
+		} else if e.Kind == audit.Started {
+			h.inContact = false
+		} else if e.Kind == audit.Missed {
+			h.missed = e.Time
+		}
+	}
+	h.inContact = h.inContact && w.wasRecording(at)
+	settled := false // silence is recorded some time after it began
+	for _, e := range w.after {
+		c, ok := contactOf(e, m)
+		if last := time.UnixMilli(c.Last); ok && !settled && c.Silent && last.Before(at) {
+			h.inContact, h.last = false, last
+		}
+		settled = settled || ok || e.Kind == audit.Started
+		if e.carried || e.Time.Sub(at) > afterwards {
+			continue
+		}
+		if r := w.report(e, m); r != nil {
+			h.next = append(h.next, Line{Time: e.Time, Text: fmt.Sprintf("%s: %s %s", r.Component, m.ID, w.describeReport(r))})
+		} else if last := time.UnixMilli(c.Last); ok && c.Silent && !last.Before(at) {
+			h.next = append(h.next, Line{Time: last, Text: string(m.ID) + " was last heard"})
+		}
+	}
+	return h
+}
+
+func (h *account) addReport(e entry, r *member.Health) {
+	was := h.runs[r.Component]
+	if was != nil && r.Sequence <= was.report.Sequence {
+		h.fault("it has an old report after a newer one")
+		return
+	}
+	if was == nil || was.report.Running != r.Running || e.Kind == audit.Switch {
+		next := &running{since: e.Time}
+		if was != nil {
+			next.before, next.seen = was.since, h.inContact && !h.thinned && !e.carried
+		}
+		was, h.runs[r.Component] = next, next
+	}
+	if was.report, was.at = r, e.Time; e.Time.After(h.last) {
+		h.last = e.Time
+	}
+}
+
+// summary lists the version of each component that the robot ran according to h. Two accounts agree
+// if their summaries are equal.
+func (h *account) summary() string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
+		all = append(all, name+" "+h.version(h.runs[name].report.Running))
+	}
+	return strings.Join(all, ", ")
+}
+
+// isSwitching reports whether the robot may have changed its release immediately after r.
+func isSwitching(r *member.Health) bool {
+	return r.Phase == member.Trial && r.Running != r.Release || r.Phase == member.Reverting
+}
+
+// describeReport describes r as a sentence without its subject, the robot's name.
+func (s *swarm) describeReport(r *member.Health) string {
+	text := "runs " + s.version(r.Running)
+	switch {
+	case r.Leaving:
+		return "is being switched off; it " + text
+	case isSwitching(r) && r.Phase == member.Trial:
+		text = "is switching from " + s.version(r.Running) + " to " + s.version(r.Release)
+	case r.Phase == member.Trial:
+		text += " on trial"
+	case r.Phase == member.Committed:
+		text += ", which has passed its trial"
+	case r.Phase == member.Reverting:
+		text += ", and goes back from " + s.version(r.Release)
+	case r.Phase == member.Reverted:
+		text += ", having gone back from " + s.version(r.Release)
+	case r.Phase != member.Idle:
+		text += ", and gets ready for " + s.version(r.Release)
+	}
+	if r.Result == member.Failed || r.Result == member.Deferred {
+		text += "; " + s.version(r.Release) + " " + r.Result.String()
+	}
+	if r.Crashes > 0 {
+		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
+	}
+	if r.Reason != "" {
+		text += ": " + r.Reason
+	}
+	return text
+}
+
+// unreleased describes a digest that is not a signed release.
+func unreleased(d manifest.Digest) string {
+	switch d {
+	case manifest.Digest{}:
+		return "nothing"
+	case update.Adopted.Digest:
+		return "the program that it had before Starling"
+	case update.Packaged.Digest:
+		return "what was installed on it"
+	}
+	return "an unknown release (" + d.Short() + ")"
+}

@@ -1,0 +1,134 @@
+package auditreport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+)
+
+// maxQueried limits the number of members that are queried. maxEarlier limits the number of older
+// audit log segments that are fetched to explain how the robot got its releases.
+const maxQueried, maxEarlier = 32, 8
+
+// A Collector fetches audit segments through the local node.
+type Collector struct {
+	Request func(context.Context, *audit.Request) (*audit.Page, error)
+	// First lists the members to query first. If FollowVoters is set, the collector also queries every
+	// member that their records name as a voter.
+	First        []member.Member
+	FollowVoters bool
+}
+
+// Collect adds segments to f, which must already contain the query, the trust metadata and the
+// roster. A member that does not respond is listed in f.Missing and is not an error.
+func (c Collector) Collect(ctx context.Context, f *File) error {
+	now, err := f.swarm()
+	if err != nil {
+		return err
+	}
+	queried := map[envelope.Key]bool{}
+	for next := c.First; len(next) > 0; {
+		var round []member.Member
+		for _, m := range next {
+			if !queried[m.Key] && len(queried) == maxQueried {
+				f.Missing = append(f.Missing, fmt.Sprintf("%s was not asked, for %d others were", m.ID, maxQueried))
+			} else if !queried[m.Key] {
+				round, queried[m.Key] = append(round, m), true
+			}
+		}
+		parts, errs := make([]*Segment, len(round)), make([]error, len(round))
+		var all sync.WaitGroup
+		for i, m := range round {
+			all.Go(func() { parts[i], errs[i] = c.fetch(ctx, m, f.At, nil) })
+		}
+		all.Wait()
+		next = nil
+		for i, p := range parts {
+			if errs[i] != nil {
+				f.Missing = append(f.Missing, errs[i].Error())
+				continue
+			}
+			f.Segments = append(f.Segments, *p)
+			if c.FollowVoters {
+				next = append(next, now.votersIn(p)...)
+			}
+		}
+	}
+	c.fetchEarlier(ctx, f, now)
+	return ctx.Err()
+}
+
+// votersIn returns the current members that were voters at any point in the segment p.
+func (s *swarm) votersIn(p *Segment) (out []member.Member) {
+	w := s.read(envelope.Key{}, []*Segment{p}, time.Time{})
+	for _, m := range s.roster.Members {
+		if w.voters[m.Key] && !m.Revoked {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// fetchEarlier adds to f the older audit log segments that show how the robot got its releases. It
+// fetches them from the primary recorder, which is the member whose log the audit report is based
+// on.
+func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
+	sheet, err := f.Sheet()
+	if err != nil { // the caller gets this error from File.Sheet
+		return
+	}
+	m := now.roster.ByKey(sheet.primary.key)
+	if m == nil {
+		return
+	}
+	var have []uint64
+	for _, p := range sheet.primary.parts {
+		have = append(have, p.Head.Segment)
+	}
+	for _, at := range sheet.earlier[:min(len(sheet.earlier), maxEarlier)] {
+		if !at.Before(sheet.primary.opened) {
+			continue
+		}
+		if p, err := c.fetch(ctx, *m, at.UnixMilli(), have); err != nil {
+			f.Missing = append(f.Missing, "how it came about: "+err.Error())
+			return
+		} else if p != nil {
+			f.Segments, have = append(f.Segments, *p), append(have, p.Head.Segment)
+		}
+	}
+}
+
+// fetch returns the segment of m that covers the time at, or nil if its number is in have. Errors
+// include the member's name.
+func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []uint64) (*Segment, error) {
+	page, err := c.Request(ctx, &audit.Request{Node: string(m.ID), At: at})
+	switch {
+	case err != nil:
+		return nil, err
+	case page.Head.Segment == 0:
+		return nil, fmt.Errorf("%s has no audit", m.ID)
+	case page.Head.Bytes > min(audit.MaxBytes, MaxFileBytes/maxQueried):
+		return nil, fmt.Errorf("%s offers more than a segment of an audit can be", m.ID)
+	case slices.Contains(have, page.Head.Segment):
+		return nil, nil
+	}
+	p := &Segment{Head: page.Head, Signature: page.Signature, Data: page.Data}
+	for uint64(len(p.Data)) < p.Head.Bytes && len(page.Data) == audit.MaxPageBytes {
+		if page, err = c.Request(ctx, &audit.Request{Node: string(m.ID), Segment: p.Head.Segment, Offset: uint64(len(p.Data))}); err != nil {
+			return nil, err
+		}
+		p.Data = append(p.Data, page.Data...)
+	}
+	p.Data = p.Data[:min(uint64(len(p.Data)), p.Head.Bytes)] // the segment may have grown during the download
+	if key, err := p.signer(); err != nil || key != m.Key {
+		return nil, errors.New(string(m.ID) + " has sent an audit that it has not signed")
+	}
+	return p, nil
+}

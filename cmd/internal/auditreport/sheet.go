@@ -1,0 +1,188 @@
+package auditreport
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+)
+
+// maxClockSkew is the difference between recorders' clocks above which the sheet gets a note.
+const maxClockSkew = time.Minute
+
+var (
+	// ErrNotCovered is wrapped when no available audit log covers the queried time.
+	ErrNotCovered = errors.New("no audit reaches back to then")
+	// ErrNoRobot is wrapped when no robot had the given name at the queried time.
+	ErrNoRobot = errors.New("no such robot then")
+)
+
+// A Sheet is the audit report of what a robot ran at a given time. Its strings come from robots and
+// are not sanitised for a terminal.
+type Sheet struct {
+	Schema string `json:"schema"`
+	Swarm  string `json:"swarm"`
+	// Root is the trust root against which everything was verified. Anyone can create a swarm with
+	// the same names, so the sheet is proof only to a reader who knows this root.
+	Root manifest.Digest `json:"trust_root"`
+	At   time.Time       `json:"at"`
+	// Robot is the robot's roster entry at the queried time.
+	Robot member.Member `json:"robot"`
+	// InContact reports whether a recorder was in contact with the robot before and after the queried
+	// time. Otherwise, Components shows the state that the robot had reported by LastHeard.
+	InContact  bool        `json:"in_touch"`
+	LastHeard  time.Time   `json:"last_heard,omitzero"`
+	Components []Component `json:"components"`
+	Frozen     *Frozen     `json:"frozen,omitempty"`
+	Afterwards []Line      `json:"afterwards"`
+	// Recorders starts with the primary recorder, whose records and clock the sheet uses.
+	Recorders []Recorder `json:"recorders"`
+	// Notes lists the uncertainties and caveats that a reader needs to interpret the sheet.
+	Notes      []string `json:"notes"`
+	ExportedBy string   `json:"exported_by,omitempty"`
+
+	primary *recorderLog
+	earlier []time.Time // times of the plans and switches behind the running releases
+}
+
+// A Signer is a key and the display name of its holder.
+type Signer struct {
+	Key  envelope.Key `json:"key"`
+	Name string       `json:"name"`
+}
+
+// Frozen records when updates were frozen, by whom, and why.
+type Frozen struct {
+	Since  time.Time `json:"since"`
+	By     []Signer  `json:"by"`
+	Reason string    `json:"reason"`
+}
+
+// A Recorder is a member whose audit log was read.
+type Recorder struct {
+	Name      string       `json:"name"`
+	Key       envelope.Key `json:"key"`
+	Recording bool         `json:"listening"` // it was recording at the queried time
+	Agrees    bool         `json:"agrees"`    // it was in contact with the robot and agrees with the sheet
+}
+
+// A Line is an event, timed by the primary recorder's clock.
+type Line struct {
+	Time     time.Time `json:"time"`
+	Text     string    `json:"text"`
+	Evidence string    `json:"evidence,omitempty"`
+}
+
+func (s *Sheet) note(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+// Root returns the trust root that f claims. Sheet verifies everything against it.
+func (f *File) Root() (manifest.Digest, error) {
+	now, err := f.swarm()
+	if err != nil {
+		return manifest.Digest{}, err
+	}
+	return now.trust.Root(), nil
+}
+
+// Sheet verifies f and answers its query, with times in the local zone. Errors wrap ErrDamaged,
+// ErrNotCovered or ErrNoRobot.
+func (f *File) Sheet() (*Sheet, error) {
+	now, err := f.swarm()
+	if err != nil {
+		return nil, err
+	}
+	s := &Sheet{Schema: "starling.audit/v1", Swarm: f.Swarm, Root: now.trust.Root(), At: time.UnixMilli(f.At), Components: []Component{}, Afterwards: []Line{}, Notes: []string{}}
+	if !f.collector.IsZero() {
+		m := now.roster.ByKey(f.collector)
+		if m == nil {
+			return nil, fmt.Errorf("%w: the key %s, which has exported it, is no member's", ErrDamaged, f.collector.Short())
+		}
+		s.ExportedBy = string(m.ID)
+	}
+	all, err := f.recorderLogs(now, s.At)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.findRobot(f, now, all); err != nil {
+		return nil, err
+	}
+	var accounts []*account
+	for _, w := range all {
+		accounts = append(accounts, w.accountOf(&s.Robot, s.At))
+	}
+	rank(accounts, s.At)
+	s.fill(accounts)
+	for _, h := range accounts {
+		s.addRecorder(h, accounts[0])
+	}
+	s.Notes = append(s.Notes, f.Missing...)
+	return s, nil
+}
+
+// fill fills the sheet from the primary account, which is all[0].
+func (s *Sheet) fill(all []*account) {
+	h := all[0]
+	k := h.stateAtTime()
+	s.primary, s.InContact, s.Afterwards = h.recorderLog, h.inContact, append(s.Afterwards, h.next...)
+	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
+		s.Components = append(s.Components, s.component(name, all))
+	}
+	switch {
+	case len(h.runs) == 0:
+		s.note("NOT KNOWN: no recorder had a report of %s by then", s.Robot.ID)
+	case !h.inContact:
+		s.LastHeard = h.last
+		s.note("NOT CERTAIN: no recorder heard %s then; this is what it had said by %s", s.Robot.ID, stamp(h.last, s.At))
+	}
+	if h.thinned {
+		s.note("%s told of so many changes that only one in five minutes was recorded", s.Robot.ID)
+	}
+	if !h.missed.IsZero() {
+		s.note("%s could not write down all that it heard before %s", h.name, stamp(h.missed, s.At))
+	}
+	if k.formerly && (k.order.Order == nil || k.order.Order.Roster.Digest != k.rosterRef) {
+		s.note("%s's list of members is signed by keys that no longer counted, and no decision names it", h.name)
+	}
+	if k.halt != nil && k.halt.Halted {
+		s.Frozen = &Frozen{k.haltAt, k.haltBy, k.halt.Reason}
+	}
+}
+
+// addRecorder lists the recorder of h, and notes how it differs from the primary recorder.
+func (s *Sheet) addRecorder(h, followed *account) {
+	r := Recorder{Name: h.name, Key: h.key, Recording: h.wasRecording(s.At), Agrees: h.inContact && h.summary() == followed.summary()}
+	s.Recorders = append(s.Recorders, r)
+	switch {
+	case h.inContact && !r.Agrees:
+		s.note("RECORDERS DISAGREE: by %s it ran %s; near a switch, their clocks or links may be why", h.name, h.summary())
+	case h.stateAtTime() == nil && !h.begins.IsZero():
+		s.note("the audit of %s begins later, at %s", h.name, stamp(h.begins, s.At))
+	case h.stateAtTime() != nil && !r.Recording:
+		text := fmt.Sprintf("%s was not recording then: its audit breaks off at %s", h.name, stamp(h.lastWritten(), s.At))
+		if len(h.after) > 0 && h.after[0].Kind == audit.Started {
+			text += " and goes on at " + stamp(h.after[0].Time, s.At)
+		}
+		s.note("%s", text)
+	}
+	for _, fault := range h.faults {
+		s.note("the audit of %s: %s", h.name, fault)
+	}
+	// The first requests to all recorders were sent concurrently, so their timestamps are
+	// comparable.
+	if apart := h.responseTime().Sub(followed.responseTime()); apart.Abs() > maxClockSkew {
+		s.note("when they were asked, the clock of %s differed by %s from that of %s", h.name, apart.Round(time.Second), followed.name)
+	}
+}
+
+// responseTime returns when the recorder signed its newest segment, according to its own clock.
+func (w *recorderLog) responseTime() time.Time {
+	return time.UnixMilli(w.parts[len(w.parts)-1].Head.Time)
+}

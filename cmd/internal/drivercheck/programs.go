@@ -1,0 +1,171 @@
+package drivercheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// program is the "run" script of a test release. Each process holds its own FIFO open while it
+// lives, so liveness can be checked without trusting the driver or knowing process IDs. The process
+// exits when a line is written to the FIFO.
+const program = `#!/bin/sh
+pipe=%s/%s.$$
+mkfifo "$pipe" && exec 3<>"$pipe" && read -r _ <&3
+`
+
+// ownSession is the advice for a driver script that leaves the program in the script's process
+// group, where it is killed when the script ends.
+const ownSession = "start the file run of slot_dir in a session of its own (setsid), or through systemd: what stays in the script's process group is killed when the script ends"
+
+// programs monitors the processes of the test releases. On a nil *programs, all checks pass.
+type programs struct {
+	dir    string        // holds the FIFOs
+	settle time.Duration // how long a program may take to start or exit
+}
+
+func newPrograms(dir string) (*programs, error) {
+	return &programs{dir, settle}, os.Mkdir(dir, 0o755)
+}
+
+// write creates the release directory for slot s.
+func (p *programs) write(s update.Slot) (dir string, err error) {
+	dir = filepath.Join(filepath.Dir(p.dir), "release-"+s.String())
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return "", err
+	}
+	quoted := human.ShellQuote(p.dir)
+	return dir, os.WriteFile(filepath.Join(dir, "run"), fmt.Appendf(nil, program, quoted, s), 0o755)
+}
+
+// running returns the FIFOs of the processes that run from slot s.
+func (p *programs) running(s update.Slot) ([]string, error) {
+	if p == nil {
+		return nil, nil
+	}
+	entries, err := os.ReadDir(p.dir)
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for _, e := range entries {
+		pipe := filepath.Join(p.dir, e.Name())
+		if strings.HasPrefix(e.Name(), s.String()+".") && hasReader(pipe) {
+			out = append(out, pipe)
+		}
+	}
+	return out, nil
+}
+
+// hasReader reports whether a process has the FIFO open. A non-blocking open for writing fails
+// otherwise.
+func hasReader(pipe string) bool {
+	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	_ = syscall.Close(fd) // nothing was written
+	return true
+}
+
+// awaitOnly waits until exactly one program is running, from slot s.
+func (p *programs) awaitOnly(ctx context.Context, s update.Slot) error {
+	if p == nil {
+		return nil
+	}
+	var here, other []string
+	err := p.until(ctx, func() (ok bool, err error) {
+		here, err = p.running(s)
+		if err == nil {
+			other, err = p.running(s.Other())
+		}
+		return len(here) == 1 && len(other) == 0, err
+	})
+	switch {
+	case err == nil || !errors.Is(err, errNotYet):
+		return err
+	case len(here) == 0:
+		return &violation{fmt.Sprintf("status says that %s runs, and its program does not", s), ownSession}
+	case len(here) > 1:
+		return &violation{fmt.Sprintf("the program of %s runs %d times", s, len(here)), "stop what runs before you start anything, also if it is the same slot"}
+	}
+	return &violation{fmt.Sprintf("%s runs, and the program of %s still does", s, s.Other()), "wait until what ran has ended before you start the other slot"}
+}
+
+// awaitNone waits until no program is running.
+func (p *programs) awaitNone(ctx context.Context) error {
+	if p == nil {
+		return nil
+	}
+	var left int
+	err := p.until(ctx, func() (bool, error) {
+		a, errA := p.running(update.A)
+		b, errB := p.running(update.B)
+		left = len(a) + len(b)
+		return left == 0, errors.Join(errA, errB)
+	})
+	if errors.Is(err, errNotYet) {
+		return &violation{fmt.Sprintf("status says that nothing runs, and %d of the programs started do", left), "stop all that was started, and wait until it has ended"}
+	}
+	return err
+}
+
+// end stops the programs that the script has left running.
+func (p *programs) end(ctx context.Context) error {
+	if p == nil {
+		return nil
+	}
+	err := p.until(ctx, func() (bool, error) {
+		a, errA := p.running(update.A)
+		b, errB := p.running(update.B)
+		for _, pipe := range append(a, b...) {
+			signalExit(pipe)
+		}
+		return len(a)+len(b) == 0, errors.Join(errA, errB)
+	})
+	if errors.Is(err, errNotYet) {
+		return errors.New("the script has left something behind that starts the programs again and again: end it")
+	}
+	return err
+}
+
+// signalExit makes the program that holds the FIFO exit.
+func signalExit(pipe string) {
+	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
+	if err != nil { // it has already exited
+		return
+	}
+	defer syscall.Close(fd)                //nolint:errcheck // what was written is in the pipe
+	_, _ = syscall.Write(fd, []byte("\n")) // fails only if it has already exited
+}
+
+// errNotYet is returned by until when it times out.
+var errNotYet = errors.New("contract: not yet")
+
+// until polls ok until it returns true or an error, for at most p.settle.
+func (p *programs) until(ctx context.Context, ok func() (bool, error)) error {
+	limit := time.NewTimer(p.settle)
+	defer limit.Stop()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		if done, err := ok(); done || err != nil {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-limit.C:
+			return errNotYet
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

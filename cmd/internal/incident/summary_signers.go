@@ -1,0 +1,171 @@
+package incident
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// The functions in this file report only signatures that they have verified.
+
+func keys(all []envelope.Key) string {
+	var out []string
+	for _, k := range all {
+		out = append(out, k.String())
+	}
+	return strings.Join(out, ", ")
+}
+
+// release describes who signed, built and rolled out a release.
+func (s *summary) release(d manifest.Digest) {
+	data := s.document("release/" + hex.EncodeToString(d[:]))
+	if manifest.Sum(data) != d {
+		s.printf("%s: no release document is here; a program from before Starling has none", d)
+		return
+	}
+	rel, err := s.trust.VerifyRelease(data)
+	if err != nil {
+		s.printf("%s: THE OWNER'S SIGNATURE IS NOT HERE: %v", d, err)
+		return
+	}
+	s.printf("%s %s, release %s", rel.Component, rel.Version, d)
+	if rel.Notes != "" {
+		s.printf("    notes: %s", rel.Notes)
+	}
+	for _, v := range rel.Variants {
+		s.printf("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
+	}
+	s.printf("    signed by the owner, with at least %d of the keys %s", s.trust.Owner().Threshold, keys(s.trust.Owner().Keys))
+	if p, key, err := s.provenance(rel); err != nil {
+		s.printf("    who built it is not known: %v", err)
+	} else {
+		s.printf("    built by key %s with %s", key, p.Tool)
+		if p.Source != "" {
+			s.printf("    from source %s", p.Source)
+		}
+	}
+	s.plans(d)
+}
+
+func (s *summary) provenance(rel *manifest.Release) (p bundle.Provenance, key envelope.Key, err error) {
+	data := s.document("provenance/" + hex.EncodeToString(rel.Provenance[:]))
+	if manifest.Sum(data) != rel.Provenance {
+		return p, key, errors.New("no builder's statement is here")
+	}
+	e, err := envelope.Decode(data, envelope.Builder)
+	if err != nil {
+		return p, key, err
+	}
+	key, _ = e.Signer() // Verify rejects the zero key
+	if err := e.Verify(bundle.BuildScope, envelope.Only(key)); err != nil {
+		return p, key, err
+	}
+	return p, key, e.Open(bundle.ProvenanceFormat, &p)
+}
+
+// plans describes the archive's plans for a release.
+func (s *summary) plans(release manifest.Digest) {
+	var listed []manifest.Digest
+	role := s.trust.Roles().Plan
+	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		if !strings.Contains(name, "/documents/plan/") {
+			continue
+		}
+		p, e, err := rollout.OpenPlan(s.data(name), s.roster.Swarm, role)
+		if err != nil || p.Release.Digest != release || slices.Contains(listed, e.Digest()) {
+			continue
+		}
+		listed = append(listed, e.Digest())
+		var by []envelope.Key
+		for _, sig := range e.Signatures {
+			if slices.Contains(role.Keys, sig.Key) {
+				by = append(by, sig.Key)
+			}
+		}
+		s.printf("    plan %s of %s, signed by the operator's key %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), keys(by))
+		if p.Reason+p.Waived != "" {
+			s.printf("        %s", strings.TrimSpace(p.Reason+" "+p.Waived))
+		}
+	}
+	if listed == nil {
+		s.printf("    no plan for it is here that today's operator keys have signed; a swarm's first release has none")
+	}
+}
+
+// order describes the newest order (the voters' signed decision) that the robot knew, and lists the
+// voters that certified it. If the archive has no orders from the robot, it uses those of the
+// operator's node.
+func (s *summary) order() {
+	folder := robot
+	if s.files[robot+"documents/genesis"] == nil {
+		folder = s.folder
+	}
+	if s.files[folder+"documents/genesis"] == nil {
+		s.printf("nothing: the swarm had not started")
+		return
+	}
+	p, err := s.newest(folder + "documents/")
+	if err != nil {
+		s.printf("THE DECISION IN %sdocuments IS NOT PROVEN: %v", folder, err)
+		return
+	}
+	o := p.Order
+	s.printf("decision %s of %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
+	if p.Certificate == nil {
+		s.printf("    it is the start of the swarm, which the operator has signed")
+	} else {
+		var by []string
+		for _, sig := range p.Certificate.Signatures {
+			i := slices.IndexFunc(s.roster.Members, func(m member.Member) bool { return m.Key == sig.Key })
+			if i >= 0 && p.Certificate.Statement.Verify(sig) {
+				by = append(by, string(s.roster.Members[i].ID))
+			}
+		}
+		s.printf("    certified by %s", strings.Join(by, ", "))
+	}
+	for _, c := range o.Components {
+		s.printf("    %s: active is %s, before it %s", c.Name, c.Active, c.Previous)
+	}
+	if r := o.Rollout; r != nil {
+		s.printf("    rollout %d of %s %s, by plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
+	}
+}
+
+// newest verifies the chain of orders in a folder from the genesis, as a robot does, and returns
+// the last.
+func (s *summary) newest(folder string) (order.Proven, error) {
+	g, e, err := order.OpenGenesis(s.data(folder+"genesis"), s.roster.Swarm, s.trust.Roles().Genesis)
+	if err != nil {
+		return order.Proven{}, err
+	}
+	var steps [][2]string
+	for i := 0; s.files[fmt.Sprintf("%schain/%03d.order", folder, i)] != nil; i++ {
+		steps = append(steps, [2]string{fmt.Sprintf("chain/%03d.order", i), fmt.Sprintf("chain/%03d.certificate", i)})
+	}
+	if s.files[folder+"order"] != nil {
+		steps = append(steps, [2]string{"order", "order.certificate"})
+	}
+	ledger := order.NewLedger(g, e)
+	for _, step := range steps {
+		o, err := order.Decode(s.data(folder + step[0]))
+		c, bad := order.DecodeCertificate(s.data(folder + step[1]))
+		if err = errors.Join(err, bad); err == nil {
+			err = ledger.Accept(order.Proven{Order: o, Certificate: c})
+		}
+		if err != nil && !errors.Is(err, order.ErrOld) {
+			return order.Proven{}, err
+		}
+	}
+	return ledger.Newest(), nil
+}

@@ -1,0 +1,192 @@
+// Package lockfile reads the lock files of Go, Cargo, pip and npm. It stores the pinned dependencies
+// in a Record, which is included in a release's images. Compare lists the differences between two
+// records.
+//
+// A record holds names and versions, and the commit of each dependency from a repository. It holds
+// no URLs, because URLs in lock files may contain passwords.
+package lockfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+const (
+	// Format is the newest format of a Record that this build reads and writes.
+	Format = 1
+	// maxFileBytes limits the size of a lock file. The largest projects need about a tenth of it.
+	maxFileBytes = 64 << 20
+	// maxText limits the length of each name, version and error message, in bytes.
+	maxText = 300
+)
+
+// A Record holds the pinned dependencies of one build.
+type Record struct {
+	Format uint   `json:"format"`
+	Files  []File `json:"files"` // sorted by Path
+}
+
+// A File is one lock file.
+type File struct {
+	Path   string          `json:"path"` // slash-separated, relative to the project root
+	Kind   string          `json:"kind"` // "go", "cargo", "pip" or "npm"
+	SHA256 manifest.Digest `json:"sha256"`
+	// Packages maps each dependency to its sorted versions. A build may use several versions of
+	// one.
+	Packages map[string][]string `json:"packages"`
+	// Unpinned lists the packages that have no exact version.
+	Unpinned []string `json:"unpinned,omitempty"`
+	// Error is the error that occurred when reading the file. If it is set, Packages is empty.
+	Error string `json:"fault,omitempty"`
+}
+
+// A reader parses one kind of lock file. The path argument of read is used to resolve included
+// files.
+type reader struct {
+	name, kind string
+	read       func(f *File, path string, text []byte) error
+}
+
+var readers = []reader{
+	{"go.mod", "go", readGo}, {"Cargo.lock", "cargo", readCargo},
+	{"requirements.txt", "pip", readRequirements}, {"uv.lock", "pip", readUV}, {"poetry.lock", "pip", readPoetry},
+	{"package-lock.json", "npm", readNPM}, {"npm-shrinkwrap.json", "npm", readNPM},
+}
+
+// Names returns the standard names of lock files.
+func Names() (out []string) {
+	for _, r := range readers {
+		out = append(out, r.name)
+	}
+	return out
+}
+
+// Find returns the paths of the lock files in dir. It does not search subdirectories.
+func Find(dir string) (out []string) {
+	for _, name := range Names() {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
+			out = append(out, filepath.Join(dir, name))
+		}
+	}
+	return out
+}
+
+// readerOf selects a reader by file name. pip requirements files can have many names.
+func readerOf(path string) (reader, bool) {
+	name := strings.ToLower(filepath.Base(path))
+	if i := slices.IndexFunc(readers, func(r reader) bool { return strings.ToLower(r.name) == name }); i >= 0 {
+		return readers[i], true
+	}
+	return reader{name, "pip", readRequirements}, strings.HasSuffix(name, ".txt") || strings.HasPrefix(name, "requirements")
+}
+
+// Read reads the lock file at path and records it under name. Errors are reported in File.Error.
+func Read(path, name string) File {
+	f := File{Path: Sanitize(filepath.ToSlash(name)), Packages: map[string][]string{}}
+	r, ok := readerOf(path)
+	if !ok {
+		f.Error = "no lock file that starling knows: want one of " + strings.Join(Names(), ", ")
+		return f
+	}
+	data, err := readFile(path)
+	if f.Kind = r.kind; err == nil {
+		f.SHA256 = manifest.Sum(data)
+		err = r.read(&f, path, human.Text(data))
+	}
+	if err != nil {
+		f.Packages, f.Unpinned, f.Error = map[string][]string{}, nil, Sanitize(err.Error())
+	}
+	return f
+}
+
+// readFile reads a lock file. Its errors omit the path, so that records are the same on every
+// machine.
+func readFile(path string) (data []byte, err error) {
+	defer func() {
+		if p := (*fs.PathError)(nil); errors.As(err, &p) {
+			err = p.Err
+		}
+	}()
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, errors.New("it is no file")
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return bounded.Read(file, "it", "a lock file", maxFileBytes)
+}
+
+// add records a version of a dependency.
+func (f *File) add(name, version string) {
+	name = Sanitize(name)
+	f.Packages[name] = insertSorted(f.Packages[name], Sanitize(version))
+}
+
+// insertSorted inserts s into the sorted list, unless it is already present.
+func insertSorted(list []string, s string) []string {
+	if i, there := slices.BinarySearch(list, s); !there {
+		return slices.Insert(list, i, s)
+	}
+	return list
+}
+
+var commitAtEnd = regexp.MustCompile(`(?:^|[#@])([0-9a-f]{12})[0-9a-f]{28}(?:[0-9a-f]{24})?$`)
+
+// atCommit returns version followed by a commit hash, if source ends in one. Otherwise it returns
+// version. The hash is needed because a branch can advance without a change of version.
+func atCommit(version, source string) string {
+	if m := commitAtEnd.FindStringSubmatch(source); m != nil {
+		return strings.TrimSpace(version + " git " + m[1])
+	}
+	return version
+}
+
+// Sanitize returns s as one printable line of at most maxText bytes.
+func Sanitize(s string) string { return human.Clip(human.Printable(s), maxText) }
+
+// Encode serialises files as a Record. The output does not depend on the order of files.
+func Encode(files []File) ([]byte, error) {
+	r := Record{Format, slices.SortedFunc(slices.Values(files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })}
+	data, err := json.Marshal(r)
+	return append(data, '\n'), err
+}
+
+// Decode parses an untrusted record and sanitises all of its strings.
+func Decode(data []byte) (*Record, error) {
+	var r Record
+	err := json.Unmarshal(data, &r)
+	switch {
+	case r.Format > Format:
+		return nil, fmt.Errorf("the record of its lock files has format %d, and this build reads up to %d; update starling", r.Format, Format)
+	case err != nil || r.Format == 0:
+		return nil, errors.New("the record of its lock files is none that starling has written")
+	}
+	for i, read := range r.Files {
+		f := File{Path: Sanitize(read.Path), Kind: Sanitize(read.Kind), SHA256: read.SHA256, Packages: map[string][]string{}, Error: Sanitize(read.Error)}
+		for name, versions := range read.Packages {
+			for _, v := range versions {
+				f.add(name, v)
+			}
+		}
+		for _, name := range read.Unpinned {
+			f.Unpinned = append(f.Unpinned, Sanitize(name))
+		}
+		r.Files[i] = f
+	}
+	return &r, nil
+}

@@ -1,0 +1,265 @@
+package viewmodel
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A Responses holds the API responses from which one frame is built. Only Status and Nodes are required.
+type Responses struct {
+	Status   *node.Status
+	Nodes    *node.Nodes
+	Releases *node.Releases
+	Explain  *node.Explanation       // explains the latest rollout
+	Courses  map[uint64]*node.Course // by rollout ID
+	Started  map[uint64]time.Time
+	// Own holds each member's view of itself. OwnErrors holds the error of the last such query, if it
+	// failed.
+	Own       map[string]*node.OwnView
+	OwnErrors map[string]string
+	Simulated bool
+}
+
+// jitter is the difference below which two times count as equal, because they are derived from ages
+// in whole seconds.
+const jitter = 2 * time.Second
+
+// BuildFrame builds a frame from l. The frame shares its unchanged parts with before, which may be
+// nil.
+func BuildFrame(l *Responses, before *Frame) *Frame {
+	if before == nil {
+		before = &Frame{Head: &Head{}}
+	}
+	s := l.Status
+	f := &Frame{Time: s.Time.UTC().Truncate(time.Millisecond)}
+	var rollouts []*node.RolloutView
+	if s.Rollout != nil {
+		rollouts = append(rollouts, s.Rollout)
+	}
+	for i := range s.Beside {
+		rollouts = append(rollouts, &s.Beside[i])
+	}
+	were := byName(before.Members)
+	for i := range l.Nodes.Nodes {
+		if w := &l.Nodes.Nodes[i]; !w.Revoked {
+			was := were[string(w.ID)]
+			f.Members = append(f.Members, shared(l.member(w, rollouts, was), was))
+		}
+	}
+	head := &Head{
+		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Rebootstrapped: s.Order != nil && s.Order.Generation > 1, Frozen: s.Halted, FreezeReason: s.Halt,
+		Warnings: nonNil(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
+	}
+	members := byName(f.Members)
+	for _, r := range rollouts {
+		head.Rollouts = append(head.Rollouts, l.rollout(r, members, before))
+	}
+	f.Head = shared(head, before.Head)
+	return f
+}
+
+// MarkStale returns the frame that follows f when no node responds, with why as the reason. f may be
+// nil.
+func MarkStale(f *Frame, now time.Time, why string) *Frame {
+	now = now.UTC().Truncate(time.Millisecond)
+	if f == nil {
+		f = &Frame{Time: now, Head: &Head{Warnings: []node.Warning{}, Releases: []Release{}, Rollouts: []Rollout{}}}
+	}
+	head := *f.Head
+	if head.StaleReason == "" {
+		head.StaleSince = f.Time
+	}
+	head.StaleReason = why
+	return &Frame{Time: now, Head: shared(&head, f.Head), Members: f.Members}
+}
+
+func releases(all *node.Releases) []Release {
+	out := []Release{}
+	if all == nil {
+		return out
+	}
+	active := map[string]uint64{}
+	for _, r := range all.Releases {
+		if r.Active {
+			active[r.Component] = r.Counter
+		}
+	}
+	for _, r := range all.Releases {
+		standing := "new"
+		switch {
+		case r.Rolling:
+			standing = "rolling out"
+		case r.Active:
+			standing = "active"
+		case r.Quarantined:
+			standing = "blocked"
+		case r.Counter < active[r.Component]:
+			standing = "older"
+		}
+		out = append(out, Release{Component: r.Component, Version: r.Version, State: standing, Notes: r.Notes})
+	}
+	return out
+}
+
+func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
+	name := string(w.ID)
+	m := &Member{
+		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: DescribeRole(w), Labels: w.Labels,
+		Presence: DescribeState(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
+	}
+	if !w.Self && w.State != "unheard" {
+		m.Since = ago(l.Nodes.Time, w.SinceSeconds)
+		if was != nil {
+			m.Since = steady(m.Since, was.Since)
+		}
+	}
+	for i := range w.Reports {
+		rep := &w.Reports[i]
+		m.Programs = append(m.Programs, l.program(name, rep, rolloutOf(rollouts, rep.Component), was.Program(rep.Component)))
+	}
+	if len(m.Programs) == 0 && m.Own != nil { // a non-voter receives no reports from other robots
+		m.Programs = l.ownPrograms(m.Own, rollouts)
+	}
+	m.Mark, m.Text = Idle, "runs no program"
+	if m.Robot {
+		m.Text = string(l.Status.Self.ID) + " hears no reports of it"
+	}
+	for i, p := range m.Programs {
+		if i == 0 || slices.Index(marks, p.Mark) > slices.Index(marks, m.Mark) {
+			if m.Mark, m.Text = p.Mark, p.Text; len(m.Programs) > 1 {
+				m.Text = p.Component + ": " + p.Text
+			}
+		}
+	}
+	if !w.Self && (w.Leaving || w.State != gossip.Alive.String() && w.State != gossip.Suspect.String()) {
+		m.Mark, m.Text = Offline, "is "+m.Presence
+		if w.State == gossip.Dead.String() && !w.Leaving {
+			m.Text = "is out of reach"
+		}
+	}
+	return m
+}
+
+// program converts a robot's report to a Program. r is the component's rollout, or nil.
+func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
+	p := Program{
+		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: DescribeReport(rep),
+		ReportedAt: ago(l.Nodes.Time, rep.AgeSeconds), HealthySeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
+	}
+	if rep.Phase == member.Fetching.String() {
+		p.Progress = rep.Progress
+	}
+	if was != nil {
+		p.ReportedAt = steady(p.ReportedAt, was.ReportedAt)
+	}
+	turn := r != nil && !r.Final && slices.Contains(r.Open, robot)
+	switch {
+	case r == nil || !slices.Contains(r.Opened, robot):
+	case was != nil && was.Batch > 0 && was.Batch <= r.Batch && (!turn || was.Batch == r.Batch):
+		p.Batch = was.Batch
+	case turn:
+		p.Batch = r.Batch
+	}
+	switch p.Mark = l.markOf(&p, r); {
+	case rep.Result == member.Failed.String() && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
+	case rep.Result == member.Failed.String():
+		p.Mark = Failed
+	case rep.Result == member.Deferred.String():
+		p.Mark = Waiting
+	case rep.Held && turn && p.Mark != Done && p.Phase != member.Trial.String():
+		p.Mark, p.Text = Waiting, p.Text+"; its update lock is closed"
+	}
+	return p
+}
+
+func (l *Responses) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
+	out := []Program{}
+	for _, o := range own.Programs {
+		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "runs " + cmp.Or(o.Running, "nothing"), ReportedAt: own.Time}
+		p.Mark = l.markOf(&p, rolloutOf(rollouts, o.Component))
+		if p.Mark == Busy || p.Mark == Waiting {
+			p.Text += ", at phase " + o.Phase
+		}
+		for _, probe := range o.Probes {
+			if probe.Result == "fails" {
+				p.Mark, p.Text = Failed, "runs "+o.Running+", and its probe "+probe.Name+" fails"
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// rolloutOf returns the rollout of a component, or nil.
+func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
+	if i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.Component == component }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// markOf returns the mark of a healthy program. The program is Done if it runs the release of r, or
+// the active release if r is nil.
+func (l *Responses) markOf(p *Program, r *node.RolloutView) Mark {
+	goal := ""
+	if r != nil {
+		goal = r.Release.String()
+	} else if i := slices.IndexFunc(l.Status.Components, func(c node.SwarmComponent) bool { return c.Name == p.Component }); i >= 0 {
+		goal = version(l.Status.Components[i].Active)
+	}
+	switch p.Phase {
+	case member.Fetching.String(), member.Staging.String(), member.Armed.String(), member.Trial.String(), member.Reverting.String():
+		return Busy
+	case member.Fetched.String(), member.Staged.String():
+		if r != nil && !r.Final || p.Release == goal {
+			return Waiting
+		}
+	}
+	if p.Runs == "" || p.Runs != goal {
+		return Idle
+	}
+	return Done
+}
+
+// shared returns the old pointer (was) if its value is deeply equal to the new value (is), and
+// otherwise the new pointer. Unchanged parts of a frame are then stored once and can be compared by
+// pointer.
+func shared[T any](is, was *T) *T {
+	if reflect.DeepEqual(is, was) {
+		return was
+	}
+	return is
+}
+
+func ago(now time.Time, seconds int64) time.Time {
+	return now.UTC().Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
+}
+
+func steady(is, was time.Time) time.Time {
+	if is.Sub(was).Abs() < jitter {
+		return was
+	}
+	return is
+}
+
+func byName(members []*Member) map[string]*Member {
+	out := make(map[string]*Member, len(members))
+	for _, m := range members {
+		out[m.Name] = m
+	}
+	return out
+}
+
+// nonNil replaces a nil slice with an empty one, so that it is not encoded as null in JSON.
+func nonNil[T any](all []T) []T {
+	if all == nil {
+		return []T{}
+	}
+	return all
+}

@@ -1,0 +1,139 @@
+package viewmodel
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// A recording is a gzipped file of JSON lines. The first line holds RecordingSchema. Each further
+// line is a Change, starting with a key frame. If the file is truncated, for example by a power
+// cut, only the changes after the last Flush are lost.
+
+const (
+	// RecordingSchema is the schema in the first line of a recording.
+	RecordingSchema = "starling.recording/v1"
+	// maxLineBytes limits a line, and fits a key frame with a thousand members. maxMembers limits a
+	// frame.
+	maxLineBytes, maxMembers = 32 << 20, 10_000
+	// heartbeatInterval is how often a recording stores a timestamp while nothing changes.
+	heartbeatInterval = 10 * time.Second
+)
+
+var (
+	// ErrNotRecording is returned for a file that does not start with a recording header.
+	ErrNotRecording = errors.New("is no recording")
+	// ErrTruncated is returned for a truncated or damaged recording. The changes before the damage are
+	// valid.
+	ErrTruncated = errors.New("is cut off")
+)
+
+type recordingHead struct {
+	Schema string `json:"schema"`
+}
+
+// A Recorder writes a recording. It is not safe for concurrent use.
+type Recorder struct {
+	packer    *gzip.Writer
+	lines     *json.Encoder
+	last      time.Time
+	unflushed bool
+}
+
+// NewRecorder writes the header of a recording to w.
+func NewRecorder(w io.Writer) (*Recorder, error) {
+	r := &Recorder{packer: gzip.NewWriter(w), unflushed: true}
+	r.lines = json.NewEncoder(r.packer)
+	return r, r.lines.Encode(recordingHead{RecordingSchema})
+}
+
+// Add writes a change. Empty changes are written at most once per heartbeatInterval. The first
+// change must be a key frame.
+func (r *Recorder) Add(c *Change) error {
+	if c.empty() && c.Time.Sub(r.last).Abs() < heartbeatInterval {
+		return nil
+	}
+	r.last, r.unflushed = c.Time, true
+	return r.lines.Encode(c)
+}
+
+// Flush writes all buffered changes to the underlying writer.
+func (r *Recorder) Flush() error {
+	if !r.unflushed {
+		return nil
+	}
+	r.unflushed = false
+	return r.packer.Flush()
+}
+
+// Close ends the recording. It does not close the underlying writer.
+func (r *Recorder) Close() error { return r.packer.Close() }
+
+// Read calls take for each change of a recording, and stops at the first error. It also accepts an
+// uncompressed recording.
+func Read(file io.Reader, take func(*Change) error) error {
+	in := bufio.NewReader(file)
+	var text io.Reader = in
+	if begins, _ := in.Peek(2); string(begins) == "\x1f\x8b" { // a read error is reported below
+		z, err := gzip.NewReader(in)
+		if err != nil {
+			return fmt.Errorf("%w: %v", ErrNotRecording, err)
+		}
+		text = z
+	}
+	lines := bufio.NewScanner(text)
+	lines.Buffer(nil, maxLineBytes)
+	var head recordingHead
+	if !lines.Scan() && lines.Err() != nil {
+		if errors.Is(lines.Err(), bufio.ErrTooLong) {
+			return fmt.Errorf("%w: its first line exceeds %d MiB", ErrNotRecording, maxLineBytes>>20)
+		}
+		return fmt.Errorf("%w: %v", ErrNotRecording, lines.Err())
+	}
+	if json.Unmarshal(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")), &head) != nil || head.Schema != RecordingSchema {
+		return fmt.Errorf("%w: it does not begin with the schema %s", ErrNotRecording, RecordingSchema)
+	}
+	var f *Frame
+	for n := 2; lines.Scan(); n++ {
+		if len(lines.Bytes()) == 0 {
+			continue
+		}
+		c := &Change{}
+		err := json.Unmarshal(lines.Bytes(), c)
+		if err == nil {
+			err = c.check(f)
+		}
+		if err != nil {
+			return fmt.Errorf("%w at line %d: %v", ErrTruncated, n, err)
+		}
+		f = c.Apply(f)
+		if err := take(c); err != nil {
+			return err
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("%w: %v", ErrTruncated, err)
+	}
+	return nil
+}
+
+// check returns an error if c, read from a file, cannot be applied to before, which may be nil.
+func (c *Change) check(before *Frame) error {
+	switch {
+	case c.Time.IsZero() || c.KeyFrame && c.Head == nil || slices.Contains(c.Members, nil):
+		return errors.New("a part is missing")
+	case before == nil && !c.KeyFrame:
+		return errors.New("the first frame is not whole")
+	case len(c.Members) > maxMembers || before != nil && len(before.Members) > maxMembers:
+		return fmt.Errorf("more than %d members", maxMembers)
+	case c.Forecast != nil:
+		return c.Forecast.check()
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package viewmodel
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// stageOrder lists the API names of the stages in order.
+var stageOrder = []string{
+	order.Verify.String(), order.Sim.String(), order.HIL.String(), order.Canary.String(),
+	order.Wave.String(), order.Soak.String(), order.Done.String(),
+}
+
+// phasesWithImage lists the phases in which a robot has the image but has not committed it.
+var phasesWithImage = []string{
+	member.Fetched.String(), member.Staging.String(), member.Staged.String(),
+	member.Armed.String(), member.Trial.String(),
+}
+
+func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, before *Frame) Rollout {
+	out := Rollout{
+		ID: r.ID, Component: r.Component, From: version(r.From), To: r.Release.String(), Plan: r.Plan, Status: r.Status, Final: r.Final,
+		Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text, Details: []string{}, Metrics: []node.CourseMetric{},
+	}
+	was := before.Rollout(r.ID)
+	switch {
+	case was != nil && !was.Started.IsZero():
+		out.Started = was.Started
+	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.StaleReason == "":
+		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
+	}
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, r.Text) || x.Code == "alarm") { // otherwise the explanation is stale
+		out.Details, out.Next = nonNil(x.Details), x.Next
+	}
+	if n := r.Counts; n != nil {
+		out.Robots = n.Robots - n.Apart
+	}
+	for _, m := range members {
+		if p := m.Program(r.Component); hasCommitted(p, out.To) {
+			out.Run, out.Fetched = out.Run+1, out.Fetched+1
+		} else if p != nil && p.Release == out.To && slices.Contains(phasesWithImage, p.Phase) {
+			out.Fetched++
+		}
+	}
+	course := l.Courses[r.ID]
+	if course == nil {
+		out.Stages = []Stage{openStage(r, members)}
+		return out
+	}
+	out.StagesBy, out.Metrics, out.Stages = string(course.ToldBy), nonNil(course.Metrics), []Stage{}
+	for i := range course.Stages {
+		s := stage(r, course, i, members, l.Status.Time)
+		if was != nil && i < len(was.Stages) && !s.SoakEnds.IsZero() {
+			s.SoakEnds = steady(s.SoakEnds, was.Stages[i].SoakEnds)
+		}
+		out.Stages = append(out.Stages, s)
+	}
+	return out
+}
+
+func statusMark(status string) Mark {
+	switch status {
+	case order.Running.String():
+		return Busy
+	case order.Held.String():
+		return Waiting
+	case order.Finished.String():
+		return Done
+	case order.Superseded.String():
+		return Idle
+	}
+	return Failed
+}
+
+// hasCommitted reports whether p, which may be nil, has committed the given version.
+func hasCommitted(p *Program, version string) bool {
+	return p != nil && p.Runs == version && p.Phase != member.Trial.String() && p.Phase != member.Reverting.String()
+}
+
+// countCommitted counts the robots that have committed the release of r.
+func countCommitted(r *node.RolloutView, robots []string, members map[string]*Member) (n int) {
+	for _, name := range robots {
+		if hasCommitted(members[name].Program(r.Component), r.Release.String()) {
+			n++
+		}
+	}
+	return n
+}
+
+// openStage builds the rollout's current stage from r alone. It is the fallback when no voter has
+// reported the full list of stages.
+func openStage(r *node.RolloutView, members map[string]*Member) Stage {
+	return Stage{
+		Name: StageName(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
+		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Batch: nonNil(r.Open),
+	}
+}
+
+func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, now time.Time) Stage {
+	c := &course.Stages[i]
+	s := Stage{
+		Name: StageName(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Batch: []string{},
+		All: c.Stage == order.Soak.String(), Rule: describeGate(c, course.InUse), SoakSeconds: c.SoakSeconds,
+	}
+	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)
+	if ahead == 0 && c.Stage == order.Wave.String() {
+		ahead = int(c.Wave) - int(r.Wave)
+	}
+	switch {
+	case ahead < 0:
+		s.Mark = Done
+	case ahead == 0:
+		s.Mark, s.Open = statusMark(r.Status), true
+		if r.Status == order.Running.String() {
+			s.Batch = nonNil(r.Open)
+		}
+		if r.Status == order.Running.String() && len(r.Open) == 0 {
+			s.SoakEnds = soakEnd(r, c, members, now)
+		}
+	}
+	return s
+}
+
+// soakEnd estimates when a stage's soak time ends, assuming that its updated robots stay healthy
+// and in use. It returns zero if no robot runs the release or the time has passed.
+func soakEnd(r *node.RolloutView, c *node.CourseStage, members map[string]*Member, now time.Time) time.Time {
+	var left, sum time.Duration
+	watched := 0
+	for _, name := range c.Robots {
+		if m := members[name]; m != nil && m.Mark != Offline && hasCommitted(m.Program(r.Component), r.Release.String()) {
+			p := m.Program(r.Component)
+			healthy := time.Duration(p.HealthySeconds)*time.Second + now.Sub(p.ReportedAt)
+			left, sum, watched = max(left, time.Duration(c.SoakSeconds)*time.Second-healthy), sum+healthy, watched+1
+		}
+	}
+	if watched > 0 {
+		left = max(left, (time.Duration(c.ExposureSeconds)*time.Second-sum)/time.Duration(watched))
+	}
+	if left <= 0 {
+		return time.Time{}
+	}
+	return now.UTC().Add(left).Truncate(time.Second)
+}
