@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -19,6 +20,7 @@ import (
 // is the time for the seed to send the image once, plus the time for the copies of the last piece
 // to double until all members have it.
 func TestTimeAndSeedShare(t *testing.T) {
+	slowtest.Skip(t)
 	chunks, most := 800, 1.10
 	if slow {
 		chunks, most = 200, 1.30 // with fewer pieces, the last ones matter more

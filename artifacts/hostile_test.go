@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
@@ -95,6 +96,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // TestHostile lets two robots download from a seed and a misbehaving peer. They must finish
 // promptly with the correct data, and receive little traffic from that peer.
 func TestHostile(t *testing.T) {
+	slowtest.Skip(t)
 	im := newImage(60)
 	explosive := bomb(t)
 	last := uint32(len(im.chunks) - 1)

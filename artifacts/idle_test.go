@@ -8,12 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // Up to twelve members wait for pieces that no member has, or for any member that has the image.
 // Their idle traffic uses the shared radio channel, so it must be small. 2 KiB per minute is 0.3
 // kbit/s.
 func TestIdleSwarmSaysLittle(t *testing.T) {
+	slowtest.Skip(t)
 	for name, c := range map[string]struct {
 		fetchers int
 		most     int64 // exchange bytes that a downloader may send per minute

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim/fabric"
 )
 
@@ -32,6 +33,7 @@ func link(mbits float64, rtt time.Duration, loss float64) fabric.Radio {
 }
 
 func TestLossyLinks(t *testing.T) {
+	slowtest.Skip(t)
 	im := noiseImage(12)
 	noBBR := memberOptions{noBBR: true}
 	for name, c := range map[string]struct {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -16,6 +17,7 @@ import (
 // nodes are not notified of the partition. Near the end, some pieces are requested twice before the
 // announcements arrive, which matters more with fewer pieces.
 func TestOneCopyCrossesAHealedCut(t *testing.T) {
+	slowtest.Skip(t)
 	chunks, most := 800, 1.2
 	if slow {
 		chunks, most = 200, 1.6

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // put caches a chunk in the same way as a session.
@@ -22,6 +23,7 @@ func (r *recentChunks) put(t *testing.T, n int, data []byte) {
 // TestRecentKeepsTheNewest compares the ring with a list of all chunks. Cached chunks must be
 // correct, the newest chunks must be cached, and the total must fit the ring.
 func TestRecentKeepsTheNewest(t *testing.T) {
+	slowtest.Skip(t)
 	const ring = 1000
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 50 {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -140,6 +141,7 @@ func TestOtherSwarmsAreIgnored(t *testing.T) {
 // The rejoin loop heals what memberlist cannot: after GossipToTheDead both
 // sides have forgotten each other.
 func TestPartitionHeals(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		length          time.Duration
 		members, border int

@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // A robot in an open batch that cannot reach a voter stays armed, and switches only after the
 // partition ends.
 func TestNobodySwitchesWithoutAVoter(t *testing.T) {
+	slowtest.Skip(t)
 	s, err := scenario.Open("cut-off")
 	require.NoError(t, err)
 	asked := false // whether the canary armed during the partition

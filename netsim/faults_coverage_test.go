@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // A passing run reports the steps and faults of its scenario that had no effect.
 func TestWhatDidNotHappen(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story:
   - {after: joined, ship: {version: "1.1", install_deadline: 5m, soak: 2s, waves: [100%], batch: 2}}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // shipWithAdversary ships a release while one machine is an adversary.
@@ -26,6 +28,7 @@ expect: {active: "1.1", except: [`+except+`]}
 func (s *runResult) lied(name string) string { return s.first(name, "lie-over", "").Text }
 
 func TestAdversariesWithPieces(t *testing.T) {
+	slowtest.Skip(t)
 	for how, named := range map[string]bool{"corrupt": true, "stall": false, "false-have": false} {
 		t.Run(how, func(t *testing.T) {
 			s := shipWithAdversary(t, `{from: 0s, for: 60s, pick: cart-6, lie: {how: `+how+`}}`, "", nil)
@@ -46,6 +49,7 @@ func TestAdversariesWithPieces(t *testing.T) {
 
 // False messages about orders, membership and health are rejected or harmless.
 func TestAdversariesWithMessages(t *testing.T) {
+	slowtest.Skip(t)
 	for _, how := range []string{"stale-certificate", "forged-health", "forged-membership"} {
 		t.Run(how, func(t *testing.T) {
 			s := shipWithAdversary(t, `{from: 0s, for: 40s, pick: cart-6, lie: {how: `+how+`}}`, "", nil)
@@ -59,6 +63,7 @@ func TestAdversariesWithMessages(t *testing.T) {
 
 // One voter signs conflicting orders, and another proposes unauthorized decisions.
 func TestLyingVoters(t *testing.T) {
+	slowtest.Skip(t)
 	// The checker cannot see an adversary's leadership, so it would find no leader.
 	for how, except := range map[string]string{"lying-voter": "", "captured-leader": "one-leader-at-last"} {
 		t.Run(how, func(t *testing.T) {
@@ -79,11 +84,13 @@ func TestLyingVoters(t *testing.T) {
 
 // The honest voters elect leaders and make decisions during and after the attack.
 func TestNobodyBelievesInTheLastTerm(t *testing.T) {
+	slowtest.Skip(t)
 	s := shipWithAdversary(t, `{at: 15s, for: 30s, pick: leader, lie: {how: last-term}}`, "", nil)
 	require.NotContains(t, s.notes("", "lie-over")[0].Text, " 0 times")
 }
 
 func TestOutsiderIsAdmittedNowhere(t *testing.T) {
+	slowtest.Skip(t)
 	s := shipWithAdversary(t, `{from: 10s, for: 40s, lie: {how: stranger-raft}}`, "", nil)
 	require.NotContains(t, s.first("", "stranger", "has knocked").Text, " 0 times")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -48,6 +49,7 @@ expect: {active: "1.0"}
 // A node that crashes at a step does nothing afterwards, and the restarted node continues the
 // update.
 func TestCrashAtAStep(t *testing.T) {
+	slowtest.Skip(t)
 	for step, power := range map[string]string{"app/armed": "crash", "app/activated": "crash", "app/trial": "power_cut"} {
 		t.Run(step, func(t *testing.T) {
 			s := runScenario(t, small+`
@@ -85,6 +87,7 @@ expect: {active: "1.1"}
 
 // cart-1 is the canary, so the first trial is its own and not that of cart-3.
 func TestAFaultWaitsForThePhaseOfTheRobotThatItNames(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, first: cart-1, waves: [100%], soak: 1s, min_healthy: 3s}}]
 faults:

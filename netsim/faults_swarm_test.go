@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -14,6 +15,7 @@ import (
 // Two operators give commands at the same instant. One rollout starts, and the other command is
 // tried once.
 func TestRaceOfTwoOperators(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`
 operators: [{name: north}, {name: south}]
 faults: [{when: joined, race: [ship 1.1, pause 1.0]}]
@@ -110,6 +112,7 @@ releases: [{version: "1.0"}]
 
 // The command queries every robot before it plans, and gives up on a silent one after about a second.
 func TestAStartWaitsForSlowRobotsButNotForUnreachableOnes(t *testing.T) {
+	slowtest.Skip(t)
 	shipped := func(clog string) time.Duration {
 		s := runScenario(t, strings.Replace(small, "{profile: local}", "{profile: local, voters: {count: 3}}", 1)+`
 story: [{at: 20s, publish: "1.1"}, {at: 31s, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 1s}}]

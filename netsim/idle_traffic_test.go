@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // In an idle swarm, members, voters and the leader send little traffic.
 func TestASwarmAtRestIsQuiet(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, `
 name: quiet
 about: Nobody does anything.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 )
@@ -15,6 +16,7 @@ import (
 // A plan's rate limit applies to every machine that downloads or serves the release. It ends with
 // the rollout, so the next release is not limited.
 func TestAPlansRate(t *testing.T) {
+	slowtest.Skip(t)
 	const text = `
 name: slow
 about: A release goes out at a tenth of what the links carry, the next one as it may.
@@ -62,6 +64,7 @@ expect: {active: "1.2"}
 // If the plan requires charging, a robot downloads only after its application reports that it is
 // charging.
 func TestAPlansConditions(t *testing.T) {
+	slowtest.Skip(t)
 	const wait = 30 * time.Second
 	s := runScenario(t, small+`
 story:

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -137,6 +138,7 @@ func runPlanted(t *testing.T, program string, s *scenario.Scenario, seed uint64,
 
 // TestNothingIsPlanted checks that a normal build contains no strings of the planted bugs.
 func TestNothingIsPlanted(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds the simulator")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -89,6 +90,7 @@ func rehearse(t *testing.T, sub *Subject) *Series {
 // A rollout that requires a simulation waits while there is no report, or only one for another
 // release. The report of a rehearsal of its plan and release lets it continue.
 func TestRehearsalOpensTheSimStage(t *testing.T) {
+	slowtest.Skip(t)
 	plan, star, key := offer(t, t.TempDir())
 	sub, err := OpenSubject(plan, star)
 	require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip"
 )
 
@@ -57,6 +58,7 @@ func watchGossip(t *testing.T, text string, lasts time.Duration) (*runResult, ma
 // A new gossip key is distributed before any member encrypts with it, so members that receive it
 // later stay connected.
 func TestRevokeLeavesNobodyForDead(t *testing.T) {
+	slowtest.Skip(t)
 	s, seen := watchGossip(t, small+`
 story:
   - {at: 1m, revoke: cart-5}
@@ -111,6 +113,7 @@ faults:
 // Non-voters that were partitioned during a key change get the new key when they return, although
 // the swarm has dropped their old key.
 func TestBackWithAnOldKey(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, `
 name: back
 about: A test.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // fadingSwarm is a new swarm whose robots are each unreachable for 5 s in every 20 s. The fades are
@@ -31,6 +33,7 @@ faults:
 }
 
 func TestNewSwarmStartsDespiteFades(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := 1; seed <= 4; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := runScenario(t, fadingSwarm(seed), nil)

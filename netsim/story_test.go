@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/fabric"
@@ -40,6 +41,7 @@ func (h beforeAnswer) Handle(_ context.Context, r slog.Record) error {
 }
 
 func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
+	slowtest.Skip(t)
 	const ship = `{after: joined, ship: {version: "1.1", soak: 2s, waves: [100%], batch: 2`
 	for _, c := range []struct {
 		step, story string
@@ -69,6 +71,7 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 }
 
 func TestALaptopLeavesOnTimeThoughAStepFails(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story:
   - {after: joined, skip: cart-1}
@@ -84,6 +87,7 @@ story:
 }
 
 func TestAColleagueStepsIn(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`
 operators: [{name: north}, {name: south}]
 story:
@@ -103,6 +107,7 @@ faults: [{from: 20s, partition: {groups: [north]}}]
 }
 
 func TestAllTimesCountFromTheTryThatShipped(t *testing.T) {
+	slowtest.Skip(t)
 	r := runScenario(t, small+`
 story: [{after: joined, publish: "1.1"}, {at: 25s, ship: {version: "1.1", soak: 2s, waves: [100%]}}]
 faults: [{at: 20s, for: 50s, partition: {groups: [operator]}}]
@@ -112,6 +117,7 @@ faults: [{at: 20s, for: 50s, partition: {groups: [operator]}}]
 }
 
 func TestHintsNameTheCause(t *testing.T) {
+	slowtest.Skip(t)
 	const ship = `story: [{after: joined, ship: {version: "1.1", soak: 2s, waves: [100%]`
 	for name, c := range map[string]struct{ text, hint string }{
 		"frozen":  {ship + `}}, {halt: wind}]`, "1.1 cannot go on while updates are frozen"},
@@ -129,6 +135,7 @@ func TestHintsNameTheCause(t *testing.T) {
 }
 
 func TestAStepThatComesLateIsNamed(t *testing.T) {
+	slowtest.Skip(t)
 	s := runScenario(t, small+`story: [{after: joined +1m, publish: "1.1"}, {at: 10s, leave: operator}]`, nil)
 	require.Regexp(t, `story\[1\], leave, came at .+ instead of 10.0 s`, strings.Join(s.report.Hints, "\n"))
 }

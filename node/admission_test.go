@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -13,6 +14,7 @@ import (
 // Without a quorum, a joining robot is queued and reports that. When the quorum returns, it is
 // admitted exactly once.
 func TestARobotWaitsInLineForAQuorum(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 0)
 	enter := func(name string) *testNode {

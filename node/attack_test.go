@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -57,6 +58,7 @@ func (s *swarm) rotateStolen() {
 // that do not exist. A key rotation recovers the swarm without restarting any node, and a rollout
 // works afterwards.
 func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 )
@@ -13,6 +14,7 @@ import (
 // A robot that may download only while charging waits and reports the reason. It installs the
 // release once it is charging.
 func TestARobotWaitsUntilItCharges(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.noCanary = true
@@ -49,6 +51,7 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 // A robot that is waiting for a download condition installs a release imported from a USB stick,
 // because conditions apply only to downloads.
 func TestAStickNeedsNoCondition(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.noCanary = true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/own"
@@ -24,6 +25,7 @@ func withoutNull(t *testing.T, v any) {
 }
 
 func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 5, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))

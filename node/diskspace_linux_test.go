@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -18,6 +19,7 @@ import (
 // A robot's disk space check before a rollout matches what it finds during the rollout. The check
 // counts the space of the image that will be overwritten.
 func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole rollout")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -98,6 +99,7 @@ func (m *testNode) markUnreachable(to *testNode) {
 // A compromised leader tries to replace an honest, reachable voter with an accomplice. It can
 // invite and prepare any member, but no other voter endorses the change, so the change is rejected.
 func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSteadySwarm(t, 5, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
@@ -151,6 +153,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 // The leader crashes right after preparing a new voter. The next leader makes the same decision and
 // completes the change.
 func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("waits until a voter counts as dead")
 	}
@@ -191,6 +194,7 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 // A voter restarts without its Raft log, reports that, and is added again under a new server name.
 // Voting under the old name without the log could contradict its earlier votes.
 func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}

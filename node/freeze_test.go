@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/halt"
@@ -31,6 +32,7 @@ func (s *swarm) freezeAll(counter uint64, reason string) {
 // An operator who has frozen updates because of a bad release can roll it back without unfreezing.
 // Robots roll back during the freeze and install nothing else.
 func TestRobotsGoBackUnderAHalt(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole rollout, and back")
 	}

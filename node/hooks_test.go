@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -40,6 +41,7 @@ func hookInputs(t *testing.T, from string) (out []install.HookInput) {
 // Hooks receive the slots, the plan, the remaining attempts and the program's data directory. One
 // robot installs its first release, updates in a rollout, and then rolls back.
 func TestHooksAreToldHowThingsStand(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
 	told := filepath.Join(s.dir, "told")
@@ -91,6 +93,7 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 // A health hook runs during the trial. It requests one retry, passes the first release and fails
 // the second.
 func TestAHealthHookFailsATrial(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
 	s.hooks = filepath.Join(s.dir, "hooks.d")

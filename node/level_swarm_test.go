@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -44,6 +45,7 @@ func waitsFor(m *testNode) []LevelWait {
 // here the operator's node, which is not a voter. Once that node is updated, the swarm moves to
 // level 2 automatically.
 func TestASwarmComesToLevelTwoByItself(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, maxLevel: voter.MaxAutoLevel - 1}
 	s.begin(5*time.Minute, 0, "1.0.0")
@@ -94,6 +96,7 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 // A level that requires an operator's request is never raised automatically, even if all members
 // support it. The request does not wait for a robot that has been offline for a month.
 func TestALevelComesOnTheOperatorsWord(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, maxLevel: order.Level - 1, maxAutoLevel: order.Level - 1}
 	s.begin(5*time.Minute, 0, "1.0.0")

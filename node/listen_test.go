@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // A robot whose port is in use still runs its program and takes part in the swarm, and shows a
 // warning.
 func TestATakenPortStopsNoRobot(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
@@ -17,6 +18,7 @@ import (
 // until that version runs. A robot without the component reports that it can never install the
 // release.
 func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/join"
@@ -44,6 +45,7 @@ func (s *swarm) removePack(from, to manifest.Digest) {
 // A robot that imports a file with a pack serves the pack to the other robots. No other member has
 // it.
 func TestAPackComesInAFile(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}
@@ -109,6 +111,7 @@ func packOf(t *testing.T, data []byte) bundle.Held {
 // A file's release is imported even if its packs are invalid, and invalid packs leave nothing
 // behind.
 func TestWrongPacksInAFileAreLeftOut(t *testing.T) {
+	slowtest.Skip(t)
 	s := newSwarm(t, 0, "1.0.0")
 	sign := func(version string, shift uint32) (*manifest.Release, string) {
 		rel, star := s.buildProgram(version, shift)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/join"
@@ -93,6 +94,7 @@ func (s *swarm) countWithEvent(kind string) int {
 }
 
 func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}
@@ -125,6 +127,7 @@ func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
 // A rollout does not wait for its pack. Robots that are downloading chunks switch to the pack when
 // it is ready.
 func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}
@@ -146,6 +149,7 @@ func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
 // Robots discard a signed pack that produces wrong data, blame no peer, and download the chunks
 // instead.
 func TestABadPackIsDropped(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}

@@ -5,12 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // A pinned robot keeps its release, and the rollout does not wait for it. The robot catches up when
 // it is unpinned.
 func TestAPinnedRobotStays(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole rollout")
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/component"
@@ -14,6 +15,7 @@ import (
 // A plan restricts downloads to charging robots and sets rate limits. The configured limits apply
 // again after the rollout.
 func TestAPlanLimitsTransfers(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -152,6 +153,7 @@ func sealedBy(e *envelope.Envelope, by []ed25519.PrivateKey) []byte {
 }
 
 func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))

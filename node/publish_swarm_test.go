@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -33,6 +34,7 @@ func (s *swarm) addLaptop(name string) *testNode {
 // Two operators publish at the same time. One succeeds; the other gets an error immediately and
 // publishes again. In the end both releases are listed.
 func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4)
 	s.wait("the swarm has started", func() bool { return s.op.cluster.ReadyView().Order != nil })
@@ -100,6 +102,7 @@ func hasNotPublishedEvent(all []Event, version string) bool {
 // The leader must have the published documents before it accepts a publication. If they were lost
 // with the operator's laptop, the voters could not sign any further order.
 func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole swarm")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -17,6 +18,7 @@ import (
 // After a renewal, the voters are unchanged, rollouts work, and the next member to join gets the
 // index of a revoked member.
 func TestAGenerationIsRenewed(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 5, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))

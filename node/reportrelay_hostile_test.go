@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/reports"
 )
@@ -13,6 +14,7 @@ import (
 // A robot that sends false or replayed reports cannot make a voter forward more reports than an
 // honest robot can.
 func TestOnlyNewsIsPassedOn(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))

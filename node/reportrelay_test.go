@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/electorate"
@@ -16,6 +17,7 @@ import (
 // In a large swarm a robot reports to only one voter, and all voters and operators still receive
 // the report, even after that voter fails.
 func TestACrowdTellsOneVoter(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, largeFrom: 2, heartbeat: 2 * time.Second}
 	s.begin(6*time.Minute, 7, "1.0.0")

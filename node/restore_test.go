@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -70,6 +71,7 @@ func (s *swarm) restore(h *Heir) *member.Roster {
 // The takeover is a single roster change, so the roster always shows which laptop is in use, even
 // if the restored laptop is lost too.
 func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)
 	before := s.op.cluster.ReadyView().Roster.Epoch
@@ -80,6 +82,7 @@ func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
 }
 
 func TestAHeirThatReplacesNobodyIsNoSpare(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)
 	require.NoError(t, s.op.SetLabels(s.ctx, "r01", map[string]string{"site": "north"}))
@@ -90,6 +93,7 @@ func TestAHeirThatReplacesNobodyIsNoSpare(t *testing.T) {
 }
 
 func TestAHeirReplacesAMemberYoungerThanItsBackup(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)
 	s.addRobot("r05")

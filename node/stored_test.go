@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // The active release's image is not collected when its release document is lost.
 func TestAnImageOutlivesItsReleaseDocument(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))
@@ -24,6 +26,7 @@ func TestAnImageOutlivesItsReleaseDocument(t *testing.T) {
 
 // An image cannot be removed while it is being exported.
 func TestAnExportKeepsItsImages(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
 	s.wait("1.0.0", s.all("1.0.0"))

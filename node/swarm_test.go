@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -359,6 +360,7 @@ func (s *swarm) restart(m *testNode) *testNode {
 }
 
 func TestARobotThatWasAwayCatchesUp(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
 	}

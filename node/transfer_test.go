@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node/internal/transfer"
 )
 
 // A robot that is restricted to a missing interface downloads nothing. With the right interface,
 // transfers work.
 func TestImagesKeepToTheirInterfaces(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := net.InterfaceByName("lo"); err != nil {
 		t.Skip("no interface lo here")

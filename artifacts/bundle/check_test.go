@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 func archiveSpec(t *testing.T, headers ...tar.Header) Spec {
@@ -36,6 +37,7 @@ func TestDeepNamesInArchives(t *testing.T) {
 }
 
 func TestAddedFilesCountTowardsTheNameLimit(t *testing.T) {
+	slowtest.Skip(t)
 	const depth = 32
 	var headers []tar.Header
 	for i := range manifest.MaxEntries / depth {
@@ -48,6 +50,7 @@ func TestAddedFilesCountTowardsTheNameLimit(t *testing.T) {
 }
 
 func TestCheckRefusesAnOversizedManifest(t *testing.T) {
+	slowtest.Skip(t)
 	var headers []tar.Header
 	for i := range 300 {
 		headers = append(headers, tar.Header{Name: fmt.Sprint(i) + strings.Repeat("/a", 500)})

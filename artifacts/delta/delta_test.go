@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -110,6 +111,7 @@ func copied(t testing.TB, old, fresh *memoryImage) *store.Mem {
 // For any two images, a pack produces correct chunks and its stats describe what it omits. Building
 // twice gives equal bytes.
 func TestAPackMakesWhatIsMissing(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
@@ -202,6 +204,7 @@ func TestAPackIsForTwoImagesOnly(t *testing.T) {
 
 // A large old image is searched through a sliding window.
 func TestTheWindowMovesAlong(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("50 MB")
 	}

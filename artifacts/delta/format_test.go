@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical/vector"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -194,6 +195,7 @@ func TestIndexRefuses(t *testing.T) {
 
 // A signed but wrong pack only costs time. No wrong byte is written, and the error blames the pack.
 func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
+	slowtest.Skip(t)
 	bomb := func(n int) []byte {
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 		require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -64,6 +65,7 @@ func linked(t testing.TB, source string) *memoryImage {
 // A relinked program with three more imports is the hard case, because almost no chunk is equal.
 // Its pack must be at most a tenth of its size, and applying it must use little memory.
 func TestARelinkedProgramTakesATenth(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds two programs")
 	}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // fullRecord is the size of the largest TLS record, without its header.
@@ -133,6 +135,7 @@ func TestHighMarksAreForQuickLinks(t *testing.T) {
 // TestRecordsOfAllSizesArrive sends each record only after the previous one was read completely. No
 // read may wait for data beyond its record.
 func TestRecordsOfAllSizesArrive(t *testing.T) {
+	slowtest.Skip(t)
 	for name, test := range map[string]struct{ buffer, part int }{
 		"whole": {0, 1 << 20}, "in packets": {0, 1448}, "byte by byte": {0, 1},
 		"longer than the buffer": {1 << 10, 1 << 20}, "longer than the buffer, byte by byte": {1 << 10, 1},

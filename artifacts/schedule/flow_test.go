@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // A flowSwarm simulates a swarm whose downlinks are as narrow as its uplinks. Pieces are
@@ -293,6 +294,7 @@ func (w *flowSwarm) run(t *testing.T) (ratio, sent float64) {
 // When downlinks are as narrow as uplinks, several senders share each receiver's link. The seed's
 // pieces must still arrive quickly, so that others can forward them.
 func TestNarrowLinks(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		fetchers int
 		down     float64

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // partition disconnects the members up to half from the others. heal reconnects them.
@@ -130,6 +131,7 @@ func TestOneCopyCrossesAfterHealing(t *testing.T) {
 // In a larger swarm, sessions are limited, so members are connected to only part of their
 // partition. They may duplicate the downloads of members that they are not connected to.
 func TestFewCopiesCrossALargeSwarm(t *testing.T) {
+	slowtest.Skip(t)
 	const each = 20
 	w, lacked := healedHalves(t, each, 400, func(i, k int) bool {
 		if i <= each || k == 0 { // the complete half, or the seed

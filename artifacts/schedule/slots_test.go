@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // A slotSwarm simulates a swarm in the model of Mundinger, Weber and Weiss. In each time slot every
@@ -175,6 +176,7 @@ func (w *slotSwarm) run() (slots, sent int) {
 // TestTimeIsNearTheBound compares the duration with the minimum of M + floor(log2 N) slots for M
 // pieces and N downloaders, and the seed's traffic with one copy of the image.
 func TestTimeIsNearTheBound(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct{ fetchers, pieces int }{{1, 64}, {4, 128}, {12, 512}, {20, 400}} {
 		for seed := range uint64(2) {
 			slots, sent := newSlotSwarm(t, c.fetchers, c.pieces, seed).run()

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
@@ -18,6 +19,7 @@ import (
 // Whenever the store encounters them, it must change nothing outside the slot, return no corrupt
 // data, and be able to repair the image.
 func TestScribbled(t *testing.T) {
+	slowtest.Skip(t)
 	type scribble struct {
 		name string
 		do   func(dir, outside string) error

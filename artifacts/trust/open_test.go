@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -217,6 +218,7 @@ func TestExpiryNeverRefuses(t *testing.T) {
 }
 
 func TestTamperedByteNeverOpens(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	b, err := Delegate(initSolo(t), order.Roles{Plan: envelope.Only(pubs("op")[0])}, soloKeys, day0) // a small bundle
 	require.NoError(t, err)

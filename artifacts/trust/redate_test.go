@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // Metadata signed by a clock set to 2060 is re-signed with the correct time. Robots that have the
@@ -63,6 +64,7 @@ func TestOwnerExpires(t *testing.T) {
 }
 
 func TestBackupFile(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	secret := []byte("orchard.abc and two keys")
 	file, err := SealBackup(secret, []byte("battery staple"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -41,6 +42,7 @@ func playedAnyhow(t *testing.T, lines ...string) (*netsim.Report, source) {
 }
 
 func TestRatesCount(t *testing.T) {
+	slowtest.Skip(t)
 	for _, c := range []struct {
 		says        string
 		least, most float64
@@ -62,6 +64,7 @@ func TestRatesCount(t *testing.T) {
 }
 
 func TestVotersCount(t *testing.T) {
+	slowtest.Skip(t)
 	const rest = "fleet: [{name: r, count: 5}, {name: s, count: 2}]\nreleases: [{version: a, size: 1KiB}]"
 	r, _ := played(t, rest, "world: {voters: {prefer: s r-5 r-4}}")
 	require.ElementsMatch(t, []string{"r-4", "r-5", "s-1", "s-2"}, r.Voters[0].Voters)
@@ -74,6 +77,7 @@ func TestVotersCount(t *testing.T) {
 }
 
 func TestAnExpectationChangesNothing(t *testing.T) {
+	slowtest.Skip(t)
 	bare, _ := played(t, fourCarts, twoReleases, shipToAll)
 	r, _ := played(t, fourCarts, twoReleases, shipToAll, "expect: {reverted: b, untouched: r-1, seed_sends: 0.5, safe_to_leave_within: 1m, converge_within: 1m, except: one-order}")
 	require.Empty(t, bare.Unmet)
@@ -88,6 +92,7 @@ func TestWhatIsInstalledIsNotSent(t *testing.T) {
 }
 
 func TestALaptopThatLeavesTooSoon(t *testing.T) {
+	slowtest.Skip(t)
 	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
 		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
 	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d % sent: nobody can finish`, r.Answers[1])
@@ -103,6 +108,7 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 }
 
 func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
+	slowtest.Skip(t)
 	r, s := played(t, "fleet: [{name: r, count: 5}]", "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]", "duration: 12m",
 		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%]}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
 	require.Regexp(t, `b: for [45]m\d\ds it waited for robots that were off: r-5`, strings.Join(r.Answers, "\n"))
@@ -115,6 +121,7 @@ func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
 }
 
 func TestTheExampleOfTheHelp(t *testing.T) {
+	slowtest.Skip(t)
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
 	require.Empty(t, r.Unmet)

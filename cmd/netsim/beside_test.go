@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -32,6 +33,7 @@ func TestPhaseOf(t *testing.T) {
 }
 
 func TestBeside(t *testing.T) {
+	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "demo.json")
 	data, err := json.Marshal(demo{Schema: "starling.demo/v1", Robots: 6, TotalSeconds: 30, Phases: []phase{{1, "r01", "fetching"}, {2, "r01", "staging"}}})
 	require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -46,6 +47,7 @@ func TestARunThatDies(t *testing.T) {
 // A failure on a full host disk is not blamed on the swarm. A run that passes despite the full disk
 // counts as passed.
 func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
+	slowtest.Skip(t)
 	was := minFreeAfterRun
 	minFreeAfterRun = 1 << 62
 	defer func() { minFreeAfterRun = was }()
@@ -184,6 +186,7 @@ func TestQuote(t *testing.T) {
 
 // Rebuilding the executable does not affect a running engine.
 func TestTheProgramIsHeld(t *testing.T) {
+	slowtest.Skip(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	data, err := os.ReadFile(self)
@@ -245,6 +248,7 @@ func TestFar(t *testing.T) {
 
 // Engines that start concurrently without an executable build one after the other.
 func TestEnginesTogether(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds netsim")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -14,6 +15,7 @@ const tinyReleases = "releases: [{version: a, size: 1KiB}, {version: b, size: 1K
 
 // The power cut happens at the moment of the switch, just before or after it.
 func TestACanaryThatLosesPowerWhileSwitchingIsNamed(t *testing.T) {
+	slowtest.Skip(t)
 	r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}]",
 		"faults: [{when: trial b, pick: r-6, power_cut: {}}]")
 	require.False(t, slices.ContainsFunc(r.Switches, func(s netsim.Switch) bool { return s.Release == "b" && s.Did == netsim.Committed }), "%v", r.Switches)
@@ -23,6 +25,7 @@ func TestACanaryThatLosesPowerWhileSwitchingIsNamed(t *testing.T) {
 }
 
 func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
+	slowtest.Skip(t)
 	play := func(then string) *netsim.Report {
 		r, _ := played(t, "duration: 40m\nfleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}"+then+"]",
 			"faults: [{when: armed b, pick: r-6, restart: {down: 20s}}]")
@@ -35,6 +38,7 @@ func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
 }
 
 func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
+	slowtest.Skip(t)
 	for watch, missed := range map[string]bool{"10s": true, "2m": false} {
 		r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, final_watch: "+watch+"}}]",
 			"faults: [{when: soak b + 1s, pick: r-6, new_address: {}}]")
@@ -43,6 +47,7 @@ func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
 }
 
 func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
+	slowtest.Skip(t)
 	r, _ := playedAnyhow(t, "duration: 30m\nto_the_end: true\nworld: {profile: mesh}\noperators: [{name: o, radio: wifi-mesh}]", tinyReleases,
 		"fleet: [{name: r, count: 3, radio: wifi-mesh}, {name: relay, radio: wifi-mesh, place: {at: [2, 0]}}, {name: far, radio: wifi-mesh}]",
 		"faults: [{when: joined, pick: far, move: {to: [147, 0], speed: 100}}]")
@@ -56,6 +61,7 @@ func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 // A handshake for every second report would add 80 bytes, and relaying each repeated report
 // immediately would add 50.
 func TestWatchingALargeMeshCostsNoHandshakes(t *testing.T) {
+	slowtest.Skip(t)
 	const robots, settled = 64, 420
 	r, _ := played(t, "world: {profile: mesh}\nfleet: [{name: r, count: 64}]", tinyReleases, "story: [{after: joined, ship: {version: b, soak: 1h}}]")
 	from, to := r.Samples[slices.IndexFunc(r.Samples, func(s netsim.Sample) bool { return s.At >= settled })], r.Samples[len(r.Samples)-1]

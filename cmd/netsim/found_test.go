@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // foundBugs holds one shrunk regression scenario for each bug that the simulator has found. Each
@@ -15,6 +17,7 @@ const foundBugs = "../../netsim/testdata/found"
 // TestFoundBugsStayAway runs the regression scenarios in the exact build. All invariants must hold
 // and all expectations must be met.
 func TestFoundBugsStayAway(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
 	}

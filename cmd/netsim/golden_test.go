@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/cpu"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -39,6 +40,7 @@ var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( in (wave \d+|\w+))?`)
 // Libraries select code paths by CPU features. The strict comparison is therefore skipped on a CPU
 // whose features differ from those in the golden file.
 func TestDemoIsAsEver(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
 	}

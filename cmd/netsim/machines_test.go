@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -36,6 +37,7 @@ expect: {active: "1.1"}
 
 // Clock and disk faults work with the deterministic runtime, and are reproducible.
 func TestClocksAndDisksGoWrong(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
 	}
@@ -61,6 +63,7 @@ func TestClocksAndDisksGoWrong(t *testing.T) {
 
 // A robot with a full disk downloads nothing until space is freed.
 func TestDisksFill(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
 	}

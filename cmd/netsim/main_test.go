@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -58,6 +59,7 @@ var builtEngine = sync.OnceValues(func() (*engine, error) { return newEngine(con
 // exactEngine returns builtEngine, or skips the test if this Go release cannot build it.
 func exactEngine(t *testing.T) *engine {
 	t.Helper()
+	slowtest.Skip(t)
 	e, err := builtEngine()
 	require.NoError(t, err)
 	exact.Need(t, e.inexact)
@@ -162,6 +164,7 @@ func TestRunJSON(t *testing.T) {
 
 // A failed run is reported with the command that replays it.
 func TestWrongRunsAndTheirReplay(t *testing.T) {
+	slowtest.Skip(t)
 	path := file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`)
 	code, out, _ := play(t, "run", path)
 	require.Equal(t, exitBroken, code)
@@ -178,6 +181,7 @@ func TestWrongRunsAndTheirReplay(t *testing.T) {
 }
 
 func TestSweep(t *testing.T) {
+	slowtest.Skip(t)
 	good, bad, save := file(t), file(t, "tiny", "worse", `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), t.TempDir()
 	code, out, errs := play(t, "sweep", good, bad, "--seeds", "1", "--seed", "3", "--save", save)
 	require.Equal(t, exitBroken, code, errs)
@@ -211,6 +215,7 @@ func TestSweep(t *testing.T) {
 }
 
 func TestShrink(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("runs a scenario a few dozen times")
 	}
@@ -230,6 +235,7 @@ func TestShrink(t *testing.T) {
 // An expectation fails trivially without the story or enough time. Shrinking must keep both, and
 // the fault that causes the failure.
 func TestShrinkOfWhatDidNotCome(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("runs a scenario a few dozen times")
 	}
@@ -248,6 +254,7 @@ func TestShrinkOfWhatDidNotCome(t *testing.T) {
 
 // Ctrl-C keeps the smallest scenario found so far.
 func TestShrinkIsStopped(t *testing.T) {
+	slowtest.Skip(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	told := func(text string) {

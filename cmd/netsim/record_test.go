@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/node"
@@ -115,6 +116,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 // If taking a snapshot has a side effect, this test fails for every seed. If only some seeds fail,
 // the run depends on the memory addresses of its objects; see exact.Aside.
 func TestARecordedRunIsTheSameRun(t *testing.T) {
+	slowtest.Skip(t)
 	e := exactEngine(t)
 	path, file := morningFiles(t)
 	s, err := open(path)
@@ -135,6 +137,7 @@ func TestARecordedRunIsTheSameRun(t *testing.T) {
 }
 
 func TestAStoppedRunLeavesItsRecording(t *testing.T) {
+	slowtest.Skip(t)
 	path, rec := morningFiles(t)
 	require.NoError(t, os.WriteFile(path, []byte(strings.Replace(morning, "8m", "7d", 1)), 0o644))
 	ctx, stop := context.WithCancel(t.Context())

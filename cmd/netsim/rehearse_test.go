@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -82,6 +83,7 @@ func (d *operatorFiles) args(more ...string) []string {
 
 // A rehearsal produces a report that the operator's trust root accepts.
 func TestRehearse(t *testing.T) {
+	slowtest.Skip(t)
 	t.Setenv("STARLING_PASSPHRASE", secret)
 	d, out := newOperatorFiles(t), filepath.Join(t.TempDir(), "sim.report")
 	code, stdout, errs := play(t, d.args("--swarm", file(t), "-o", out)...)
@@ -110,6 +112,7 @@ func TestRehearse(t *testing.T) {
 
 // A failed or unverifiable rehearsal is not signed.
 func TestRehearseSignsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Setenv("STARLING_PASSPHRASE", secret)
 	d, out, path := newOperatorFiles(t), filepath.Join(t.TempDir(), "sim.report"), file(t)
 	code, stdout, _ := play(t, d.args("--swarm", file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), "-o", out)...)

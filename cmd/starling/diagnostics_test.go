@@ -11,10 +11,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // The example runs against ROS 2 stubs whose messages have the fields of diagnostic_msgs.
 func TestTheFeedOfDiagnostics(t *testing.T) {
+	slowtest.Skip(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // rosStub replaces ROS 2, for which Debian has no Python packages.
@@ -21,6 +23,7 @@ var rosStub = map[string]string{
 // TestExamples builds the example programs as their documentation describes, and runs them as
 // robots would. The example of a whole system image is tested in testdata/script/rauc.txtar.
 func TestExamples(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("short: starts whole swarms")
 	}

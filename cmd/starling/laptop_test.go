@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
@@ -186,6 +187,7 @@ func (l *laptop) typed() string {
 //
 //	go test -v -run TestLaptopFileIsDamaged ./cmd/starling
 func TestLaptopFileIsDamaged(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("an agent that starts again and again")
 	}

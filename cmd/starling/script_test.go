@@ -19,6 +19,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -45,13 +46,13 @@ var needs = map[string][]string{
 
 func TestScripts(t *testing.T) {
 	params := scriptParams(t, "testdata/script")
-	if testing.Short() {
-		t.Log("short: the scripts with a live swarm skip themselves")
-	} else {
+	if runSlowScripts() {
 		withNetsim(t, &params)
 	}
 	testscript.Run(t, params)
 }
+
+func runSlowScripts() bool { return slowtest.Enabled() && !testing.Short() }
 
 // scriptParams returns the parameters for the scripts in dir.
 func scriptParams(t *testing.T, dir string) testscript.Params {
@@ -78,6 +79,9 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 					}
 				}
 				return os.Geteuid() == 0 && os.Getenv("STARLING_CONTAINERS") != "", nil
+			}
+			if cond == "slow" {
+				return runSlowScripts(), nil
 			}
 			if cond == "long" {
 				return os.Getenv("STARLING_LONG") != "", nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/cmd/internal/tree/terminaltest"
 )
 
@@ -84,6 +85,7 @@ func (s watched) at(width, height int, line string, env ...string) (*terminaltes
 }
 
 func TestTheTreeSteersARealSwarm(t *testing.T) {
+	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("starts three processes")
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -61,6 +62,7 @@ var inShort = map[string]string{
 //
 //	go test -v -run TestOneFileIsDamaged ./cmd/starlingd
 func TestOneFileIsDamaged(t *testing.T) {
+	slowtest.Skip(t)
 	needProc(t)
 	if testing.Short() {
 		t.Skip("processes that start again and again")

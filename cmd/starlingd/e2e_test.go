@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -25,6 +26,7 @@ type fault struct {
 // alone while the payload runs. After the restart exactly one intact release must run, and the
 // rollout must complete. Fail points make the robot stop at each step, so none is missed.
 func TestKilledAtEachStep(t *testing.T) {
+	slowtest.Skip(t)
 	needProc(t)
 	if testing.Short() {
 		t.Skip("takes a minute: a swarm of processes, four rollouts, seventeen kills at a step")

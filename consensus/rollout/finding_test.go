@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -156,6 +157,7 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 }
 
 func TestHealthyReleasesAreSeldomHeld(t *testing.T) {
+	slowtest.Skip(t)
 	const rollouts = 4000
 	for _, f := range []fleet{
 		{robots: 100, metrics: 2, spread: 10, noise: 10, history: true},
@@ -170,6 +172,7 @@ func TestHealthyReleasesAreSeldomHeld(t *testing.T) {
 }
 
 func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
+	slowtest.Skip(t)
 	const rollouts = 4000
 	p := DefaultPlan()
 	p.CanaryMin = 5

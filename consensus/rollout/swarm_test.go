@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -227,6 +228,7 @@ func (s *swarm) String() string {
 // With any operator commands on two components, no more robots switch at once than the plans allow,
 // and all rollouts end. Each robot ends up on the active release or on one that it may keep.
 func TestSwarmOfTwoComponents(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(12) {
 		s := newSwarm(t, seed, 8, "app", "maps")
 		for n := uint64(2); n < 24; {

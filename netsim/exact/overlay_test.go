@@ -13,6 +13,8 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 func TestEdit(t *testing.T) {
@@ -162,6 +164,7 @@ func TestUnfitToolchainLeavesNothing(t *testing.T) {
 
 // If a patch does not apply, Build still produces a program, but not an exact one.
 func TestBuildWithoutPins(t *testing.T) {
+	slowtest.Skip(t)
 	needChild(t)
 	// Keep broken overlays out of the user's cache, but keep using the compiler's cache.
 	out, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()

@@ -12,11 +12,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // Equal seeds give equal runs and different seeds give different runs, even while goroutines
 // outside the bubble wake hundreds of times a second.
 func TestReplay(t *testing.T) {
+	slowtest.Skip(t)
 	pinned, _ := needChild(t)
 	c := runChild(t, pinned, 1)
 	require.Contains(t, c.out, "pinned: true\n")
@@ -64,6 +67,7 @@ func TestPlainBuildDiffers(t *testing.T) {
 // TestEachPinMatters disables one group of patches at a time. Then either runs with one seed
 // differ, or runs with different seeds are equal.
 func TestEachPinMatters(t *testing.T) {
+	slowtest.Skip(t)
 	pinned, _ := needChild(t)
 	const ( // as in runtime.go.txt
 		pinRand = 1 << iota
@@ -129,6 +133,7 @@ func TestStall(t *testing.T) {
 // A process that is suspended for longer than Stall continues, and produces the same output as
 // without the pause.
 func TestAPauseIsNoStall(t *testing.T) {
+	slowtest.Skip(t)
 	pinned, _ := needChild(t)
 	const stall = 2 * time.Second
 	run := func(pause time.Duration) string {

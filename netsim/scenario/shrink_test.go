@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // Every reduction of every library scenario is valid, is smaller, and survives a round trip through
 // Print.
 func TestSmallerIsSmaller(t *testing.T) {
+	slowtest.Skip(t)
 	list := append(Library(), Entry{Name: "everything", Scenario: everything(t)})
 	if testing.Short() {
 		list = list[:10]

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
 // told calls f with a log function and returns the lines that were written.
@@ -30,6 +32,7 @@ func told(f func(say func(at time.Duration, l slog.Level, msg string, args ...an
 }
 
 func TestThreeWeeksWithoutANetworkAreAFewLines(t *testing.T) {
+	slowtest.Skip(t)
 	lines := told(func(say func(time.Duration, slog.Level, string, ...any)) {
 		port := 30000
 		for at := time.Duration(0); at < 21*24*time.Hour; at += 2 * time.Second {

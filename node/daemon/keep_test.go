@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
@@ -76,6 +77,7 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 
 // A robot that boots with an invalid configuration uses the last good one, and reports this.
 func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	_, key := operator(t, dir)
 	file := filepath.Join(dir, "agent.yaml")

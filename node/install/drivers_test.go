@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 )
@@ -16,6 +17,7 @@ import (
 // All drivers must pass the contract in contract_test.go. This file sets up each of them.
 
 func TestContract(t *testing.T) {
+	slowtest.Skip(t)
 	t.Run("process", kind{make: dirSlot}.keepsContract)
 	t.Run("data", kind{make: dataDriver, still: true}.keepsContract)
 	t.Run("exec", kind{make: scriptDriver}.keepsContract)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -208,6 +209,7 @@ func FuzzDecode(f *testing.F) {
 
 // A book is bounded. It removes the invites that expired first and keeps the valid ones.
 func TestABookForgetsOldInvites(t *testing.T) {
+	slowtest.Skip(t)
 	now := time.Now()
 	dir := t.TempDir()
 	b, err := OpenBook(dir)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -102,6 +103,7 @@ var scenes = []scene{
 // TestCrashAtEveryEffect interrupts each scenario before every effect of every action, once by a
 // power failure and once by killing the daemon. It then interrupts each effect of the recovery too.
 func TestCrashAtEveryEffect(t *testing.T) {
+	slowtest.Skip(t)
 	for _, s := range scenes {
 		t.Run(s.name, func(t *testing.T) {
 			w := newWorld(t, -1, false)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -57,6 +58,7 @@ var sizeLimits = map[string]int64{
 // rolled out and rolled back, and power fails. The test logs all sizes after a month and at the
 // end.
 func TestTenYears(t *testing.T) {
+	slowtest.Skip(t)
 	days := 100
 	if text := os.Getenv("STARLING_YEARS"); text != "" {
 		years, err := strconv.Atoi(text)

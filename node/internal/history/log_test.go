@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -75,6 +76,7 @@ func TestAHistoryThatCannotBeOpened(t *testing.T) {
 
 // The history never uses more than two files, and numbering continues across rotations.
 func TestTheHistoryIsBounded(t *testing.T) {
+	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "history")
 	e, err := openEvents(path)
 	require.NoError(t, err)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/node/internal/netnstest"
 )
 
 // On a network without a default route, such as ad-hoc Wi-Fi, Find returns an advertised member of
 // its swarm at its current address, also after the address has changed.
 func TestFind(t *testing.T) {
+	slowtest.Skip(t)
 	if !netnstest.Inside(t) {
 		return
 	}

@@ -1,0 +1,23 @@
+// Package slowtest keeps tests that take several seconds out of a plain "go test ./...". They run if
+// STARLING_SLOW is set, as it is in CI, or if the flag -run selects them.
+package slowtest
+
+import (
+	"flag"
+	"os"
+	"testing"
+)
+
+// Enabled reports whether slow tests run.
+func Enabled() bool {
+	run := flag.Lookup("test.run")
+	return os.Getenv("STARLING_SLOW") != "" || run != nil && run.Value.String() != ""
+}
+
+// Skip skips the calling test unless slow tests run.
+func Skip(t testing.TB) {
+	t.Helper()
+	if !Enabled() {
+		t.Skip("slow: set STARLING_SLOW=1, or select it with -run")
+	}
+}
