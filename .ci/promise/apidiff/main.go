@@ -78,12 +78,18 @@ func isInternal(p *types.Package) bool {
 // that it appears to be declared in p under the name of the alias.
 func adoptAliases(p *types.Package) {
 	for _, name := range p.Scope().Names() {
-		alias, ok := p.Scope().Lookup(name).(*types.TypeName)
-		if !ok || !alias.Exported() || !alias.IsAlias() {
+		obj := p.Scope().Lookup(name)
+		alias, ok := obj.Type().(*types.Alias)
+		if !ok || alias.Obj() != obj || !obj.Exported() {
 			continue
 		}
-		if t, ok := types.Unalias(alias.Type()).(*types.Named); ok && isInternal(t.Obj().Pkg()) {
-			*t.Obj() = *types.NewTypeName(alias.Pos(), p, name, t)
+		// Follow internal aliases only. A type behind a public alias belongs to that alias's package.
+		target := alias.Rhs()
+		for next, ok := target.(*types.Alias); ok && isInternal(next.Obj().Pkg()); next, ok = target.(*types.Alias) {
+			target = next.Rhs()
+		}
+		if t, ok := target.(*types.Named); ok && isInternal(t.Obj().Pkg()) {
+			*t.Obj() = *types.NewTypeName(obj.Pos(), p, name, t)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestMovedTypesAreStillCompared(t *testing.T) {
 		err := os.CopyFS(dir, fstest.MapFS{
 			"go.mod":          {Data: []byte("module example.com/m\ngo 1.26\n")},
 			"p/p.go":          {Data: []byte("package p\n" + public)},
-			"user/user.go":    {Data: []byte("package user\nimport \"example.com/m/p\"\nfunc Get() *p.T { return nil }")},
+			"a/a.go":          {Data: []byte("package a\nimport \"example.com/m/p\"\ntype T = p.T\nfunc Get() *p.T { return nil }")},
 			"internal/i/i.go": {Data: []byte("package i\n" + internal)},
 		})
 		if err != nil {
