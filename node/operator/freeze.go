@@ -24,7 +24,9 @@ type FreezeRequest struct {
 // [Operator.Unfreeze] is called. It needs no quorum. It is not a safety function: running programs
 // continue.
 func (v *Operator) Freeze(ctx context.Context, q FreezeRequest) (*node.Halting, error) {
-	q.Swarm = cmp.Or(q.Swarm, v.Status.Swarm)
+	if q.Swarm == "" { // v.Status is nil while the local node is down
+		q.Swarm = v.Status.Swarm
+	}
 	if q.Send == nil {
 		q.Send = v.Client.Halt
 	}
