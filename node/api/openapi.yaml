@@ -1248,7 +1248,7 @@ components:
           description: '`unknown` is true if the condition cannot be evaluated at present. `text` is then the last known state.'
     AlertTest:
       type: object
-      description: An AlertTest is the result of a test message for each alert channel. Either Sent is 1, or Error holds the cause of the failure.
+      description: An AlertTest is the result of sending a test message through each alert channel. In a channel's entry, Sent is 1 if the message was delivered. Otherwise Error holds the cause of the failure.
       required: [schema, ways]
       properties:
         schema:
@@ -1283,7 +1283,7 @@ components:
           description: error of the last attempt
     Alerts:
       type: object
-      description: Alerts lists the active alerts of one node and the state of its alert channels ("ways").
+      description: Alerts lists the active alerts of one node and the state of its alert channels. The API's name for an alert channel is "way".
       required: [schema, watches, rules, "on", left_out, ways, unasked, older]
       properties:
         schema:
@@ -1357,7 +1357,7 @@ components:
           contentEncoding: base64
     AuditRequest:
       type: object
-      description: A AuditRequest requests one page. The first request selects the segment that covers a time, and later requests fetch its remaining pages.
+      description: A AuditRequest asks for one page of an audit log. The first request selects the log segment that covers a given time, and later requests fetch the remaining pages of that segment.
       additionalProperties: false
       properties:
         node:
@@ -2186,7 +2186,7 @@ components:
           description: '`hours` holds the median of each hour, oldest first. An hour without values is none.'
     MetricTrouble:
       type: object
-      description: MetricTrouble is a breached threshold or a failing source. `name` stays the same while the problem lasts.
+      description: MetricTrouble is a breached threshold or a failing metric source. Its `name` stays the same while the problem lasts, so it can be used to identify the problem.
       required: [name, words, since]
       properties:
         name:
