@@ -16,8 +16,9 @@ type unackedPiece struct {
 }
 
 // awaitAck keeps the send slot of a piece occupied until the receiver acknowledges the piece. A
-// send slot is the permission to upload one piece; see sendSlots. A receiver that never sends
-// acknowledgements can occupy at most as many slots as it may have outstanding requests.
+// send slot is the permission to upload one piece; see sendSlots. The number of slots that one
+// receiver can occupy is bounded by its limit on outstanding requests, even if the receiver never
+// sends acknowledgements.
 func (v *server) awaitAck(p unackedPiece) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -10,10 +10,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// Tell announces which pieces of an image this node holds to the first n members that
-// Peers.Candidates returns. Unreachable members are skipped. Use Tell for an image that was not
-// obtained with Fetch. A seed counts the copies on other members before it reports that it can
-// safely disconnect, and without the announcement it would not count this node's copy.
+// Tell announces to other members which pieces of an image this node holds. The announcement goes
+// to the first n members that Peers.Candidates returns. Unreachable members are skipped.
+//
+// Use Tell for an image that was not obtained with Fetch. A seed counts the copies on other members
+// before it reports that it can safely disconnect. Without the announcement, the seed would not
+// count this node's copy.
 func (x *Exchange) Tell(ctx context.Context, s Store, n int) {
 	all := x.cfg.Peers.Candidates()
 	for _, k := range all[:min(n, len(all))] {

@@ -33,9 +33,9 @@ type arrival struct {
 	next chan struct{} // closed and replaced when a chunk arrives; closed when the arrival ends
 }
 
-// chunksArrived records that the session from has received some, but not all, chunks of a piece.
-// soon is true if the remaining chunks are expected shortly. The piece may then be announced to
-// other members before it is complete.
+// chunksArrived records that the given session has received some, but not all, chunks of a piece.
+// The parameter soon is true if the remaining chunks are expected shortly. In that case, the piece
+// may be announced to other members before it is complete.
 func (h *servedImage) chunksArrived(piece int, from *session, soon bool) {
 	h.mu.Lock()
 	old, known := h.arriving[piece]
@@ -85,8 +85,9 @@ func (h *servedImage) arrivalOf(piece int) (a arrival, ok bool) {
 	return a, ok
 }
 
-// awaitChunk waits for chunk n of the piece being sent and reports whether the chunk is held. It
-// waits only while the piece is arriving and the request is not canceled.
+// awaitChunk waits until this node has chunk n of the piece that is being uploaded, and reports
+// whether it has the chunk. It waits for at most maxChunkWait, and only while this node is still
+// downloading the piece and the peer has not canceled its request.
 func (v *server) awaitChunk(ctx context.Context, piece, n int) (here bool, err error) {
 	var late <-chan time.Time
 	for {
@@ -122,9 +123,9 @@ func (v *server) awaitChunk(ctx context.Context, piece, n int) (here bool, err e
 	}
 }
 
-// retract handles a request for a piece that this node does not have. It withdraws the announcement
-// of the piece and refuses the request, which must be the first in the queue. The piece is
-// announced again if it arrives later.
+// retract handles a request for a piece that this node does not have. That request must be the
+// first in the queue. retract withdraws the announcement of the piece and refuses the request. If
+// the piece arrives later, it is announced again.
 func (v *server) retract(piece uint32) (err error) {
 	if v.announcedHave.Has(int(piece)) {
 		v.announcedHave = v.announcedHave.Without(int(piece))

@@ -235,10 +235,10 @@ func New(cfg Config) (*Exchange, error) {
 	return x, nil
 }
 
-// Hold makes the image in s available to other members until the returned function is called. When
-// the last Hold of an image is released, the streams that are transferring it end. If several
-// stores hold the same image, such as two installation slots of a robot, the union of their pieces
-// is served.
+// Hold makes the image in s available to other members until the returned function is called.
+// Several stores may hold the same image, for example two installation slots of a robot. The
+// Exchange then serves the union of their pieces. When the last Hold of an image is released, the
+// streams that are transferring that image end.
 func (x *Exchange) Hold(s Store) (release func()) {
 	d := s.Digest()
 	x.mu.Lock()

@@ -137,8 +137,8 @@ func (f *fetch) run(ctx context.Context, g *errgroup.Group, progress func(int)) 
 	}
 }
 
-// reconcile informs the scheduler of pieces that the store has lost. That happens when a chunk
-// turns out to be corrupt as it is read for an upload.
+// reconcile informs the scheduler of pieces that the store has lost. A store loses a piece when it
+// reads a chunk for an upload and finds that the chunk is corrupt.
 func (f *fetch) reconcile() {
 	have := f.store.Have()
 	for i, p := range f.h.pieces {
@@ -209,8 +209,9 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	}
 }
 
-// reservedFor returns how many of the MaxSessions sessions to keep free for a second attempt with
-// candidates that did not have the image at the first attempt.
+// reservedFor returns how many of the MaxSessions sessions to keep free for retries. These sessions
+// are for a second attempt to download from candidates that did not have the image at the first
+// attempt.
 func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
 	for _, k := range candidates {
 		if f.live[k] == nil && f.retries[k].fails == 1 && !f.scheduler.Out(peerOf(k)) {
@@ -220,10 +221,11 @@ func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
 	return min(n, reservedSessions)
 }
 
-// retryNow cancels the delay before the next attempt to download from member k. It is called when k
-// has started to download from this node. The delay is canceled if k was unreachable, or if k
-// lacked the image on a single attempt, which is common because robots learn of a release at
-// slightly different times. A member that failed repeatedly for other reasons keeps its delay.
+// retryNow may cancel the delay before the next attempt to download from member k. It is called
+// when k has started to download from this node. If k was unreachable or has failed only one
+// attempt, the delay is canceled. A single failure is common, because robots learn of a release at
+// slightly different times and k may not have had the image yet. If k has failed repeatedly for
+// other reasons, the delay remains.
 func (f *fetch) retryNow(k envelope.Key) {
 	if t := f.retries[k]; t.fails == 1 || t.unreachable {
 		f.retries[k], f.nextLookup = retry{fails: t.fails}, time.Time{}
@@ -346,8 +348,9 @@ func (f *fetch) sessionEnded(s *session, err error) {
 	f.nextLookup = time.Time{}
 }
 
-// reportFault emits an event if a session ended because its peer misbehaved, and counts a strike
-// where appropriate.
+// reportFault emits an event if a session ended because its peer misbehaved or stalled. A corrupt
+// chunk, a protocol violation or a false announcement of a piece also counts towards a ban of the
+// peer; see strike. A stall does not count, because the link may be at fault.
 func (f *fetch) reportFault(s *session, err error) {
 	fault := PeerFault{Image: f.h.digest, From: s.peer}
 	var wrong *wrongChunk

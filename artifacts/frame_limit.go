@@ -12,8 +12,9 @@ type frameLimit struct {
 	pieces, frames int
 }
 
-// check rejects piece indexes that are out of range, and floods of frames. The limit allows each
-// piece to be announced, offered, requested and ended several times.
+// check rejects a frame that has a piece index out of range. It also rejects frames once the peer
+// has sent too many in total. That limit is high enough for each piece to be announced, offered,
+// requested and ended several times.
 func (t *frameLimit) check(f wire.Frame) error {
 	var pieces []uint32
 	switch f := f.(type) {

@@ -77,8 +77,9 @@ func (in *incoming) end(ctx context.Context) error {
 	return in.flush(ctx)
 }
 
-// place returns a buffer of the given size to read chunk n into. If the chunk can extend the batch,
-// the buffer is the batch's spare capacity.
+// place returns a buffer of the given size into which the caller reads chunk n. Consecutive chunks
+// are collected in a batch, so that they are verified and written together. If chunk n can extend
+// the current batch, the returned buffer is the batch's spare capacity.
 func (in *incoming) place(n, bytes int) []byte {
 	if len(in.batch) == 0 && in.s.f.h.pieceOf(n) >= 0 {
 		in.open(n)
@@ -92,9 +93,9 @@ func (in *incoming) place(n, bytes int) []byte {
 
 func (in *incoming) spare() []byte { return in.batch[len(in.batch):cap(in.batch)] }
 
-// open starts an empty batch at chunk n. On a fast link, the batch has capacity for the following
-// chunks of the piece. If other members download from this node, the batch is allocated in the
-// cache of recent chunks.
+// open starts an empty batch, a buffer of consecutive chunks, at chunk n. If the link is fast, the
+// batch also has capacity for the following chunks of the piece. If other members download from
+// this node, the batch is allocated in the cache of recent chunks.
 func (in *incoming) open(n int) {
 	if in.batch != nil && in.first == n {
 		return
@@ -118,7 +119,8 @@ func (in *incoming) open(n int) {
 	in.first, in.next = n, n
 }
 
-// close ends the batch. held is the number of leading chunks that were verified and written.
+// close ends the current batch of chunks. The parameter held is the number of chunks at the start
+// of the batch that were verified and written.
 func (in *incoming) close(held int) {
 	if in.lease != nil {
 		in.s.f.recentChunks.commit(in.lease, in.first, in.s.f.h.chunks[in.first:][:held])
@@ -126,7 +128,8 @@ func (in *incoming) close(held int) {
 	in.lease, in.batch = nil, nil
 }
 
-// data adds one chunk to the batch. The chunk may not be verified until a later flush.
+// data adds one received chunk to the current batch. Verification of the chunk may be postponed
+// until a later flush.
 func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	s, n := in.s, int(d.Chunk)
 	asked, ok := s.chunkArrived(n)

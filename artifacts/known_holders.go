@@ -10,9 +10,10 @@ import (
 // not announce pieces that the peer already has. In a well-connected swarm that halves the
 // announcements, each of which wakes the receiver.
 
-// setHolds records the pieces of a member that this node downloads from. Nil means that the session
-// has ended and the pieces are unknown. If the set shrinks, the member's server is woken to
-// announce the pieces that it had suppressed.
+// setHolds records which pieces peer p has. p is a member that this node downloads from. A nil
+// bitmap means that the session has ended and p's pieces are unknown. This node does not announce
+// pieces that p already has. If the set shrinks, setHolds therefore wakes the server that uploads
+// to p, so that the server announces the omitted pieces.
 func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	h.mu.Lock()
 	fewer := h.holds[p].Minus(holds).Count() > 0
@@ -28,9 +29,9 @@ func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	}
 }
 
-// piecesToAnnounce returns the pieces to announce to peer p, out of the available pieces in the
-// bitmap here. It omits pieces that p already has, unless they are in told, the set that was
-// already announced to p.
+// piecesToAnnounce returns the pieces to announce to peer p. The bitmap named here holds the pieces
+// that this node can offer, and the bitmap named told holds the pieces already announced to p. The
+// result omits the pieces that p already has, except for pieces that were already announced.
 func (h *servedImage) piecesToAnnounce(p schedule.Peer, here, told manifest.Bitmap) manifest.Bitmap {
 	h.mu.Lock()
 	defer h.mu.Unlock()

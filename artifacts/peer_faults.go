@@ -68,8 +68,8 @@ type ban struct {
 	until   time.Time // when the ban and the strikes expire
 }
 
-// strike counts one fault against member k, and reports whether k is banned as a result. The
-// parameter of is the number of faults that causes a ban.
+// strike counts one fault against member k, and reports whether k is banned as a result. The last
+// parameter is the number of faults that causes a ban.
 func (o *banList) strike(k envelope.Key, now time.Time, of int) (out bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -141,7 +141,7 @@ func (x *Exchange) releaseStream(peer envelope.Key) {
 	}
 }
 
-// addDownloader registers a stream that has requested an image which this node holds.
+// addDownloader registers a stream on which a peer has requested an image that this node holds.
 func (x *Exchange) addDownloader(v *server) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -159,9 +159,9 @@ func (x *Exchange) removeDownloader(v *server) {
 	}
 }
 
-// evictIdle closes the stream that has been without requests for the longest time, if that time is
-// at least stallTimeout. This keeps idle members from locking out the others. An evicted member
-// that still needs pieces reconnects. The caller holds x.mu.
+// evictIdle closes the stream that has been without requests the longest, provided that it has been
+// idle for at least stallTimeout. This keeps idle members from occupying all streams and locking
+// out other members. An evicted member that still needs pieces reconnects. The caller holds x.mu.
 func (x *Exchange) evictIdle() {
 	var idle *server
 	var since time.Time

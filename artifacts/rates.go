@@ -76,7 +76,8 @@ func (r *rates) sent(k envelope.Key, n int, took time.Duration) {
 	r.gauge(k).up.add(n, took)
 }
 
-// received records bytes that arrived from a member, and how long they were outstanding.
+// received records that n bytes arrived from a member. took is how long the requests for those
+// bytes were outstanding.
 func (r *rates) received(k envelope.Key, n int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,8 +15,8 @@ type readAhead struct {
 	buf        *[]byte // from readBuffers; nil between pieces
 }
 
-// next returns chunk n. The result is valid until the next call. The chunks up to end-1 were
-// requested too and may be read ahead.
+// next returns chunk n. The result is valid until the next call. The peer has also requested the
+// following chunks up to end-1, so next may read them ahead.
 func (a *readAhead) next(h *servedImage, n, end int) ([]byte, error) {
 	if n != a.first || a.first == a.end {
 		a.first, a.end = 0, 0

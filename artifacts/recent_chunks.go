@@ -40,9 +40,10 @@ func newRecentChunks(bytes int64) *recentChunks {
 	return &recentChunks{bytes: min(bytes, recentBytes), place: map[int]ringSpan{}}
 }
 
-// lease evicts the oldest chunks and returns an empty slice with the given capacity, which must be
-// positive. The caller must commit the lease. The lease is nil if uncommitted leases leave too
-// little space.
+// lease reserves space in the cache for new chunks, and evicts the oldest chunks if necessary. It
+// returns the reservation (a lease) and an empty slice whose capacity is the given number of bytes.
+// That number must be positive. The caller must pass the lease to commit. If uncommitted leases
+// leave too little space, the returned lease is nil.
 func (r *recentChunks) lease(bytes int) (*lease, []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,8 +82,9 @@ func (r *recentChunks) forget(l *lease) {
 	}
 }
 
-// commit ends a lease and adds its verified chunks to the cache. The chunks, of which there may be
-// none, lie at the start of the lease and are numbered from first.
+// commit ends the lease l and adds the given verified chunks to the cache. Their data must lie at
+// the start of the leased space. The chunks are numbered consecutively, starting with the number
+// given as first. The list of chunks may be empty.
 func (r *recentChunks) commit(l *lease, first int, chunks []manifest.Chunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,7 +101,7 @@ func (r *recentChunks) commit(l *lease, first int, chunks []manifest.Chunk) {
 	}
 }
 
-// get returns a copy of a chunk, in buf if it is large enough.
+// get returns a copy of a cached chunk. It stores the copy in buf if buf is large enough.
 func (r *recentChunks) get(chunk int, buf []byte) (data []byte, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -80,7 +80,8 @@ func (t *sendSlots) acquire() (granted <-chan struct{}, end func()) {
 	return my.granted, func() { t.release(my, 1) }
 }
 
-// openAll makes all slots available now, instead of one more after each piece.
+// openAll makes all send slots available immediately. Normally they open gradually, one more after
+// each uploaded piece.
 func (t *sendSlots) openAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +90,7 @@ func (t *sendSlots) openAll() {
 }
 
 // release frees a granted slot, or cancels a request that is still waiting for a slot. If the slot
-// was granted, the given number of pieces is added to the count of uploaded pieces, which
+// was granted, release adds the given number of pieces to the count of uploaded pieces. That count
 // determines how many slots are open.
 func (t *sendSlots) release(my *sendSlot, pieces int) {
 	t.mu.Lock()

@@ -59,12 +59,14 @@ func (v *server) send(f wire.Frame) error {
 	return v.w.Flush()
 }
 
-// put is like send, but the frame may stay buffered until the next send or Flush.
+// put writes a frame like server.send, but the frame may stay buffered until the next call of send
+// or Flush.
 func (v *server) put(f wire.Frame) error { return v.w.put(f) }
 
-// announce writes frames for the pieces that were added, lost or offered since the last call, and
-// refuses canceled requests. The caller flushes. During a piece, it is cheaper to let the
-// announcements wait for the next chunk than to send each in its own packet.
+// announce writes frames for the pieces that were added, lost or offered since the last call. It
+// also writes a Refuse frame for each canceled request. announce does not flush, and leaves that to
+// the caller. While a piece is being sent, it is cheaper to send the announcements with the next
+// chunk than in packets of their own.
 func (v *server) announce() error {
 	for _, piece := range v.dropCanceled() {
 		if err := v.put(wire.Refuse{Piece: piece}); err != nil {
@@ -90,11 +92,10 @@ func (v *server) announce() error {
 	return nil
 }
 
-// batchAnnouncements returns the pieces to announce now, out of the available pieces in the bitmap
-// here. Normally that is all of them. While streams are waiting for a send slot, new pieces are
-// held back and announced together with the next chunk, or after announceDelay. Announcing them
-// sooner would only attract requests that cannot be served yet, and each extra packet wakes its
-// receiver.
+// batchAnnouncements takes the set of available pieces and returns those to announce now. Normally
+// it returns all of them. While streams are waiting for a send slot, it holds back new pieces until
+// the next chunk is sent or announceDelay has passed. Announcing them sooner would only attract
+// requests that cannot be served yet, and each extra packet wakes its receiver.
 func (v *server) batchAnnouncements(here manifest.Bitmap) manifest.Bitmap {
 	fresh := here.Minus(v.announcedHave)
 	switch {
@@ -110,8 +111,9 @@ func (v *server) batchAnnouncements(here manifest.Bitmap) manifest.Bitmap {
 	return here
 }
 
-// announceCrossing announces the pieces that this node is downloading from another partition. It
-// retracts those whose download ended without completing.
+// announceCrossing announces the pieces that this node is downloading from the other side of a
+// healed network partition. If such a download has ended without completing, it retracts the
+// announcement.
 func (v *server) announceCrossing(soon manifest.Bitmap) error {
 	if len(soon) == 0 && len(v.announcedCrossing) == 0 {
 		return nil
@@ -125,9 +127,10 @@ func (v *server) announceCrossing(soon manifest.Bitmap) error {
 	return sendPieceList(fresh, func(pieces []uint32) wire.Frame { return wire.Soon{Pieces: pieces} }, v.put)
 }
 
-// announceDiff updates the peer's view of this node's pieces. told is the set announced so far, and
-// now is the current set. It sends Lost frames for the removed pieces and Have frames for the added
-// pieces, and then sets told to now.
+// announceDiff updates the peer's view of this node's pieces. The first argument is the current set
+// of pieces, and the second points to the set that was announced so far. announceDiff sends Lost
+// frames for the removed pieces and Have frames for the added pieces. It replaces the announced set
+// with the current set.
 func announceDiff(now manifest.Bitmap, told *manifest.Bitmap, send func(wire.Frame) error) error {
 	lost, fresh := told.Minus(now), now.Minus(*told)
 	*told = now
@@ -231,9 +234,10 @@ func (v *server) awaitSendSlot(ctx context.Context) (end func(), err error) {
 	}
 }
 
-// unreadable handles a chunk that is missing or corrupt on the local disk. It retracts the piece,
-// because the peer would blame this node for corrupt data. If the store still claims to hold the
-// chunk, the error has another cause. The stream then ends, and the peer retries later.
+// unreadable handles a failure to read chunk n from the local disk. If the chunk is missing or
+// corrupt, unreadable notifies the peer that this node no longer holds the piece, because the peer
+// would blame this node for corrupt data. If the store still reports the chunk as held, the error
+// has another cause. In that case the stream ends, and the peer retries later.
 func (v *server) unreadable(a request, n int, err error) error {
 	v.x.cfg.Log.Warn("chunk not served", "chunk", n, "peer", v.peer.Short(), "err", err)
 	if v.h.hasChunk(n) {

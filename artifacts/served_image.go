@@ -74,7 +74,8 @@ func (h *servedImage) hold(s Store) {
 	h.held = append(h.held, heldStore{s, 1})
 }
 
-// release drops one hold on s and reports whether no store holds the image any more.
+// release removes one reference to the store s. It reports whether the image is left without any
+// store.
 func (h *servedImage) release(s Store) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -112,7 +113,8 @@ func (h *servedImage) hasChunk(n int) bool {
 }
 
 // read reads chunk n from the cache of recent chunks, or from the first store that can provide it.
-// It may also read following chunks, up to end-1. The result holds the chunks n to last-1.
+// It may also read the following chunks, up to end-1. The returned data holds the chunks n to
+// last-1.
 func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err error) {
 	h.mu.Lock()
 	recentChunks := h.recentChunks
@@ -139,8 +141,8 @@ func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err e
 	return nil, 0, err
 }
 
-// runEnd returns the exclusive end of the run of chunks from n that can be read from s in one
-// batch.
+// runEnd returns the exclusive end of the consecutive chunks that start at chunk n and can be read
+// from s in one batch.
 func (h *servedImage) runEnd(s Store, n, end int) (last int) {
 	bytes := 0
 	for last = n; last < end && (last == n || s.HasChunk(last)); last++ {
@@ -174,8 +176,8 @@ func (h *servedImage) changed() {
 	})
 }
 
-// setCrossing records the pieces that a fetch is downloading from another partition. It wakes the
-// servers if the set has changed.
+// setCrossing records the pieces that a fetch is downloading from the other side of a healed
+// network partition. If the set has changed, it wakes the servers.
 func (h *servedImage) setCrossing(soon manifest.Bitmap) {
 	h.mu.Lock()
 	same := bytes.Equal(h.crossing, soon)
@@ -231,8 +233,8 @@ func (h *servedImage) subscribe(c chan struct{}) (cancel func()) {
 	}
 }
 
-// offer applies change to a seed's offers and wakes the servers that have new offers to send.
-// change runs with h.mu held. offer does nothing if this node is not a seed.
+// offer calls the function change on this seed's offers, with h.mu held. It then wakes the servers
+// that have new offers to send. If this node is not a seed, offer does nothing.
 func (h *servedImage) offer(change func(*schedule.Offers)) {
 	if h.offers == nil {
 		return
@@ -263,8 +265,8 @@ func (h *servedImage) toWake(offers []schedule.Offer) (wake []chan struct{}) {
 	return wake
 }
 
-// resetReoffer restarts the timer for reoffer if any connected downloader lacks a piece. The caller
-// holds mu.
+// resetReoffer restarts the timer that calls h.reoffer. If no connected downloader lacks a piece,
+// it does nothing. The caller holds mu.
 func (h *servedImage) resetReoffer() {
 	switch {
 	case !h.offers.Lacking():

@@ -51,8 +51,8 @@ type session struct {
 
 // seedAnnounceDelay returns how long this node may delay announcing new pieces to a seed, so that
 // the announcement can be sent together with another frame. A seed needs the announcements to count
-// copies, but without batching it would wake up for every piece that any member receives. The delay
-// is shorter than reofferAfter.
+// the copies of each piece. Without the delay, the seed would wake up for every piece that any
+// member receives. The delay is shorter than reofferAfter.
 func (x *Exchange) seedAnnounceDelay() time.Duration { return min(time.Second/2, x.reofferAfter()*3/4) }
 
 // shortFrameBytes is the size of a session's read buffer, and the largest write that counts as
@@ -92,8 +92,8 @@ func (s *session) expect(piece int, chunks manifest.Bitmap) {
 	s.canceled, s.abandoned = s.canceled.Without(piece), s.abandoned.Without(piece)
 }
 
-// cancel records that the request for a piece was canceled, so that a refusal is not held against
-// the peer.
+// cancel records that the request for a piece was canceled. If the peer then refuses the piece, the
+// refusal does not count as a fault.
 func (s *session) cancel(piece int, evenIfBegun bool) {
 	s.mu.Lock()
 	s.canceled = s.canceled.With(piece)
@@ -142,9 +142,9 @@ func (s *session) hasDelivered() bool {
 	return s.delivered > 0
 }
 
-// chunkArrived removes a chunk from the set of requested chunks that have not arrived. It returns
-// the start of the current period in which requests have been outstanding. ok is false if the chunk
-// was not in the set.
+// chunkArrived removes a chunk from the set of outstanding chunks. It returns the time since which
+// requests have been outstanding without interruption. ok is false if the chunk was not
+// outstanding.
 func (s *session) chunkArrived(chunk int) (since time.Time, ok bool) {
 	piece := s.f.h.pieceOf(chunk)
 	if piece < 0 {
@@ -228,8 +228,8 @@ func (s *session) emit(ctx context.Context, apply func(*fetch) error) error {
 	}
 }
 
-// run downloads from one member until the stream ends or ctx is canceled. all is the context of the
-// whole fetch.
+// run downloads from one member until the stream ends or ctx is canceled. The first parameter is
+// the context of the whole fetch, whereas ctx applies only to this session.
 func (s *session) run(all, ctx context.Context) {
 	err := s.exchange(ctx)
 	for _, piece := range s.pendingPieces().All() {

@@ -118,9 +118,10 @@ func (p *shaper) refreshHealth() {
 	p.s.Look(now, l)
 }
 
-// wait blocks until n bytes of class c may be sent to peer, or returns ctx's error. It fails
-// immediately if the delay would exceed ctx's deadline. Tokens for unsent bytes are refunded.
-// Otherwise members that keep retrying requests which time out would starve all others.
+// wait blocks until n bytes of class c may be sent to peer, or returns ctx's error. If the delay
+// would exceed ctx's deadline, it fails immediately. On failure, it refunds the tokens. Without the
+// refund, members whose requests time out and are retried would use up the tokens of all other
+// members.
 func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) error {
 	for !p.unlimited.Load() {
 		d, changed := p.take(c, peer, n)
@@ -147,8 +148,8 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 	return nil
 }
 
-// take reserves n bytes and returns the delay before they may be sent. The delay is invalid once
-// changed is closed.
+// take reserves n bytes and returns the delay before they may be sent. The returned channel is
+// closed when the limits change, and the delay is then no longer valid.
 func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -173,10 +174,10 @@ func (p *shaper) forget(peer string) {
 }
 
 // Wait blocks until n bytes of traffic class c may be sent, or returns ctx's error. It is for
-// traffic other than images. Class pace.Control never waits, but it delays images and class
-// pace.Talk. Class pace.Talk waits for earlier Talk and Control traffic. Class pace.Manifest, which
-// is used for documents, waits for earlier documents. If no rate limit is set, Wait returns
-// immediately.
+// traffic other than images. If no rate limit is set, it returns immediately. Class pace.Control
+// never waits, but it delays images and class pace.Talk. Class pace.Talk (requests between nodes)
+// waits for earlier Talk and Control traffic. Class pace.Manifest (documents) waits for earlier
+// documents.
 func (x *Exchange) Wait(ctx context.Context, c pace.Class, n int) error {
 	if c == pace.Talk && x.upShaper.limitsControl() {
 		x.upShaper.refreshHealth() // also accounts for recent gossip traffic

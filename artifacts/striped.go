@@ -22,7 +22,8 @@ const StripedProtocol = "/starling/exchange/2"
 // errNoLane means that the peer cannot accept another connection.
 var errNoLane = errors.New("artifacts: the peer offers no further connection")
 
-// asLane returns s as a lane if its protocol is StripedProtocol.
+// asLane returns s as a lane, which is one of the parallel connections of a striped stream. It
+// returns false unless the protocol of s is StripedProtocol.
 func asLane(s Stream) (stripe.Lane, bool) {
 	l, ok := s.(interface {
 		stripe.Lane
@@ -31,7 +32,8 @@ func asLane(s Stream) (stripe.Lane, bool) {
 	return l, ok && l.Protocol() == StripedProtocol
 }
 
-// open opens a stream to a member, striped if both ends support that.
+// open opens a stream to a member. If both ends support it, the stream is striped, which means that
+// it can use several parallel connections.
 func (x *Exchange) open(ctx context.Context, to envelope.Key) (Stream, error) {
 	s, err := x.cfg.Peers.Open(ctx, to)
 	if err != nil {
@@ -91,8 +93,9 @@ func (v *server) sizePipeline() {
 	}
 }
 
-// pipelineFrom returns how many additional pieces may be requested on the session's stream. For a
-// seed this is the maximum, because the seed limits its offers itself.
+// pipelineFrom returns how many additional pieces may be requested on the session's stream to cover
+// its latency. For a striped stream from a seed, it returns the maximum, because the seed already
+// limits how many pieces it offers.
 func (s *session) pipelineFrom(stream Stream) int {
 	if _, striped := stream.(*stripe.Conn); striped && s.seed.Load() {
 		return schedule.MaxPipeline

@@ -23,8 +23,9 @@ func (t *tally) certify() error {
 	}
 }
 
-// certifiable returns the newest uncertified order that has enough signatures for a certificate.
-// The order's voter set must be either the currently certified set or the next version of that set.
+// certifiable returns the newest uncertified order that has enough signatures for a certificate. It
+// considers only orders whose voter set is the currently certified set or the next version of that
+// set.
 func (t *tally) certifiable() (candidate, bool) {
 	e := t.ledger.Electorate()
 	for _, c := range slices.Backward(t.candidates) {
@@ -109,8 +110,8 @@ func (t *tally) learn(p order.Proven) error {
 }
 
 // countCertificate adds the signatures of a received certificate to the signatures collected so
-// far. This detects a voter that signed the certificate but sent this replica a signature on a
-// conflicting statement.
+// far. If a voter signed the certificate but earlier sent this replica a signature on a conflicting
+// statement, the conflict is detected here.
 func (t *tally) countCertificate(c *order.Certificate) error {
 	g := t.ledger.Newest().Order
 	if s := &c.Statement; s.Swarm != g.Swarm || s.Generation != g.Generation || s.Index == 0 || s.Index < g.Index {

@@ -23,8 +23,8 @@ const yieldEvery = 10
 // voters can sign. Objections are not signed: they arrive over the voter's authenticated
 // connection, affect only leadership, and are ignored until there are enough to block a quorum.
 
-// objection returns this voter's objection if it rejected the newest order for its time. The caller
-// must hold mu.
+// objection returns this voter's objection to the newest order. A voter objects if it has rejected
+// the order because the order's time is in the future. The caller must hold mu.
 func (r *Replica) objection() (SignedStatement, bool) {
 	n := len(r.tally.candidates)
 	if n == 0 || r.tally.candidates[n-1].order.Index != r.refusedForTime {
@@ -37,7 +37,7 @@ func (r *Replica) objection() (SignedStatement, bool) {
 	}, true
 }
 
-// recordObjection records that a voter rejected an order because its time is in the future.
+// recordObjection records that a voter rejected an order because the order's time is in the future.
 func (r *Replica) recordObjection(from envelope.Key, s SignedStatement) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,8 +48,8 @@ func (r *Replica) recordObjection(from envelope.Key, s SignedStatement) error {
 	return nil
 }
 
-// objectors returns the voters that object to the time of an uncertified order, if there are enough
-// of them to block a quorum. Otherwise it returns nil.
+// objectors returns the voters that rejected an uncertified order because its time is in the
+// future. If they are too few to block a quorum, it returns nil.
 func (r *Replica) objectors() []order.Voter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +71,8 @@ func (r *Replica) objectors() []order.Voter {
 	return out
 }
 
-// yieldLead transfers leadership to an objecting voter if objections block certification.
+// yieldLead transfers leadership if an order cannot be certified because too many voters consider
+// its time to be in the future. The new leader is one of those voters.
 func (r *Replica) yieldLead(ctx context.Context, e *engine) error {
 	to := r.objectors()
 	if len(to) == 0 || time.Since(r.yielded) < yieldEvery*r.cfg.Heartbeat {

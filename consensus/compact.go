@@ -59,8 +59,8 @@ func (r *Replica) snapshot(ctx context.Context, e *engine) {
 	}
 }
 
-// now returns the timestamp for a proposal: the local time, but not earlier than the certified
-// order's time. It ignores State.Time, which an earlier leader may have set wrongly.
+// now returns the timestamp for a proposal: the local time or the time of the certified order,
+// whichever is later. It ignores State.Time, which an earlier leader may have set wrongly.
 func (r *Replica) now() int64 { return max(time.Now().Unix(), r.Certified().Order.Time) }
 
 // checkpoint proposes a checkpoint entry, which gives the voters an order to certify at the current

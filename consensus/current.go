@@ -1,7 +1,8 @@
 package consensus
 
-// Current reports whether this voter has applied an entry of the current term. It then has all
-// earlier decisions, including entries that were still uncertified when all voters shut down.
+// Current reports whether this voter has applied an entry of the current Raft term. Such a voter
+// has all earlier decisions, including entries that were still uncertified when all voters shut
+// down.
 func (r *Replica) Current() bool {
 	e := r.engine.Load()
 	if e == nil {

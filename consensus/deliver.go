@@ -111,7 +111,7 @@ func (a *recipient) record(d delivery, h time.Duration) {
 	a.failures++
 }
 
-// outbox returns this voter's statements and the voters to send them to.
+// outbox returns this voter's signed statements and the voters that should receive them.
 func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,9 +142,9 @@ func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	return own, voters
 }
 
-// own returns the signatures by key k that other voters may still need. These are k's signatures on
-// the newest uncertified order that k signed and on all uncertified voter changes, followed by k's
-// signature on the newest certified order.
+// own returns the signatures by key k that other voters may still need. First come k's signatures
+// on uncertified orders: on the newest order that k signed, and on every order that changes the
+// voters. The last element is k's signature on the newest certified order.
 func (t *tally) own(k envelope.Key) []SignedStatement {
 	var out []SignedStatement
 	newest := true
@@ -164,11 +164,12 @@ func (t *tally) own(k envelope.Key) []SignedStatement {
 	return out
 }
 
-// settled reports whether the sender already has a certificate for this index.
+// settled reports whether the sender of s already has a certificate for the statement's index or a
+// later index.
 func (s SignedStatement) settled() bool { return s.Certified >= s.Statement.Index }
 
-// due returns the statements to send now to the voter v, whose delivery state is a. It also removes
-// obsolete entries from a.sent. tick is true if a heartbeat interval has passed.
+// due returns the statements to send to voter v now. The argument a holds the delivery state of v,
+// and due removes obsolete entries from a.sent. tick is true if a heartbeat interval has passed.
 func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement, tick bool) []SignedStatement {
 	now, h := time.Now(), r.cfg.Heartbeat
 	if a.busy || now.Before(a.retry) {
@@ -213,8 +214,8 @@ func (r *Replica) awaitsCertificate() bool {
 	return len(r.tally.candidates) > 0
 }
 
-// lacking returns the signatures of the certificates whose index is greater than since, for a voter
-// that lacks those certificates. It includes at most maxMissing certificates.
+// lacking returns the signatures to send to a voter that has certificates only up to the index
+// given as since. The signatures come from at most maxMissing certificates with a higher index.
 func (t *tally) lacking(since uint64) []SignedStatement {
 	var lacks []*order.Certificate
 	for _, p := range append(slices.Clone(t.ledger.Chain()), t.ledger.Newest()) {

@@ -148,7 +148,8 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	return nil
 }
 
-// truncateHead deletes the entries before first. The caller must hold writing.
+// truncateHead deletes the log entries whose index is lower than first. The caller must hold the
+// journal's writing lock.
 func (d *disk) truncateHead(first uint64) error {
 	d.mu.RLock()
 	rest := slices.Clone(d.entries[first-d.first:])

@@ -220,8 +220,9 @@ func wellFormed(c raft.Configuration) error {
 	return nil
 }
 
-// EncodePeer implements raft.Transport. Raft puts the sender's address into each message twice but
-// only compares it. Using the short server ID halves an idle voter's traffic.
+// EncodePeer implements raft.Transport. It returns the short server ID instead of the address. Raft
+// puts this value into each message twice and uses it only for comparisons, so the shorter value
+// halves an idle voter's traffic.
 func (g *guard) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte { return []byte(id) }
 
 // AppendEntries implements raft.Transport.

@@ -135,7 +135,7 @@ func (j *journal) push(l raft.Log) {
 	j.entries = append(j.entries, l)
 }
 
-// drop removes all log entries whose index is at least from.
+// drop removes the log entry at the given index and all later entries.
 func (j *journal) drop(from uint64) {
 	if len(j.entries) == 0 || from >= j.first+uint64(len(j.entries)) {
 		return
@@ -193,8 +193,9 @@ func (j *journal) write(b []byte) error {
 	return nil
 }
 
-// rewrite atomically replaces the journal file with a file that contains only the entries in log
-// and the key-value pairs in stable. The caller must hold j.writing or have exclusive access.
+// rewrite atomically replaces the journal file. The new file contains only the given log entries
+// and the key-value pairs of the map stable. The caller must hold j.writing or have exclusive
+// access.
 func (j *journal) rewrite(log []raft.Log, stable map[string][]byte) error {
 	if j.broken != nil {
 		return j.broken

@@ -11,9 +11,9 @@ import (
 // immediately.
 const maxLostTail = 3
 
-// checkLogTail ends Run if Raft's cached last index refers to entries that are missing. This
-// happens if Raft truncated them and then failed to store their replacements, or if a snapshot
-// replaced them. Raft would reject every new entry until it is restarted.
+// checkLogTail ends Run if Raft's cached last index refers to log entries that are missing. Entries
+// go missing if Raft truncated them and then failed to store their replacements, or if a snapshot
+// replaced them. In that state Raft rejects every new entry until Raft is restarted.
 func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
 	ticker := time.NewTicker(r.cfg.Heartbeat)
 	defer ticker.Stop()

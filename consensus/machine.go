@@ -112,12 +112,13 @@ func (r *Replica) isVoter(k envelope.Key) bool {
 	return r.tally.ledger.Electorate().Seat(k) >= 0
 }
 
-// AddSignature accepts a signature from the voter from, which may be relaying another voter's
-// signature. It returns ErrStranger for a non-voter, order.ErrUncertified for a bad signature, and
-// order.ErrInvalid for another swarm or generation. None of these is worth retrying.
+// AddSignature accepts a signature sent by the voter given as from. That voter may be relaying
+// another voter's signature. AddSignature returns ErrStranger for a non-voter, order.ErrUncertified
+// for a bad signature, and order.ErrInvalid for another swarm or generation. None of these errors
+// is worth retrying.
 //
-// A signature on an older order is not stored. Instead, the sender is sent the certificates it
-// lacks.
+// A signature on an older order is not stored. Instead, this replica sends the certificates that
+// the sender lacks.
 func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	g := &r.cfg.Genesis.Order
 	if s.Statement.Swarm != g.Swarm || s.Statement.Generation != g.Generation || s.Statement.Index == 0 {
@@ -158,9 +159,10 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 }
 
 // AddCertified accepts a certified order that the node received outside Raft. The caller must first
-// add the orders that changed the voters, oldest first. Without AddCertified, a voter that was
-// offline while its peers were replaced would not know the new voters and would reject all their
-// connections. Errors are those of order.Ledger.Accept, except that ErrOld is ignored.
+// add the orders that changed the voters, oldest first. A voter needs this method if the other
+// voters were replaced while it was offline. It would otherwise not know the new voters, and would
+// reject all their connections. Errors are those of order.Ledger.Accept, except that ErrOld is
+// ignored.
 func (r *Replica) AddCertified(p order.Proven) error {
 	if p.Order == nil || p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", order.ErrUncertified)

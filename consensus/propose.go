@@ -94,7 +94,7 @@ func (r *Replica) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// transfer moves leadership to the most up-to-date voter of the certified electorate for which may
+// transfer moves leadership to the most up-to-date certified voter for which the given filter
 // returns true. The choice is not left to Raft, which could select a server that has joined Raft
 // but is not a certified voter yet. The other voters would reject such a leader.
 func (r *Replica) transfer(ctx context.Context, e *engine, may func(order.Voter) bool) error {

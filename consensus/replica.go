@@ -168,9 +168,10 @@ func (r *Replica) loadProof() {
 	r.publish()
 }
 
-// lost returns ErrLost if the current generation has certified at least one order and this voter
-// has been in one of its electorates. Such a voter must have had a Raft log, so a missing log means
-// that data was lost. The caller must hold mu or have exclusive access.
+// lost returns ErrLost if this voter should have a Raft log, in which case a missing log means that
+// data was lost. A voter should have a log if the current generation has certified at least one
+// order and the voter has been in any of that generation's voter sets. The caller must hold mu or
+// have exclusive access.
 func (r *Replica) lost() error {
 	seat := func(e *order.Electorate) bool { return slices.Contains(e.Voters, r.self) }
 	l := r.tally.ledger
@@ -239,7 +240,8 @@ func (r *Replica) Changed() <-chan struct{} { return r.changed }
 // on disk by then.
 func (r *Replica) NewCertificate() <-chan struct{} { return r.fresh }
 
-// Evidence returns the proofs of equivocation, at most one per voter and index.
+// Evidence returns the proofs that a voter signed two conflicting statements (equivocation). There
+// is at most one proof per voter and index.
 func (r *Replica) Evidence() []Evidence {
 	r.mu.Lock()
 	defer r.mu.Unlock()

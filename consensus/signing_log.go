@@ -118,9 +118,9 @@ func (w signedEntry) encode() []byte {
 	return seal(append(b, w.statement[:]...))
 }
 
-// raiseFloor forbids new signatures at or below index if records may be missing. Call it once
-// before record, with the highest index that this voter could have signed. The floor is stored as
-// an entry with a zero digest.
+// raiseFloor forbids new signatures at or below index if the signing log is damaged and may have
+// lost records. Call it once before the first call to record, with the highest index that this
+// voter could have signed. This lower limit is stored as an entry with a zero digest.
 func (v *signingLog) raiseFloor(index uint64) error {
 	if !v.damaged {
 		return nil
@@ -136,8 +136,9 @@ func (v *signingLog) raiseFloor(index uint64) error {
 	return nil
 }
 
-// record durably adds s. After a nil result s may be signed any number of times. It returns ErrVow
-// if another statement may have been signed for the index, and ErrDamaged if the disk fails.
+// record durably adds s to the signing log. If record returns nil, s may be signed any number of
+// times. It returns ErrVow if another statement may have been signed for the same index, and
+// ErrDamaged if the disk fails.
 func (v *signingLog) record(s order.Statement) error {
 	if v.damaged {
 		return fmt.Errorf("%w: the memory of it is damaged", ErrVow)

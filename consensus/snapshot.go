@@ -65,8 +65,8 @@ func newProof(chain []order.Proven, newest order.Proven) proof {
 	return p
 }
 
-// open verifies every certificate of the proof, starting from the genesis ledger that fresh
-// returns.
+// open verifies every certificate of the proof. It starts from a ledger that holds only the
+// genesis, which it gets by calling the function fresh.
 func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 	if p.Format != SnapshotFormat || len(p.Chain) > MaxChain {
 		return nil, fmt.Errorf("proof: %w: %d changes of electorate", canonical.ErrTooLarge, len(p.Chain))

@@ -98,10 +98,10 @@ func (r *Replica) startRaft(conf *raft.Config, e *engine, has bool) (err error) 
 	return nil
 }
 
-// reconcile compares the stored Raft state with the certificates at startup. It returns ErrLost if
-// this voter's Raft log has been lost, and loads the index of the last snapshot. If the signing log
-// is damaged, it forbids new signatures for all indexes that may have been signed before. has is
-// true if Raft has existing state.
+// reconcile compares the stored Raft state with the certificates at startup, and loads the index of
+// the last snapshot. It returns ErrLost if this voter's Raft log has been lost. If the signing log
+// is damaged, reconcile forbids new signatures for all indexes that may have been signed before.
+// The argument has is true if Raft has existing state.
 func (r *Replica) reconcile(e *engine, has bool) error {
 	r.mu.Lock()
 	lost, newest := r.lost(), r.tally.newest()
@@ -136,8 +136,9 @@ func configuration(e order.Electorate) raft.Configuration {
 	return c
 }
 
-// fitsLedger returns an error unless c is a well-formed Raft configuration that matches an
-// electorate in l, or is an intermediate step of a voter change to or from such an electorate.
+// fitsLedger returns an error unless c is a well-formed Raft configuration that is consistent with
+// a voter set in l. c must either match that voter set or be an intermediate step of a voter change
+// to or from it.
 func fitsLedger(c raft.Configuration, l *order.Ledger) error {
 	if err := wellFormed(c); err != nil {
 		return err

@@ -123,7 +123,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// accept accepts connections until Streams is closed. It uses spawn to read each handshake.
+// accept accepts connections until Streams is closed. It reads each handshake in a goroutine that
+// it starts with the function spawn.
 func (l *streamLayer) accept(spawn func(func())) error {
 	for {
 		raw, key, err := l.streams.Accept()

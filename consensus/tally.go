@@ -51,7 +51,8 @@ func newTally(l *order.Ledger, start *rollout.State) *tally {
 // newest returns the index of the newest certified order.
 func (t *tally) newest() uint64 { return t.ledger.Newest().Order.Index }
 
-// voter looks up key k in the certified electorate and in the pending ones.
+// voter looks up key k in the certified voter set, and in the voter sets that are not certified
+// yet.
 func (t *tally) voter(k envelope.Key) (order.Voter, bool) {
 	for _, e := range t.electorates() {
 		if i := e.Seat(k); i >= 0 {
@@ -61,7 +62,8 @@ func (t *tally) voter(k envelope.Key) (order.Voter, bool) {
 	return order.Voter{}, false
 }
 
-// electorates returns the certified electorate, followed by the pending ones.
+// electorates returns the certified voter set, followed by the voter sets that are not certified
+// yet.
 func (t *tally) electorates() []*order.Electorate {
 	out := []*order.Electorate{t.ledger.Electorate()}
 	for i := range t.candidates {
@@ -118,15 +120,17 @@ func (t *tally) apply(s *rollout.State, index uint64) (bool, error) {
 	return true, t.contradicted(index, &c.statement)
 }
 
-// forget drops the oldest candidate that does not change the electorate or, if all do, the oldest.
+// forget drops the oldest uncertified order that does not change the voters. If every uncertified
+// order changes the voters, it drops the oldest of them.
 func (t *tally) forget() {
 	i := max(0, slices.IndexFunc(t.candidates, func(c candidate) bool { return !c.change }))
 	t.forgotten = max(t.forgotten, t.candidates[i].order.Index)
 	t.candidates = slices.Delete(t.candidates, i, i+1)
 }
 
-// contradicted returns ErrDiverged if a quorum signed a statement other than mine at index. mine is
-// nil if this replica has no order at that index.
+// contradicted returns ErrDiverged if a quorum signed a statement at index that differs from this
+// replica's statement. The argument mine is this replica's statement, or nil if the replica has no
+// order at that index.
 func (t *tally) contradicted(index uint64, mine *order.Statement) error {
 	count := map[order.Statement]int{}
 	for k, of := range t.pool {
@@ -151,8 +155,8 @@ func diverged(index uint64) error {
 	return fmt.Errorf("%w: at index %d voters certified another one", ErrDiverged, index)
 }
 
-// add stores a voter's verified signature and reports whether it was new. It returns ErrDiverged
-// like apply.
+// add stores a voter's verified signature and reports whether it was new. It returns ErrDiverged if
+// a quorum has now signed a statement that contradicts this replica's state.
 func (t *tally) add(s SignedStatement) (bool, error) {
 	k := s.Signature.Key
 	of := t.pool[k]

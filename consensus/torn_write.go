@@ -25,15 +25,15 @@ func isMark(payload []byte) bool {
 // errTorn indicates an incomplete record at the end of the file.
 var errTorn = errors.New("torn")
 
-// torn reports whether an unreadable record belongs to the last write, so that a power failure can
-// explain the damage. at is the record's offset in data, and why is its parse error. marked is true
-// if a marker record precedes it; see markKey. Without such a marker, only an incomplete record at
-// the end of the file counts as torn.
+// torn reports whether an unreadable record belongs to the last write, in which case a power
+// failure can explain the damage. The argument at is the record's offset in data, and why is its
+// parse error. The argument marked is true if a marker record precedes the unreadable record; see
+// markKey. Without such a marker, only an incomplete record at the end of the file counts as torn.
 func torn(data []byte, at int64, marked bool, why error) bool {
 	return (marked || errors.Is(why, errTorn)) && !hasMark(data, at+1)
 }
 
-// hasMark reports whether there is a marker at or after offset from.
+// hasMark reports whether data has a marker record at or after the given offset.
 func hasMark(data []byte, from int64) bool {
 	head := appendMark(nil, 0)
 	for at := from; at+int64(len(head)) <= int64(len(data)); at++ {

@@ -22,9 +22,9 @@ type Conflict struct {
 // identityAttempts is how many queries an address gets before it counts as unreachable.
 const identityAttempts = 3
 
-// resolveConflicts investigates member names that two addresses claim. memberlist also reports this
-// for a robot that has merely changed its address, so both addresses are queried for their instance
-// ID.
+// resolveConflicts investigates member names that two addresses claim. memberlist also reports a
+// conflict when a robot has merely changed its address. To tell the two cases apart,
+// resolveConflicts queries both addresses for their instance ID.
 func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memberlist) error {
 	asked := map[Conflict]time.Time{} // bounded by queueDepth; old entries expire
 	for {

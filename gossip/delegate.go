@@ -33,7 +33,7 @@ func indexOf(name string) (member.Index, error) {
 }
 
 // NotifyAlive rejects members that are not admitted. NotifyMerge cannot be used for this, because
-// its error would reject every member in the same state exchange.
+// an error from NotifyMerge would reject every member in the same state exchange.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	i, err := d.check(n)
 	if err != nil {
@@ -161,8 +161,8 @@ func (d *delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// received handles a message from another member. The message holds that member's pointer to its
-// newest order and, in a full state exchange, the set of members that have left.
+// received handles a message from another member. The message holds a pointer to the sender's
+// newest order. In a full state exchange, it also holds the set of members that have left.
 func (d *delegate) received(b []byte, kind byte) {
 	s, err := decodeStatement(b, kind)
 	if err != nil {
@@ -185,7 +185,8 @@ func (d *delegate) statement() *statement {
 	return &statement{heard: Heard{Pointer: d.m.announcements.announced(), From: d.m.cfg.Self}}
 }
 
-// AckPayload adds this node's pointer to every probe response, which repairs missed broadcasts.
+// AckPayload adds this node's pointer to its newest order to every probe response. A member that
+// missed the broadcast of the pointer receives it this way.
 func (d *delegate) AckPayload() []byte {
 	s := d.statement()
 	if s.heard.IsZero() {

@@ -12,12 +12,13 @@ import (
 // gossip reaches the remaining 2 %.
 const forwardTo = 4
 
-// forwards reports whether the network can afford extra packets. A shared radio cannot.
+// forwards reports whether the network has capacity for the extra packets of forwardPointers. A
+// shared radio does not.
 func (p Profile) forwards() bool { return p == LAN || p == Local }
 
-// forwardPointers sends each pointer that this node announces to a few random members, without
-// waiting for the next gossip round. A member announces a pointer only after it has fetched the
-// order, so waiting would add one round of delay per hop.
+// forwardPointers sends each order pointer that this node announces to a few random members,
+// without waiting for the next gossip interval. A member announces a pointer only after it has
+// fetched the order, so waiting would add one gossip interval of delay per hop.
 func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {

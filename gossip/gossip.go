@@ -208,12 +208,14 @@ func (m *Membership) Lookup(i member.Index) (Member, bool) { return m.table.look
 // Changes returns a channel that is signalled when Members changes. It is never closed.
 func (m *Membership) Changes() <-chan struct{} { return m.changes }
 
-// Conflicts returns a channel of members that are running twice. It is never closed. Conflicts
-// beyond 64 unread ones are dropped, but a lasting conflict is reported again.
+// Conflicts returns a channel that reports members that are running twice. The channel is never
+// closed. While 64 conflicts are unread, further conflicts are dropped, but a lasting conflict is
+// reported again.
 func (m *Membership) Conflicts() <-chan Conflict { return m.conflicts }
 
-// Announce advertises, to current and future members, an order that this node has verified and can
-// serve. It ignores a pointer that is not newer than the last one.
+// Announce advertises an order to current and future members. This node must have verified the
+// order and be able to serve it. If p is not newer than the last announced pointer, Announce
+// ignores it.
 func (m *Membership) Announce(p Pointer) {
 	if m.announcements.announce(p) {
 		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.cfg.Self}}).encode(kindPointer)))

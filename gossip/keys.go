@@ -34,9 +34,10 @@ func newKeyLock() keyLock {
 	return l
 }
 
-// SetKeys replaces the gossip keys, newest first. The first encrypts, and all are tried for
-// decryption. Members that lack the first key cannot read this node's messages. To rotate a key,
-// distribute it, then move it to the front, then drop the old one.
+// SetKeys replaces the gossip keys with the given keys, newest first. The first key encrypts, and
+// all keys are tried for decryption. Members that lack the first key cannot read this node's
+// messages. To rotate keys, distribute the new key, then move it to the front, then drop the old
+// key.
 //
 // Errors wrap ErrConfig and leave the keys unchanged.
 func (m *Membership) SetKeys(keys [][]byte) error {
@@ -48,10 +49,10 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	return replaceKeys(m.keyring, keys)
 }
 
-// replaceKeys sets ring to keys, in order. memberlist reads the ring's slice without locking, and
-// RemoveKey shifts that slice in place unless it removes the last key. To avoid the race, UseKey
-// moves the wanted keys to the front, which allocates a new slice, and the other keys are removed
-// from the end.
+// replaceKeys sets the keyring to the given keys, in order. It must avoid a data race: memberlist
+// reads the keyring's slice without locking, and RemoveKey shifts that slice in place unless it
+// removes the last key. replaceKeys therefore first moves the wanted keys to the front with UseKey,
+// which allocates a new slice. It then removes the other keys from the end.
 func replaceKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	for _, k := range keys {
 		if err := ring.AddKey(bytes.Clone(k)); err != nil {

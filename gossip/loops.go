@@ -95,8 +95,9 @@ func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) 
 	}
 }
 
-// update broadcasts this node's metadata and reports whether the broadcast completed within wait.
-// After a timeout, the broadcast usually still completes; leaveRounds describes the exception.
+// update broadcasts this node's metadata and reports whether the broadcast completed within the
+// timeout given as wait. After a timeout, the broadcast usually still completes; leaveRounds
+// describes the exception.
 func (m *Membership) update(list *memberlist.Memberlist, wait time.Duration) bool {
 	err := list.UpdateNode(wait) // the only possible error is a timeout
 	if err != nil {

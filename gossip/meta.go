@@ -85,9 +85,9 @@ func (m Meta) Encode() []byte {
 	return b
 }
 
-// DecodeMeta is the inverse of Encode. From a format above MetaFormat it reads only the ports,
-// which have the same offset in every format. On failure it returns the zero Meta and an error
-// wrapping ErrMeta.
+// DecodeMeta is the inverse of Encode. If the format is newer than MetaFormat, it reads only the
+// ports, which have the same offset in every format. On failure it returns the zero Meta and an
+// error wrapping ErrMeta.
 func DecodeMeta(b []byte) (Meta, error) {
 	if len(b) < metaHeadSize || len(b) > maxForeignMeta || b[0] == 0 {
 		return Meta{}, fmt.Errorf("%w: %d bytes", ErrMeta, len(b))

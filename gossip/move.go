@@ -61,7 +61,8 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 	}
 }
 
-// runMemberlist runs the goroutines that use list until the address changes from at or ctx ends.
+// runMemberlist runs the goroutines that use the given memberlist. It returns when ctx ends, or
+// when this node's address is no longer the address given as at.
 func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -126,8 +127,8 @@ func (s boundTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 // the next memberlist.
 func (s boundTransport) Shutdown() error { return s.closeStreams() }
 
-// listed returns the members that list considers alive, including this node. After a move it has no
-// peers yet, regardless of the table.
+// listed returns the members that the given memberlist considers alive, including this node. Just
+// after a Move, the new memberlist has no peers yet, even if the member table shows some as alive.
 func listed(list *memberlist.Memberlist) map[member.Index]bool {
 	members := list.Members()
 	out := make(map[member.Index]bool, len(members))

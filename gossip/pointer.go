@@ -86,7 +86,8 @@ func (b *announcements) isNew(p Pointer) bool {
 	return b.own.Before(p.Pointer) || (b.own.Pointer == p.Pointer && b.own.Digest != p.Digest)
 }
 
-// receive records another member's pointer and reports whether there is something new to read.
+// receive records another member's pointer and reports whether there is now a new pointer to
+// deliver.
 func (b *announcements) receive(h Heard, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -108,7 +109,8 @@ func (b *announcements) receive(h Heard, now time.Time) bool {
 	return true
 }
 
-// next returns the pointer to deliver next, if any. It stays pending until read is called.
+// next returns the pointer to deliver next, if any. The pointer stays pending until the read method
+// is called.
 func (b *announcements) next() (Heard, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

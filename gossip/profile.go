@@ -56,8 +56,8 @@ func (p Profile) Rejoin() time.Duration {
 
 // MetaInterval returns the minimum time between two metadata updates of one member, in a swarm of
 // the given size. Gossip can carry only about ten updates per second for the whole swarm. On a
-// mesh, the interval limits updates to a quarter of that rate, even if the metadata of all members
-// changes constantly.
+// mesh, the interval keeps the swarm at a quarter of that rate or less, even if the metadata of all
+// members changes constantly.
 func (p Profile) MetaInterval(members int) time.Duration {
 	n := time.Duration(members)
 	switch p {

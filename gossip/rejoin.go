@@ -29,8 +29,9 @@ const (
 	isolatedDoublings = 4
 )
 
-// rejoin periodically retries the seeds and all members that are not alive. SWIM alone does not,
-// because it forgets a member soon after its death. Serf and Alertmanager have similar loops.
+// rejoin periodically tries to contact the seeds and all members that are not alive. The SWIM
+// protocol does not retry them, because it forgets a member soon after declaring it dead. Serf and
+// Alertmanager have similar loops.
 func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) error {
 	tried := map[string]bool{} // during the current pass over all candidates
 	doublings := isolatedDoublings
@@ -73,8 +74,8 @@ func (m *Membership) sweep() {
 	}
 }
 
-// dropUnreachable marks as gone the members that this node knew before a move and has not reached
-// from its new address.
+// dropUnreachable handles the members that this node knew before a Move but has not reached from
+// its new address. It marks them as dead or left.
 func (m *Membership) dropUnreachable(list *memberlist.Memberlist) {
 	there := listed(list)
 	for _, row := range m.table.all() {
@@ -87,9 +88,10 @@ func (m *Membership) dropUnreachable(list *memberlist.Memberlist) {
 	}
 }
 
-// join runs one rejoin round. One state exchange is enough to merge two partitions, because each
-// side gossips the result. Addresses that an earlier exchange has shown to be alive are skipped,
-// since a starting robot has dozens of seeds.
+// join makes one attempt to contact a share of the candidate addresses; see joinShare. One state
+// exchange is enough to merge two network partitions, because each side gossips the result. A
+// starting robot has dozens of seeds, so join skips addresses that an earlier exchange has shown to
+// be alive.
 func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, tried map[string]bool, settled bool) {
 	candidates := m.candidates(ctx, list, settled)
 	picked := pick(candidates, joinShare(len(candidates), list.NumMembers()), tried)
@@ -121,9 +123,9 @@ func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, trie
 	_ = g.Wait() // its functions return nil
 }
 
-// joinShare returns how many of the candidate addresses to contact in one rejoin round. alive is
-// the number of alive members. An isolated node tries all candidates within two rounds, which takes
-// less than two minutes. Connected members each try fewer, because they share the work.
+// joinShare returns how many of the candidate addresses one call to join contacts. alive is the
+// number of alive members. An isolated node tries all candidates within two calls, which takes less
+// than two minutes. Connected members each try fewer, because they share the work.
 func joinShare(candidates, alive int) int {
 	each := 2 * max(alive, 1)
 	return min(candidates, 2+(candidates+each-1)/each)
@@ -149,10 +151,10 @@ func pick(candidates []string, n int, tried map[string]bool) []string {
 	return picked
 }
 
-// candidates returns the addresses to contact in a rejoin round: those of members that are not
-// alive, and the seed addresses at which no member is alive. settled is true once dropUnreachable
-// has reconciled the table with list. Until then, a member counts as alive only if list also
-// contains it.
+// candidates returns the addresses that join may contact: the addresses of members that are not
+// alive, and the seed addresses at which no member is alive. The argument settled is true once
+// dropUnreachable has reconciled the member table with the given memberlist. Until then, a member
+// counts as alive only if that memberlist also contains it.
 func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist, settled bool) []string {
 	members := m.table.all()
 	var there map[member.Index]bool

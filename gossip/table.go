@@ -84,8 +84,8 @@ func (t *table) all() []Member {
 	return slices.Clip(t.rows)
 }
 
-// find returns the position of a member's row, or where to insert it. This method and the next five
-// require mu.
+// find returns the position of a member's row, or the position at which to insert the row. Callers
+// of this method and of the next five methods must hold mu.
 func (t *table) find(i member.Index) (at int, known bool) {
 	if int(i) < len(t.rows) && t.rows[i].Index == i { // fast path: the table has no gaps
 		return int(i), true
@@ -145,7 +145,7 @@ func (t *table) alive() int {
 }
 
 // aliveAt reports whether an alive or suspect member has the gossip address addr. It considers only
-// the members in the set there.
+// the members in the given set.
 func (t *table) aliveAt(addr string, there map[member.Index]bool) bool {
 	a, err := parseAddrPort(addr)
 	host := a.Addr().String()
@@ -170,8 +170,8 @@ func (t *table) joined(m Member, now time.Time) {
 	t.replace(at, m)
 }
 
-// gone marks a member as Left if it had set FlagLeaving, and as Dead otherwise. It returns the new
-// state, or false if the member was dropped.
+// gone marks a member as Left if the member had set FlagLeaving, and as Dead otherwise. It returns
+// the new state. If the member has been dropped from the table, it reports false.
 func (t *table) gone(i member.Index, now time.Time) (State, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -223,7 +223,7 @@ func (t *table) leftMembers() manifest.Bitmap {
 	return left
 }
 
-// markLeft changes the members in left from Dead to Left, and reports whether any changed. This is
+// markLeft changes the given members from Dead to Left, and reports whether any changed. This is
 // how a node learns of departures that happened while it was out of range.
 func (t *table) markLeft(left manifest.Bitmap, now time.Time) bool {
 	t.mu.Lock()
@@ -240,8 +240,8 @@ func (t *table) markLeft(left manifest.Bitmap, now time.Time) bool {
 	return changed
 }
 
-// LeftUnheard reports whether a peer has reported the departure of a member that this node has not
-// seen during this run.
+// LeftUnheard reports whether this node knows only from a peer that member i has left. It is false
+// if this node has seen the member during this run.
 func (m *Membership) LeftUnheard(i member.Index) bool {
 	m.table.mu.Lock()
 	defer m.table.mu.Unlock()

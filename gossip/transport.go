@@ -204,8 +204,8 @@ func (t *transport) backoff(err error, failures int) bool {
 	}
 }
 
-// ended returns the error to report when the socket named what has been closed unexpectedly. It
-// returns nil if the transport is shutting down.
+// ended returns the error to report when a socket has been closed unexpectedly. The first argument
+// names the socket. If the transport is shutting down, ended returns nil.
 func (t *transport) ended(what string, err error) error {
 	if t.isClosed() || t.ctx.Err() != nil {
 		return nil
@@ -213,9 +213,9 @@ func (t *transport) ended(what string, err error) error {
 	return fmt.Errorf("gossip: the socket for %s was closed under us: %w", what, err)
 }
 
-// track wraps conn in a stream with a limited size and lifetime. theirs is true for an inbound
-// connection. track returns nil if the transport is closed or has too many inbound streams, and the
-// caller must then close conn.
+// track wraps conn in a stream with a limited size and lifetime. The argument theirs is true for an
+// inbound connection. If the transport is closed or has too many inbound streams, track returns nil
+// and the caller must close conn.
 func (t *transport) track(conn net.Conn, theirs bool) *stream {
 	s := &stream{Conn: conn, t: t, inbound: theirs}
 	s.left.Store(streamBytes)

@@ -127,7 +127,7 @@ func (c checkedProgram) Unhealthy() bool {
 // of these faults either damages the release or looks like a failure caused by the release.
 var harmful = []string{"behave", "out_of_memory", "crash", "power_cut", "bad_write", "lie"}
 
-// noteHarm reports the robots that are hit by a harmful fault to the invariant checker.
+// noteHarm reports to the invariant checker which robots a harmful fault affects.
 func (w *World) noteHarm(f *scenario.Fault, names []string) {
 	if key, _ := f.Action(); !slices.Contains(harmful, key) && (f.SwitchOff == nil || !f.SwitchOff.Silent) {
 		return

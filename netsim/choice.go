@@ -18,7 +18,8 @@ import (
 
 // queryRobots requests facts and free disk space from all robots, as the starling command does
 // before it makes a plan. It returns the robots that lack disk space for r. A rollout cannot start
-// until the slowest robot has responded, and on lossy links this wait is most of the network delay.
+// until the slowest robot has responded. On lossy links, this wait accounts for most of the delay
+// that the network causes.
 func (o *operator) queryRobots(ctx context.Context, r *release) (full []member.ID, err error) {
 	n, err := o.activeNode()
 	if err != nil {

@@ -35,8 +35,8 @@ func (w *World) unmet() []string {
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
 
-// notConverged calls the function is for each payload, and lists the first problem that it returns
-// for each robot. It ignores revoked robots.
+// notConverged checks each payload with the given function, which returns a problem or "". It lists
+// the first problem of each robot, and ignores revoked robots.
 func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) string) (list []string) {
 	for _, r := range w.allRobots() {
 		if w.observer.isRevoked(r.name) {
@@ -52,8 +52,9 @@ func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) strin
 	return list
 }
 
-// tolerated returns nil if list has no more entries than the scenario's left_behind expectation
-// allows. Otherwise it returns list, with the argument what as a prefix of each entry.
+// tolerated applies the scenario's left_behind expectation to a list of robots with problems. If
+// the list is no longer than the expectation allows, it returns nil. Otherwise it returns the list,
+// with the argument what as a prefix of each entry.
 func (w *World) tolerated(what string, list []string) []string {
 	if most := w.expect.LeftBehind.Of(len(w.allRobots())); len(list) <= most {
 		return nil
@@ -64,7 +65,9 @@ func (w *World) tolerated(what string, list []string) []string {
 	return list
 }
 
-// notActive lists the robots that should run a release but have not committed it or do not run it.
+// notActive lists the robots that the given release applies to, but that do not run it or have not
+// committed it. The list is empty if the scenario's left_behind expectation allows that many
+// robots.
 func (w *World) notActive(ref scenario.Ref) []string {
 	want, err := w.releaseNamed(ref)
 	if err != nil {
@@ -111,8 +114,8 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	return list
 }
 
-// unmetUntouched lists the robots that ran an update although the scenario's "untouched"
-// expectation requires them to stay on their initial releases.
+// unmetUntouched checks the scenario's "untouched" expectation, which requires robots to stay on
+// their initial releases. It lists those robots that ran an update anyway.
 func (w *World) unmetUntouched() (list []string) {
 	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
@@ -188,8 +191,8 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 	}
 }
 
-// unmet checks the expectations about convergence, concurrent rollouts and seeding. A swarm that
-// was unsettled at the end of the run counts as never having converged.
+// unmet checks the expectations about convergence, concurrent rollouts and seeding. If the swarm
+// was not settled at the end of the run (see unsettledRobot), it counts as never having converged.
 func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[string]float64) (list []string) {
 	if e.ConvergeWithin > 0 && (x.unsettledAt > e.ConvergeWithin || x.unsettledAt >= lasts) {
 		list = append(list, fmt.Sprintf("converge_within %s: at %s %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))

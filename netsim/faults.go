@@ -43,8 +43,8 @@ func Unsupported(s *scenario.Scenario) (list []string) {
 	return list
 }
 
-// Missing lists the features of s that need the exact build, if this program is not one. These are
-// the clock and disk faults.
+// Missing lists the features of s that this program lacks because package exact did not build it.
+// Only clock faults and disk faults need such a build.
 func Missing(s *scenario.Scenario) (list []string) {
 	for i := range s.Faults {
 		key, _ := s.Faults[i].Action()
@@ -79,7 +79,8 @@ func (w *World) addPending(n int) {
 	w.pending += n
 }
 
-// inject waits for the time or condition of one occurrence and then injects it.
+// inject injects one occurrence of a fault. It first waits for the occurrence's start time or
+// condition.
 func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	f := &o.Fault
 	if f.When != nil {
@@ -107,8 +108,9 @@ func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	return nil
 }
 
-// targets returns the existing machines that a fault selects. It first waits until the swarm is
-// populated. A network fault waits only until all machines that it names exist.
+// targets returns the existing machines that a fault selects. It first waits until the swarm's
+// initial machines have been added (see populate). For a network fault, the wait ends earlier, as
+// soon as all machines that the fault names exist.
 func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error) {
 	key, _ := f.Action()
 	there := func() bool {
@@ -136,8 +138,8 @@ func (w *World) absent(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return w.machineNamed(n) != nil })
 }
 
-// injectPart injects one part of a fault and ends it after its duration. It returns at once for a
-// fault that lasts until the end of the run.
+// injectPart injects one part of a fault and ends that part after its duration. If the fault lasts
+// until the end of the run, injectPart returns without waiting.
 func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 	if err := sleepUntil(ctx, time.Now().Add(p.after)); err != nil {
 		return err
@@ -171,7 +173,8 @@ func (w *World) afterDelay(ctx context.Context, d time.Duration, f func()) {
 	}()
 }
 
-// boot starts the node of a machine, unless it is running or a fault keeps it switched off.
+// boot starts the node of a machine, unless the node is already running or a fault keeps the
+// machine switched off.
 func (w *World) boot(ctx context.Context, m *machine) {
 	if m.running() != nil || m.switchedOff.Load() > 0 {
 		return

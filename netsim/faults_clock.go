@@ -16,8 +16,8 @@ const (
 	lastYear  = 2150
 )
 
-// assignClocks enables per-machine clocks if the scenario has a clock fault, and reports whether it
-// has. It must be called before anything reads the time.
+// assignClocks gives each machine its own clock if the scenario has a clock fault, and reports
+// whether there is such a fault. It must be called before anything reads the time.
 func assignClocks(s *scenario.Scenario) (bool, error) {
 	for i := range s.Faults {
 		if s.Faults[i].Clock != nil {

@@ -19,8 +19,9 @@ type faultCount struct {
 	early       string // see hitEarly
 }
 
-// countFault records one occurrence of the scenario's fault with index source. hit is true if it
-// affected any machine, and early is the result of hitEarly.
+// countFault records one occurrence of a fault. The argument source is the fault's index in the
+// scenario, hit is true if the occurrence affected any machine, and early is the result of
+// hitEarly.
 func (w *World) countFault(source int, hit bool, early string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -47,8 +48,8 @@ func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	return names[0]
 }
 
-// lateFaults returns a hint for each fault that waited for a stage in which its rollout spent no
-// time.
+// lateFaults returns a hint for each fault that came too late. Such a fault was to start in a wave
+// or in the soak stage, but the rollout completed at the moment that it reached that stage.
 func (w *World) lateFaults() (list []string) {
 	for i, f := range w.scenario.Faults {
 		if f.When == nil || f.When.Event != scenario.Soak && f.When.Event != scenario.Wave {

@@ -11,10 +11,9 @@ import (
 // diskFaults lists the faults that need simulated disks.
 var diskFaults = []string{"disk_full", "bad_write"}
 
-// insertDisks sets up simulated disks if the scenario has disk faults or power cuts. If it has
-// power cuts, the disks lose unsynced data at each cut. Simulated disks need a program built by
-// package exact. In any other build a power cut loses no data, and Missing reports the disk faults
-// as unavailable.
+// insertDisks sets up simulated disks if the scenario has disk faults or power cuts. The disks lose
+// unsynced data at each power cut. Simulated disks need a program built by package exact. In any
+// other build a power cut loses no data, and Missing reports the disk faults as unavailable.
 func (w *World) insertDisks() error {
 	power := false
 	other := false

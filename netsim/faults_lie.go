@@ -47,9 +47,9 @@ func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (fun
 	return lift, nil
 }
 
-// capture replaces the node of a machine with an adversary, which runs until the context named
-// lying ends. capture then restarts the real node, unless ctx, the context of the whole run, has
-// also ended.
+// capture replaces the node of a machine with an adversary. It takes two contexts: ctx covers the
+// whole run, and lying limits how long the adversary runs. When the adversary stops, capture
+// restarts the real node, unless ctx has also ended.
 func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie, draw uint64) error {
 	if err := w.awaitCommitted(lying, m); err != nil {
 		return err
@@ -93,7 +93,8 @@ func (w *World) awaitCommitted(ctx context.Context, m *machine) error {
 	}
 }
 
-// newOutsider adds a machine that is not a member at the position of the first operator.
+// newOutsider adds a machine that is not a member of the swarm. The machine is placed at the
+// position of the first operator.
 func (w *World) newOutsider(ctx context.Context) (*adversary.Outsider, error) {
 	spec := w.scenario.Operators[0]
 	radio, ok := fabric.Preset(spec.Radio)

@@ -29,8 +29,8 @@ func (w *World) apply(faults ...fabric.Fault) (func(), error) {
 }
 
 // overLinks applies a network fault to the links between the named machines and the peers that e
-// selects. It calls kind to build the fault for those links. It does nothing if either side has no
-// machines.
+// selects. The function given as kind builds the fault for those links. If either side has no
+// machines, overLinks does nothing.
 func (w *World) overLinks(f *scenario.Fault, e scenario.Ends, names []string, kind func(fabric.Links) fabric.Fault) (func(), error) {
 	var to []string // empty means every host, including hosts added later
 	if e.To != nil {
@@ -165,8 +165,9 @@ func (w *World) groups(f *scenario.Fault) [][]string {
 	return out
 }
 
-// strips divides all machines by one coordinate at the ascending values in cuts. A machine exactly
-// on a cut belongs to the lower strip.
+// strips divides all machines into strips of the map. The function along selects one coordinate of
+// a position, and cuts lists the boundaries on that coordinate in ascending order. A machine
+// exactly on a boundary belongs to the lower strip.
 func (w *World) strips(cuts []float64, along func(fabric.Point) float64) [][]string {
 	list := make([][]string, len(cuts)+1)
 	for _, m := range w.machines() {

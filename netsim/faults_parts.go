@@ -14,8 +14,9 @@ type faultPart struct {
 	names []string
 }
 
-// faultParts expands a fault whose targets are known only at run time, in the same way as
-// Scenario.Timeline expands all other faults.
+// faultParts splits a fault into the parts that are injected separately. It handles faults whose
+// targets are known only at run time. Scenario.Timeline expands all other faults in the same way
+// before the run.
 func faultParts(f *scenario.Fault, names []string) []faultPart {
 	r := rand.New(rand.NewPCG(f.Draw, uint64(len(names))))
 	switch {

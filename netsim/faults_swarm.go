@@ -37,7 +37,7 @@ func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func()
 	return nil, ctx.Err()
 }
 
-// stepOf converts a command of a race into a story step.
+// stepOf converts one operator's command in a "race" fault into a step of the scenario's story.
 func stepOf(word scenario.Word, by string) *scenario.Step {
 	s, why := &scenario.Step{By: by}, "a race"
 	switch word.Verb {
@@ -58,9 +58,9 @@ func stepOf(word scenario.Word, by string) *scenario.Step {
 	return s
 }
 
-// moveVoters makes the swarm replace voters. No command does that directly, but the leader replaces
-// a voter that has been unreachable for long enough. So moveVoters crashes one follower at a time
-// and restarts it once it has been replaced. The follower's payloads keep running.
+// moveVoters makes the swarm replace voters. No command replaces a voter directly, but the leader
+// replaces a voter that has been unreachable for long enough. So moveVoters crashes one follower at
+// a time, and restarts each follower after its replacement. The follower's payloads keep running.
 func (w *World) moveVoters(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	r := rand.New(rand.NewPCG(w.random("move-voters", f.Draw).number(), 0))
 	var moved []string

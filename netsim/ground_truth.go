@@ -79,7 +79,7 @@ func (t *groundTruth) onEvent(at time.Duration, machine string, e node.Event) {
 	t.add(Note{At: at, Machine: machine, Kind: e.Kind, Text: e.Text})
 }
 
-// since returns the notes from index n on.
+// since returns the entries of the event log, starting at index n.
 func (t *groundTruth) since(n int) []Note {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/report"
 )
 
-// leftBehind lists the robots that run neither the active release nor one that is rolling out.
+// leftBehind lists the robots that run neither the active release nor a release that is rolling
+// out.
 func (w *World) leftBehind() []Left {
 	list := []Left{}
 	o := w.observer.order()

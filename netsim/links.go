@@ -69,8 +69,8 @@ func (all links) tune(from, to string, sender, receiver *fabric.Radio) {
 	}
 }
 
-// change applies to r the link's settings that are the same for both ends of a hop: latency,
-// jitter, loss, MTU and queue size.
+// change applies the link's symmetric settings to radio r. These are the same for both ends of a
+// hop: latency, jitter, loss, MTU and queue size.
 func (l *link) change(r *fabric.Radio) {
 	if l.Latency != nil {
 		r.Latency = *l.Latency
@@ -89,7 +89,8 @@ func (l *link) change(r *fabric.Radio) {
 	}
 }
 
-// slowest returns the minimum of rate and the rates of all links, in bits per second.
+// slowest returns the lowest rate of any link, or the given rate if that is lower. Rates are in
+// bits per second.
 func (all links) slowest(rate float64) float64 {
 	for _, l := range all {
 		if l.Rate != nil {

@@ -49,8 +49,8 @@ type nodeRun struct {
 // address returns the machine's current address for a listen address of the form ":port".
 func (m *machine) address(listen string) string { return m.host.IP() + listen }
 
-// start boots the machine. It first waits for the previous run to end, because a dead process must
-// not write to the directory.
+// start boots the machine. It first waits for the previous run of its node to end, because a
+// process that is simulated as dead must not write to the state directory.
 func (m *machine) start(ctx context.Context) error {
 	m.mu.Lock()
 	last, running := m.previous, m.current != nil
@@ -133,7 +133,8 @@ func (m *machine) running() *nodeRun {
 	return m.current
 }
 
-// wasOn reports whether the machine is on or went off at most moment ago.
+// wasOn reports whether the machine is on, or was switched off no longer ago than the given
+// duration.
 func (m *machine) wasOn(moment time.Duration) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -70,8 +70,8 @@ func (x *observer) setPhase(p *payload, phase string) {
 	x.phase[p] = phase
 }
 
-// setDownloaded records when a robot finished downloading a release. That is the first time that
-// the robot reports a phase other than idle or fetching.
+// setDownloaded records when a robot finished downloading a release. A download counts as finished
+// when the robot first reports a phase other than idle or fetching.
 func (x *observer) setDownloaded(release, robot, phase string, at time.Duration) {
 	if phase == member.Idle.String() || phase == member.Fetching.String() {
 		return
@@ -121,7 +121,7 @@ func (x *observer) markReachedAt(c scenario.Condition, at time.Duration) {
 	}
 }
 
-// reachedAt returns when c first became true, ignoring its delay.
+// reachedAt returns when condition c first became true. It does not add the delay that c specifies.
 func (x *observer) reachedAt(c scenario.Condition) (time.Duration, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -165,10 +165,10 @@ func (w *World) readNodes() {
 	}
 }
 
-// readEnded reads the events that a stopped node emitted after the last poll. It records only
-// whether the node requested a switch (armed), because the swarm then waits for the robot as if it
-// were switching. Other events are ignored, since the node may have emitted them after its
-// simulated crash.
+// readEnded reads the events that a stopped node emitted after the last poll. It records only the
+// "armed" event, with which the node requests a switch. After that event, the swarm waits for the
+// robot as if it were switching. Other events are ignored, since the node may have emitted them
+// after its simulated crash.
 func (w *World) readEnded(m *machine, s lastSeen) {
 	for _, e := range s.run.node.Events(s.events) {
 		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {
@@ -180,7 +180,7 @@ func (w *World) readEnded(m *machine, s lastSeen) {
 }
 
 // onEvent processes an event of a node. It skips events that the node has loaded from its history,
-// which were processed in an earlier run.
+// because they were processed before the node restarted.
 func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	lived := e.Time.Sub(l.since)
 	if lived < 0 || w.clocks && e.Time == e.Time.Round(0) { // with per-machine clocks, only loaded events lack a monotonic reading
@@ -241,7 +241,8 @@ func (w *World) onOrder(o *order.Order) {
 	}
 }
 
-// setOrder makes o the newest order. opened names the robots whose batches its rollout has opened.
+// setOrder makes o the newest order. The argument opened lists the robots that have been in a batch
+// of the order's rollout.
 func (x *observer) setOrder(o *order.Order, opened []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -318,8 +319,8 @@ func (w *World) published(name scenario.Ref) bool {
 	return false
 }
 
-// safeToLeave reports whether an operator's node reports every variant of a release as safe to
-// leave.
+// safeToLeave reports whether an operator's node shows that the operator can safely go offline, for
+// every variant of a release.
 func (w *World) safeToLeave(name scenario.Ref) bool {
 	r, err := w.releaseNamed(name)
 	if err != nil {

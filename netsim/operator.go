@@ -125,7 +125,7 @@ func (w *World) fallbacks(component string) []manifest.Ref {
 }
 
 // imageBytes generates a pseudorandom image. The first part of the image is copied from the
-// component's previous release, and s.Shared is the size of that part as a fraction of the image.
+// component's previous release. s.Shared is the size of that part as a fraction of the image.
 func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 	data := make([]byte, s.Bytes(model))
 	w.random("image", s.Ref(), model).fill(data)
@@ -209,8 +209,8 @@ func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invi
 	return n.Invite(ctx, r)
 }
 
-// publish seeds a release and adds it to the trust metadata. If the release is already listed,
-// publish only waits for the voters to accept the metadata.
+// publish seeds a release and adds it to the trust metadata. If the metadata already lists the
+// release, publish only waits for the voters to accept the metadata.
 func (o *operator) publish(ctx context.Context, r *release) error {
 	n, err := o.activeNode()
 	if err != nil {
@@ -238,7 +238,8 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	return awaitTrust(ctx, n, r)
 }
 
-// awaitTrust waits until the voters have accepted the trust metadata of n, which lists r.
+// awaitTrust waits until the voters have accepted the trust metadata of node n. That metadata lists
+// release r.
 func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
 	for v := n.View(); v.Order == nil || v.Order.Trust != v.Trust.Ref(); v = n.View() {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
@@ -328,13 +329,15 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
 }
 
-// signIntent completes an intent with its format, swarm and next counter, and signs it.
+// signIntent signs an operator command (an intent). It first fills in the format, the swarm and the
+// next counter value.
 func (o *operator) signIntent(in rollout.Intent) []byte {
 	in.Format, in.Swarm, in.Counter = max(in.Format, rollout.IntentFormat), o.w.swarm, o.w.count(&o.intents)
 	return in.Seal().Sign(o.key).Encode()
 }
 
-// submitIntent signs and proposes an intent for the last rollout.
+// submitIntent signs an operator command (an intent) for the last rollout, and proposes it to the
+// swarm.
 func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) ([][]byte, error) {
 		if v := n.View(); v.Order != nil && v.Order.Rollout != nil {

@@ -16,8 +16,8 @@ func (w *World) pick(p *scenario.Pick, draw uint64) []string {
 	return p.Choose(draw, w.resolveTerm)
 }
 
-// resolveTerm returns the machines that a term selects, using the current state if the term depends
-// on it.
+// resolveTerm returns the machines that one term of a Pick selects. A term such as "leader" is
+// resolved from the current state of the swarm.
 func (w *World) resolveTerm(t scenario.Term) []string {
 	if !t.Truth() {
 		return w.scenario.Who(t)
@@ -99,7 +99,7 @@ func (w *World) leaders() []string {
 	return names
 }
 
-// canaries returns the robots that the rollout has opened in its canary stage.
+// canaries returns the robots that have been in a batch of the rollout's canary stage.
 func (w *World) canaries(r *order.Rollout) []string {
 	w.observer.mu.Lock()
 	defer w.observer.mu.Unlock()

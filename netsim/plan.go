@@ -17,7 +17,7 @@ var endActions = map[string]rollout.Then{"advance": rollout.Advance, "hold": rol
 // prefetches lists the values of Ship.Prefetch, in the order of the rollout.Prefetch constants.
 var prefetches = []string{"stage", "next", "all"}
 
-// plan builds the unsigned plan for a ship step.
+// plan builds the unsigned plan for a "ship" step, which starts a rollout in the scenario's story.
 func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 	if w.isRehearsed(r) {
 		return w.rehearsedPlan(r), nil
@@ -86,8 +86,8 @@ func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }
 
 func permille(s scenario.Share) uint16 { return uint16(int64(s) * 1000 / int64(scenario.Whole)) }
 
-// planFlags returns the flags of "starling rollout start" that reproduce the timing and failure
-// limit of p where they differ from the defaults. p may be nil.
+// planFlags returns the flags of "starling rollout start" that reproduce the timing and the failure
+// limit of p. It omits settings that equal the defaults. If p is nil, it returns "".
 func planFlags(p *rollout.Plan) string {
 	if p == nil {
 		return ""

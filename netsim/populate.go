@@ -54,7 +54,7 @@ func (w *World) populate(ctx context.Context) error {
 // foundingVoters is the number of voters with which a swarm bootstraps automatically.
 const foundingVoters = 4
 
-// addMembers starts the base machines and robots. The first to join become the voters.
+// addMembers starts the base machines and robots. The machines that join first become the voters.
 func (w *World) addMembers(ctx context.Context) error {
 	s := w.scenario
 	preferred := w.pick(s.World.Voters.Prefer, 0)
@@ -105,7 +105,8 @@ func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
 	return w.admit(ctx, r, node.InviteRequest{Role: "base"})
 }
 
-// otherVoters describes how the first voters differ from those that the scenario requests.
+// otherVoters describes how the swarm's initial voters differ from the voters that the scenario
+// requests.
 func (w *World) otherVoters(all []Electorate) (list []string) {
 	if len(all) == 0 {
 		return nil
@@ -202,7 +203,8 @@ func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error
 	return nil
 }
 
-// preinstall imports a release on a machine as soon as it has joined, as if from a USB drive.
+// preinstall imports a release on a machine, as if from a USB drive, as soon as the machine has
+// joined.
 func (w *World) preinstall(ctx context.Context, r *robot, rel *release) {
 	l, err := r.running(), r.ready(ctx)
 	if err == nil {

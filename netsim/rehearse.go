@@ -89,8 +89,8 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 	return list, largest, nil
 }
 
-// variantFor returns the variant that the robots of g would get, or nil. If variants differ only by
-// platform and g has no platform label, it returns the largest.
+// variantFor returns the variant that the robots of g would get, or nil. If g has no platform label
+// and several variants differ only by platform, it returns the variant with the largest image.
 func variantFor(g *scenario.Group, r *manifest.Release) (best *manifest.Variant) {
 	for i := range r.Variants {
 		v, fits := &r.Variants[i], true
@@ -122,8 +122,9 @@ func describeVariants(r *manifest.Release) string {
 	return strings.Join(each, ", or ")
 }
 
-// otherReleases returns the releases of other components, and the share that the last release of
-// component has in common with its predecessor.
+// otherReleases returns the releases that do not belong to the given component. It also returns the
+// Shared value of that component's last release, which is the fraction of the image that is
+// unchanged from the previous release.
 func otherReleases(all []scenario.Release, component string) (rest []scenario.Release, shared scenario.Share) {
 	for _, r := range all {
 		if r.Component == component {
@@ -135,8 +136,9 @@ func otherReleases(all []scenario.Release, component string) (rest []scenario.Re
 	return rest, shared
 }
 
-// rename replaces references to the component's releases in c, a copy of s. The first release
-// becomes from, and all others become to.
+// rename replaces references to the component's releases in scenario c, which is a copy of s.
+// References to the first release are replaced by the argument from. References to all other
+// releases are replaced by the argument to.
 func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 	names := map[scenario.Ref]scenario.Ref{}
 	for i := range s.Releases {
@@ -169,8 +171,8 @@ func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 	})
 }
 
-// keepOneShip leaves exactly one step that ships the component. It removes the steps that publish
-// the component, and all rollbacks.
+// keepOneShip edits the story of c so that exactly one step starts a rollout of the component. It
+// also removes the steps that publish the component, and all rollback steps.
 func keepOneShip(c *scenario.Scenario, component string, to scenario.Ref) {
 	shipped := false
 	c.Story = slices.DeleteFunc(c.Story, func(st scenario.Step) bool {
@@ -200,10 +202,10 @@ func isOfComponent(name scenario.Ref, component string) bool {
 	return c == component
 }
 
-// expectEverywhere makes scenario c expect the release on every robot and check all invariants,
-// because the signed report that passes a rollout's sim stage depends on both. It drops
-// expectations about the outcome of the original releases. Invariants that the scenario lists under
-// "except" stay unchecked.
+// expectEverywhere makes scenario c expect the release on every robot and check all invariants.
+// Both are needed because the run's signed report lets a real rollout pass its sim stage.
+// Invariants that the scenario lists under "except" stay unchecked. Expectations about the outcome
+// of the original releases are dropped.
 func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e := &c.Expect
 	e.Safety = []string{"all"}
@@ -211,8 +213,9 @@ func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e.Reverted, e.Holds, e.Says, e.Untouched, e.AtOnce = nil, "", "", nil, 0
 }
 
-// rehearsalDuration returns a duration in which a successful rollout of p completes. It is twice
-// the sum of the soak times, the exposure and an install allowance per stage.
+// rehearsalDuration returns a run duration that is long enough for a successful rollout of p. It
+// adds up the soak times, the time that the canaries need to accumulate the required running time
+// (exposure), and an allowance for installing in each stage. It returns twice that sum.
 func rehearsalDuration(p *rollout.Plan, robots int) time.Duration {
 	canaries := max(uint64(p.CanaryMin), uint64(robots)*uint64(p.CanaryPermille)/1000, 1)
 	exposure := time.Duration(p.CanaryGate.ExposureSeconds/canaries) * time.Second
@@ -235,8 +238,8 @@ func (w *World) rehearsedPlan(r *release) *rollout.Plan {
 }
 
 // rehearsedChoice maps a plan's robot selection to a simulated swarm, which has different robots.
-// It keeps the number of named canaries and of robots that switch together. All robots take part,
-// and no rollout is replaced.
+// It keeps the number of named canaries and the number of robots that switch together. The result
+// includes all robots and does not replace another rollout.
 func rehearsedChoice(c rollout.Choice, r *member.Roster, generation uint32) (out rollout.Choice) {
 	robots := r.Robots()
 	for i, m := range robots {
@@ -258,7 +261,8 @@ func (w *World) isRehearsed(r *release) bool {
 	return w.rehearsed != nil && w.rehearsed.Component == r.Component && w.rehearsed.Release.Version == r.Version
 }
 
-// openGates submits passing reports for the sim and hil stages of the rehearsed plan.
+// openGates submits passing reports for the simulation (sim) and hardware-in-the-loop (hil) stages,
+// if the rehearsed plan has them.
 func (o *operator) openGates(ctx context.Context, r *release) error {
 	n, err := o.activeNode()
 	if err != nil {

@@ -31,9 +31,9 @@ type Subject struct {
 const maxSignedBytes = 1 << 20
 
 // OpenSubject reads a signed plan and its signed release (a .star file). It verifies both against
-// the trust root in the release. Whether that root is the swarm's own is checked only when the
-// report is submitted. It returns an error wrapping ErrRehearsal if the plan is for another release
-// or the release is unsigned.
+// the trust root in the release. It does not check that this root is the swarm's own, which happens
+// only when the simulation report is submitted. If the plan is for another release or the release
+// is unsigned, it returns an error wrapping ErrRehearsal.
 func OpenSubject(planPath, releasePath string) (*Subject, error) {
 	s := &Subject{}
 	var err error
@@ -102,9 +102,9 @@ func (s *Subject) MaySign(key ed25519.PrivateKey) bool {
 	return slices.Contains(s.trust.Roles().Report.Keys, envelope.KeyOf(key))
 }
 
-// Sign returns a signed report with which any rollout of the release passes its sim stage. details
-// is the JSON encoding of all runs, and the report contains its digest. Sign returns an error if
-// any run failed.
+// Sign returns a signed report that lets any rollout of the release pass its sim stage. The result
+// details is the JSON encoding of all runs, and the report contains the digest of details. Sign
+// returns an error if any run failed.
 func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []byte, err error) {
 	if runs.Failed > 0 {
 		return nil, nil, fmt.Errorf("%w: %d of %d runs went wrong", ErrRehearsal, runs.Failed, len(runs.Runs))

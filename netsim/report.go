@@ -97,5 +97,6 @@ func NewSeries(reports []*Report) *Series { return report.NewSeries(reports) }
 // given the number of failed runs. With no failure it is about 3/runs.
 func UpperBound(runs, failed int) float64 { return report.UpperBound(runs, failed) }
 
-// Alternatives returns changes to s that might improve the last rollout of r, a run of s.
+// Alternatives returns changes to scenario s that might improve its last rollout. r is the report
+// of a run of s.
 func Alternatives(s *scenario.Scenario, r *Report) []Alternative { return report.Alternatives(s, r) }

@@ -63,8 +63,8 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 	return err
 }
 
-// Activate switches to a slot. The ground truth is recorded with the correct time, regardless of
-// the robot's clock.
+// Activate switches to a slot. The simulator records the switch at the true simulation time, even
+// if the robot's clock is wrong.
 func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) error {
 	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.onActivate(p, to, back) })
@@ -131,7 +131,8 @@ func (r *robot) failPoint(step string) {
 	}
 }
 
-// exitIfDead ends the calling goroutine if its node has died, so that it cannot touch a payload.
+// exitIfDead ends the calling goroutine if the robot's node has died, so that the goroutine cannot
+// touch a payload.
 func (r *robot) exitIfDead() {
 	if r.running() == nil {
 		runtime.Goexit()
@@ -144,8 +145,8 @@ type plannedCrash struct {
 	crash func()
 }
 
-// crashAt schedules a call of die for the next time that the machine reaches step. Crashes that are
-// already scheduled remain.
+// crashAt schedules a crash for the next time that the machine reaches the given update step. The
+// function given as die performs the crash. Crashes that are already scheduled remain.
 func (r *robot) crashAt(step string, die func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

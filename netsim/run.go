@@ -64,7 +64,7 @@ func Run(ctx context.Context, s *scenario.Scenario, o Options) (*Report, error) 
 	return w.run(ctx, o)
 }
 
-// withDefaults replaces a nil Log with a logger that discards.
+// withDefaults replaces a nil Log with a logger that discards its output.
 func (o Options) withDefaults() Options {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -195,9 +195,9 @@ func (w *World) play(ctx context.Context, o Options) error {
 	}
 }
 
-// settled reports whether the run can end early. It can if no fault is pending, no rollout is in
-// progress, and every running robot is on its final release and is not going to fail later. The
-// result does not depend on the scenario's expectations.
+// settled reports whether the run can end early. That requires that no fault is pending and no
+// rollout is in progress. Every running robot must also be on its final release, and must not be
+// due to fail later. The result does not depend on the scenario's expectations.
 func (w *World) settled() bool {
 	o := w.observer.order()
 	if o == nil || w.faultsPending() || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {

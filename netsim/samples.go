@@ -25,8 +25,8 @@ func (w *World) sample() {
 	w.timeline.RecordSample(now, func(places bool) Sample { return w.snapshot(now, traffic, places) })
 }
 
-// record adds the voters and the rollout state of a new order to the timeline. was is the
-// previous order, or nil.
+// record adds the voters and the rollout state of a new order o to the timeline. The argument was
+// holds the previous order, or nil.
 func (w *World) record(was, o *order.Order) {
 	now := time.Since(Start)
 	if was == nil || was.Generation != o.Generation || was.Electorate.Version != o.Electorate.Version {
@@ -76,7 +76,7 @@ func (w *World) largestIslandSize(islands [][]int) int {
 	return most
 }
 
-// places returns the position and the island number of each machine.
+// places returns the position of each machine and the number of its connected group.
 func (w *World) places(islands [][]int) (at [][2]float64, on []int) {
 	island := map[int]int{}
 	for i, list := range islands {

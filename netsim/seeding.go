@@ -138,8 +138,8 @@ func (x *observer) commandTime(release manifest.Digest) (time.Duration, bool) {
 	return 0, false
 }
 
-// sentNow returns how many copies of each release the running operator nodes have uploaded. For
-// each release it takes the highest value of any variant.
+// sentNow returns how many copies of each release the running operator nodes have uploaded. If a
+// release has several variants, it uses the variant with the most copies.
 func (w *World) sentNow() map[*nodeRun]map[string]float64 {
 	out := map[*nodeRun]map[string]float64{}
 	for _, o := range clone(w, &w.operators) {

@@ -63,8 +63,9 @@ func (w *World) awaitStep(ctx context.Context, i int) error {
 }
 
 // hasTurn reports whether the earlier steps allow step i to begin. Normally a step waits until the
-// previous step is over. A step with its own start time or event waits for all earlier steps,
-// except for a step that is currently failing and the later steps of the same operator.
+// previous step is over. A step with its own start time or event waits for all earlier steps, with
+// two exceptions. It does not wait for a step that is currently failing, nor for the steps that the
+// failing step's operator has yet to run.
 func (w *World) hasTurn(i int) bool {
 	if s := &w.scenario.Story[i]; s.At == nil && s.After == nil {
 		return i == 0 || w.stepProgress(i-1).over()
@@ -80,8 +81,8 @@ func (w *World) hasTurn(i int) bool {
 	return true
 }
 
-// retryStep retries step i until it succeeds, or until a later step is due that switches the
-// operator's laptop off.
+// retryStep retries step i until it succeeds. It gives up if a later step that switches off the
+// operator's laptop becomes due.
 func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
@@ -109,8 +110,9 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	}
 }
 
-// departure returns the first step after i that switches off the laptop of operator o and whose
-// fixed start time has already been reached. due is false if there is no such step.
+// departure looks for a step after i that switches off the laptop of operator o, and returns the
+// first such step that is due. A step is due if it has a fixed start time and that time has been
+// reached. The second result is false if no such step is due.
 func (w *World) departure(o *operator, i int) (step int, due bool) {
 	for step = i + 1; step < len(w.scenario.Story); step++ {
 		s := &w.scenario.Story[step]
@@ -154,8 +156,8 @@ func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	return w.awaitDelay(ctx, c, began)
 }
 
-// awaitDelay waits for the delay of a condition that has become true. began is when the wait for
-// the condition started.
+// awaitDelay waits for the delay that condition c specifies, after c has become true. The argument
+// began is the time at which the wait for c started.
 func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time.Duration) error {
 	if at, ok := w.observer.reachedAt(c); ok && at >= began && c.Release != "" { // count from the event, not from when it was noticed
 		return sleepUntil(ctx, Start.Add(at+c.Delay))

@@ -21,9 +21,9 @@ type attempt struct {
 	picked  []string          // machines that remain to be processed
 }
 
-// deliver proposes to the swarm those signed operator commands (intents) that have not been
-// acknowledged yet. If there are none, it first calls sign to create them. Resending is safe,
-// because the swarm recognizes an applied intent by its counter.
+// deliver proposes the step's unacknowledged intents, which are signed operator commands, to the
+// swarm. If there are no such intents, it first creates them with the function given as sign.
+// Resending is safe, because the swarm recognizes an applied intent by its counter.
 func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node) ([][]byte, error)) error {
 	n, err := o.activeNode()
 	if err == nil && len(a.intents) == 0 {
@@ -45,25 +45,26 @@ func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node
 	return nil
 }
 
-// proposes records that a try is about to propose the plan, so that began can recognize its
-// rollout. before is the swarm's decided state before the try. If it already has a rollout of this
-// plan, an earlier step started that rollout and the plan is not recorded. Each try builds a new
-// plan, because the plan's canaries must be online.
+// proposes records the plan that the current try of a step is about to propose, so that the method
+// began can recognize the plan's rollout. Each try builds a new plan, because the plan's canaries
+// must be online. The argument before is the swarm's order before the try. If that order already
+// has a rollout of this plan, an earlier step started the rollout, and the plan is not recorded.
 func (a *attempt) proposes(plan manifest.Digest, before *order.Order) {
 	if before.Rollout == nil || before.Rollout.Plan != plan {
 		a.plans = append(a.plans, plan)
 	}
 }
 
-// began reports whether the swarm's decided state o, which may be nil, contains a rollout that was
-// started by one of this step's tries.
+// began reports whether order o contains a rollout that one of this step's tries has started. o may
+// be nil.
 func (a *attempt) began(o *order.Order) bool {
 	return o != nil && o.Rollout != nil && slices.Contains(a.plans, o.Rollout.Plan)
 }
 
-// each calls do for the machines that the previous try left unprocessed, or for picked on the first
-// try. A retry must not pick again, because a term such as "leader" may select another machine by
-// then.
+// each calls the given function for each machine that the step still has to process. On the first
+// try, these are the machines in picked. On a retry, they are the machines that the previous try
+// left unprocessed. A retry must not select machines again, because a term such as "leader" may
+// select another machine by then.
 func (a *attempt) each(picked []string, do func(name string) error) error {
 	if len(a.picked) == 0 {
 		a.picked = picked

@@ -39,8 +39,9 @@ func (w *World) stepProgress(i int) stepProgress {
 	return w.steps[i]
 }
 
-// giveUp marks the step with index failed as abandoned, because its operator has to leave. It also
-// abandons that operator's later steps before the index leave.
+// giveUp marks a failing step as abandoned, because its operator has to leave. The argument failed
+// is the index of that step, and leave is the index of the step in which the operator leaves. That
+// operator's steps between the two are abandoned too.
 func (w *World) giveUp(failed, leave int, failure string) {
 	o := w.actor(&w.scenario.Story[failed])
 	why := fmt.Sprintf("%s had to leave, and its last try ended with: %s", o.name, failure)
@@ -54,8 +55,8 @@ func (w *World) giveUp(failed, leave int, failure string) {
 	}
 }
 
-// noteIfLate records a hint for the user if step i begins after its scheduled time. It tolerates a
-// delay as long as one try of the previous step can take.
+// noteIfLate records a hint for the user if step i begins after its scheduled time. It ignores a
+// delay that is no longer than one try of the previous step can take.
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
 	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {
@@ -92,8 +93,8 @@ func (w *World) unfinishedSteps() []string {
 	return list
 }
 
-// neverShipped describes the releases that the story should have shipped but that have no rollout
-// in r.
+// neverShipped describes the releases that the story should have rolled out, but for which report r
+// shows no rollout.
 func (w *World) neverShipped(r *Report) (list []string) {
 	for i, s := range w.scenario.Story {
 		if s.Ship == nil || w.stepProgress(i).state == stepDone {

@@ -41,8 +41,8 @@ func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) erro
 	return w.awaitDelay(ctx, c, began)
 }
 
-// watchNode signals on shown whenever the node reaches the stage or phase of c. It returns when the
-// node stops or ctx ends.
+// watchNode sends on the given channel whenever the node reaches the stage or phase that c waits
+// for. It returns when the node stops or ctx ends.
 func (w *World) watchNode(ctx context.Context, l *nodeRun, c scenario.Condition, shown chan<- struct{}) {
 	for read := uint64(0); ; {
 		changed := l.node.Changed()
@@ -75,7 +75,7 @@ func (w *World) showsStage(v *node.View, c scenario.Condition) bool {
 	return w.refOf(r.Component, r.Release.Version) == c.Release && slices.Contains(eventsOf(v.Order), c.Event)
 }
 
-// pollNow makes the observer poll every node at once, and waits until it has.
+// pollNow makes the observer poll every node immediately, and waits until the poll is complete.
 func (w *World) pollNow(ctx context.Context) error {
 	done := make(chan struct{})
 	select {

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// neverJoined describes the robots that never joined the swarm. A description mentions the robot's
-// radio or its distance from the swarm if that is the likely cause.
+// neverJoined describes the robots that never joined the swarm. If the likely cause is a robot's
+// radio or its distance from the swarm, the description mentions that cause.
 func (w *World) neverJoined() (list []string) {
 	laptop, err := attachment{preset: w.scenario.Operators[0].Radio}.radio()
 	if err != nil {

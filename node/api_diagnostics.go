@@ -31,9 +31,9 @@ func (n *Node) Course(ctx context.Context, id uint64) (*Course, error) {
 // does not respond within a few seconds, does not support the request, or has no facts.
 func (n *Node) Facts(ctx context.Context) (*Facts, error) { return n.inspector.Facts(ctx) }
 
-// Links returns the measurements of a member's network links, which it requests from that member.
-// If the request fails, the result holds only this machine's measurement of its link to the member,
-// and Unavailable holds the reason. Errors wrap ErrNoMember.
+// Links requests the measurements of a member's network links from that member. If the request
+// fails, the result holds only this machine's measurement of its own link to the member, and the
+// field Unavailable holds the reason. Errors wrap ErrNoMember.
 func (n *Node) Links(ctx context.Context, id member.ID) (*Links, error) {
 	return n.inspector.Links(ctx, id)
 }
@@ -45,10 +45,10 @@ func (n *Node) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 	return n.records.Logs(ctx, q)
 }
 
-// Metrics returns the metrics of a member. An empty id selects this machine, which works at any
-// time after New. If day is true, the result includes the last day's values; otherwise the response
-// is only a few hundred bytes long. Errors wrap ErrNotReady, ErrNoMember, ErrNoMetrics or
-// ErrMetricsUnheard.
+// Metrics returns the metrics of a member. An empty id selects this machine; that query works at
+// any time after New. If day is true, the result includes the last day's values. If day is false,
+// the response is only a few hundred bytes long. Errors wrap ErrNotReady, ErrNoMember, ErrNoMetrics
+// or ErrMetricsUnheard.
 func (n *Node) Metrics(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
 	return n.metrics.View(ctx, id, day)
 }

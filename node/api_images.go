@@ -6,10 +6,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Collect removes unused images from the image store, the cache of images outside the A/B slots. It
-// keeps the images of the active release, of a rollout's target, of rollback targets, of newer
-// releases, and of intermediate releases that robots install on the way to the active release. With
-// dryRun it only lists the images that it would remove.
+// Collect removes unused images from the image store, which caches images outside the A/B slots. It
+// keeps the images of the active release, of a rollout's target, of rollback targets and of newer
+// releases. It also keeps the images of intermediate releases, which robots install on the way to
+// the active release. If dryRun is set, Collect only lists the images that it would remove.
 func (n *Node) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return n.images.Collect(ctx, dryRun)
 }
@@ -28,9 +28,9 @@ func (n *Node) RemoveRelease(ctx context.Context, component, version string) (*C
 // If packs is true, the bundle also holds the stored delta packs that lead to the release. Starling
 // versions that predate packs reject such a bundle.
 //
-// Errors are ErrNoRelease, ErrNoDocument, ErrNoImage if the image of a variant is missing (a robot
-// stores only its own variant), or an error of package trust if the trust metadata does not list
-// the release.
+// If the image of a variant is missing, the error is ErrNoImage; a robot stores only its own
+// variant. If the trust metadata does not list the release, the error comes from package trust.
+// Other errors are ErrNoRelease and ErrNoDocument.
 func (n *Node) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
 	return n.images.Export(ctx, component, version, packs)
 }
@@ -45,9 +45,9 @@ func (n *Node) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, erro
 	return n.packer.Pack(ctx, from, to)
 }
 
-// PackBeside is like Pack, but returns within one second and continues in the background. The
-// result shows whether the packs are still being built. Robots that are still downloading when the
-// packs are ready use them.
+// PackBeside is like Pack, but returns within one second and continues to build the packs in the
+// background. The result shows whether the packs are still being built. Once the packs are ready,
+// robots that have not finished their download use the packs.
 func (n *Node) PackBeside(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
 	return n.packer.PackBeside(ctx, from, to)
 }

@@ -20,9 +20,9 @@ func (n *Node) Status() *Status {
 // Changed returns a channel that is closed at the next change of Status.
 func (n *Node) Changed() <-chan struct{} { return n.history.Changed() }
 
-// Explain explains why the named node is or is not updating. If node is empty, it explains the
-// state of the last rollout. It returns ErrNoMember for an unknown name. Before this node has
-// joined, the explanation has the code "not_joined".
+// Explain returns the reason why the named node is or is not updating. If the name is empty,
+// Explain describes the state of the last rollout. If the name is unknown, it returns ErrNoMember.
+// Until the local node has joined a swarm, the explanation has the code "not_joined".
 func (n *Node) Explain(node string) (*Explanation, error) {
 	if !n.cluster.IsReady() {
 		s := n.Status()
@@ -77,6 +77,6 @@ func (n *Node) Seeds() []Seed {
 	return []Seed{}
 }
 
-// Events returns this node's events with a number greater than since, oldest first. If since is 0,
-// it returns all events that are still in memory.
+// Events returns this node's events whose numbers are greater than the parameter since, oldest
+// first. If that parameter is 0, it returns all events that are still in memory.
 func (n *Node) Events(since uint64) []Event { return n.history.Since(since) }

@@ -13,13 +13,13 @@ import (
 )
 
 // Propose submits a signed decision (a rollout start, an operator's command, a publication or a
-// report) to the voters, and returns once it is applied. If the voters reject it, the error wraps
-// ErrProposal and contains their reason.
+// report) to the voters, and returns once the decision is applied. If the voters reject the
+// decision, the error wraps ErrProposal and contains their reason.
 //
 // If ctx ends before a leader is found, Propose returns ErrNoQuorum, and the decision may still be
-// applied. To find out whether a rollout start or an operator's command was applied, propose it
-// again. If it is the latest applied decision of its signing key, the error also wraps
-// rollout.ErrSeen.
+// applied. To find out whether a rollout start or an operator's command was applied, propose the
+// same decision again. If it was applied, and no later decision signed by the same key has been
+// applied, the error also wraps rollout.ErrSeen.
 func (n *Node) Propose(ctx context.Context, d *rollout.Decision) error {
 	return n.admin.Proposer.Propose(ctx, d)
 }
@@ -32,8 +32,8 @@ func (n *Node) Revoke(ctx context.Context, id member.ID) (out *Revocation, err e
 }
 
 // Begin bootstraps the swarm (generation 1) with the given number of voters, which may be lower
-// than the usual four. The voters are eligible robots that are online, plus this operator's node if
-// one more is needed.
+// than the usual four. The voters are chosen from the eligible robots that are online. If those
+// robots are one too few, this operator's node also becomes a voter.
 func (n *Node) Begin(ctx context.Context, voters int) error { return n.admin.Begin(ctx, voters) }
 
 // Invite creates an invite, records it in the operator's invite book and returns it.
@@ -101,13 +101,13 @@ func (n *Node) Reach(ctx context.Context, address string) (*Reached, error) {
 	return n.discovery.Reach(ctx, address)
 }
 
-// Renew starts the swarm's next generation with the current voters. It is needed because the set of
-// voters can change only consensus.MaxChain times in one generation. After a renewal, the roster
-// indexes of revoked members are reused for new members.
+// Renew starts the swarm's next generation with the current voters. Renewal is needed because the
+// set of voters can change only consensus.MaxChain times in one generation. After a renewal, the
+// roster indexes of revoked members are reused for new members.
 //
 // First, a quorum of the voters must confirm that this node knows all their decisions. They give
-// this confirmation to only one operator at a time. If two operators each started the same
-// generation, every robot would suspend updates.
+// this confirmation to only one operator at a time. Otherwise two operators could each start the
+// same generation, which would make every robot suspend updates.
 func (n *Node) Renew(ctx context.Context) error { return n.admin.Renew(ctx) }
 
 // Replace revokes a robot or base station, unless it is already revoked, and creates an invite for
@@ -117,11 +117,11 @@ func (n *Node) Replace(ctx context.Context, id member.ID, q ReplaceRequest) (*Re
 	return n.admin.Replace(ctx, id, q)
 }
 
-// Halt applies a signed token that freezes or unfreezes updates. It stores the token, sends it to
-// every reachable member, and returns the members that have it.
+// Halt applies a signed token that freezes or unfreezes updates. It stores the token, sends the
+// token to every reachable member, and returns the members that have the token.
 //
-// Errors are those of halt.Open, or halt.ErrOld if this node or a contacted member has a newer
-// token. The error text then names the counter that is needed.
+// If this node or a contacted member has a newer token, the error is halt.ErrOld, and its text
+// names the counter that a new token needs. Other errors come from halt.Open.
 func (n *Node) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	return n.freezes.Halt(ctx, token)
 }

@@ -64,8 +64,9 @@ func SwarmOf(path string) (string, error) {
 // MemberKey returns the member key in a state directory. It creates the key if there is none.
 func MemberKey(path string) (key ed25519.PrivateKey, err error) { return admin.MemberKey(path) }
 
-// Restore initialises a state directory, which must not belong to a swarm yet, as the restored
-// operator's node that h describes. It verifies the documents as if another member had sent them.
+// Restore initialises a state directory for the restored operator's node that h describes. The
+// directory must not belong to a swarm yet. Restore verifies the documents in h as if another
+// member had sent them.
 func Restore(path string, h *Heir) (id member.ID, err error) { return admin.Restore(path, h) }
 
 // WithOperator returns the next roster after r, with an additional operator's node that has the

@@ -109,8 +109,9 @@ func New(cfg Config) (*Node, error) {
 // A loop runs until its context ends.
 type loop = func(context.Context) error
 
-// Run joins the swarm if necessary, and takes part in it until ctx ends. It returns nil if ctx has
-// ended it, and otherwise the first error. It must be called only once.
+// Run joins the swarm if necessary, and takes part in the swarm until ctx ends. If Run stops
+// because ctx has ended, it returns nil. Otherwise it returns the first error. It must be called
+// only once.
 func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	start := func(loops ...loop) {

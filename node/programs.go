@@ -26,7 +26,7 @@ func StartPrograms(cfg Config) error {
 }
 
 // KeepPrograms is like StartPrograms, but supervises the programs until ctx ends and restarts them
-// by the usual policy. It periodically calls report with the state of the components.
+// by the usual policy. It periodically passes the state of the components to the given callback.
 func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView)) error {
 	n := assemble(cfg, cluster.Timing{})
 	if err := n.openPrograms(); err != nil {
@@ -49,13 +49,14 @@ func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView))
 // Supervise lets a program that embeds a node update itself, as starlingd does. It returns the
 // Installer for the Component with the given name. dir is Config.Dir, and log may be nil.
 //
-// Call Supervise first in main. In the originally installed program, it executes the file "run" of
-// the current release, if there is one, with the same arguments, and then does not return. A
-// release that exits at three starts is skipped and rolled back.
+// Call Supervise first in main. If the process is the originally installed program and a current
+// release exists, Supervise does not return. Instead it executes that release's file "run" with the
+// same arguments. If a release exits on each of three starts, it is skipped and rolled back.
 //
-// restart is called to switch releases and must not block. It should make Run return, without
-// calling Leave, and make the process exit. A service manager must restart the installed program
-// whenever it exits or hangs, for example systemd with Restart=always and WatchdogSec.
+// The restart callback is called to switch releases and must not block. It should make Run return,
+// without calling Leave, and make the process exit. A service manager must restart the installed
+// program whenever the program exits or hangs, for example systemd with Restart=always and
+// WatchdogSec.
 func Supervise(dir, component string, restart func(), log *slog.Logger) (Installer, error) {
 	component = cmp.Or(component, manifest.DefaultComponent)
 	if dir == "" || restart == nil || !manifest.ValidName(component) {

@@ -29,7 +29,8 @@ func (n *Node) snapshot() *status.Snapshot {
 	return s
 }
 
-// rolloutSnapshot is snapshot with all fields. It starts a fetch of the plans that are missing.
+// rolloutSnapshot is like snapshot, but also fills in the details of rollouts. It starts to fetch
+// any plans that are missing.
 func (n *Node) rolloutSnapshot() *status.Snapshot {
 	s := n.snapshot()
 	v := s.View

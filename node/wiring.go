@@ -29,10 +29,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// assemble creates the services and connects them. It locks nothing and opens no port.
-//
-// A service holds pointers only to services that are created before it. The few calls in the other
-// direction are the callbacks that this function sets.
+// assemble creates the services and connects them. It locks nothing and opens no port. A service
+// holds pointers only to services that were created earlier. The few calls from an earlier service
+// to a later service go through callbacks, which this function sets.
 func assemble(cfg Config, t cluster.Timing) *Node {
 	if cfg.Network == nil {
 		cfg.Network = OSNetwork{}

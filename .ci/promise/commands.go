@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Commands returns the command lines that a command tree accepts: one for each form of a command's
-// arguments, one for each flag, and one for each shorthand. Hidden commands and flags are included
-// only if they are deprecated. Command aliases and the names in a flag's "formerly" annotation are
-// included too.
+// Commands returns the command lines that a command tree accepts: a line for each accepted list of
+// arguments, a line for each flag, and a line for each flag shorthand. Hidden commands and hidden
+// flags are included only if they are deprecated. Command aliases and the names in a flag's
+// "formerly" annotation are included too.
 func Commands(root *cobra.Command) (lines []string) {
 	for _, c := range root.Commands() {
 		if c.Hidden && c.Deprecated == "" {
@@ -75,9 +75,9 @@ func forms(c *cobra.Command) (lines []string) {
 	return lines
 }
 
-// with returns the lines with the argument name appended. If name lists alternatives, as in
-// RELEASE|FILE, each line is returned once for each alternative. A name that contains "=", such as
-// NAME=yes|no, is not split.
+// with appends name, the name of a command argument, to each line and returns the resulting lines.
+// If name lists alternatives, as in RELEASE|FILE, each line is returned once for each alternative.
+// A name that contains "=", such as NAME=yes|no, is not split.
 func with(lines []string, name string) (out []string) {
 	forms := []string{name}
 	if !strings.Contains(name, "=") {

@@ -24,10 +24,10 @@ import (
 	"testing"
 )
 
-// Check compares offered, the lines that describe what the code supports now, with the stored list
-// called name. It fails the test for each line of the list that is not in offered, and for each
-// line of offered that is not in the list yet. If update is set, Check adds those new lines to the
-// list instead of failing for them.
+// Check compares the lines in offered, which describe what the code supports now, with the stored
+// list that has the given name. It fails the test for each stored line that the code no longer
+// supports. It also fails the test for each new line that is not stored yet. If update is set,
+// Check stores the new lines instead of failing for them.
 func Check(t testing.TB, update bool, name string, offered []string) {
 	t.Helper()
 	offered = slices.Compact(slices.Sorted(slices.Values(offered)))

@@ -47,8 +47,9 @@ func init() { // a package-level initializer would cause an initialization cycle
 	cases = append(cases, badLinkCases()...)
 }
 
-// race returns a benchmark case that compares the file distribution systems. In each round, every
-// system distributes an image of sizeMiB once to the given number of downloaders.
+// race returns a benchmark case that compares the file distribution systems. The case repeats the
+// measurement several times. In each repetition, every system distributes an image of sizeMiB once
+// to the given number of downloaders.
 func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) error {
 	return func(b *bench, ctx context.Context) error {
 		im, err := b.image(max(1, sizeMiB/b.scale))
@@ -68,7 +69,8 @@ func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) err
 	}
 }
 
-// takeTurns measures each system once in each round, and prints the medians.
+// takeTurns measures the systems one after another, repeats that sequence several times, and prints
+// the median results of each system.
 func (b *bench) takeTurns(ctx context.Context, setups []setup) error {
 	runs := make([][]result, len(setups))
 	loads := make([]string, len(setups))

@@ -30,9 +30,9 @@ type heard struct {
 	at time.Time
 }
 
-// startChild starts the command argv with spec, encoded as JSON, as its last argument. It waits
-// until the process sends the notice "open". prefix is a wrapper command, for example a command
-// that enters a network namespace.
+// startChild starts the command argv and passes spec, encoded as JSON, as the last argument. It
+// waits until the process sends the message "open". prefix is a wrapper command, for example a
+// command that enters a network namespace.
 func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*child, error) {
 	arg, err := json.Marshal(spec)
 	if err != nil {
@@ -72,7 +72,7 @@ func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*ch
 	return c, nil
 }
 
-// tell sends an order to the process.
+// tell sends a command to the child process.
 func (c *child) tell(do string, peers ...peer.Address) error {
 	if err := c.in.Encode(peer.Order{Do: do, Peers: peers}); err != nil {
 		return fmt.Errorf("member %d, %s: %w", c.spec.Index, do, err)
@@ -80,7 +80,8 @@ func (c *child) tell(do string, peers ...peer.Address) error {
 	return nil
 }
 
-// await returns the next notice of the given kind, and skips all others.
+// await returns the next message of the given kind from the child process. It skips messages of
+// other kinds.
 func (c *child) await(ctx context.Context, at string) (heard, error) {
 	for {
 		select {
@@ -100,7 +101,8 @@ func (c *child) await(ctx context.Context, at string) (heard, error) {
 	}
 }
 
-// ask sends the order do to the process, and returns the next notice whose kind is answer.
+// ask sends the command given as do to the child process. It returns the next message from the
+// process that has the kind given as answer.
 func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Address) (heard, error) {
 	if err := c.tell(do, peers...); err != nil {
 		return heard{}, err
@@ -137,7 +139,8 @@ func (c *child) leave() {
 // leaveTimeout is how long a member may take to close its files.
 const leaveTimeout = 10 * time.Second
 
-// heard returns the next notice without blocking. ok is false if there is none.
+// heard returns the next message from the child process without blocking. ok is false if no message
+// is waiting.
 func (c *child) heard() (n heard, ok bool) {
 	select {
 	case n, ok = <-c.notices:

@@ -93,7 +93,8 @@ func (b *bench) compareDeltas(ctx context.Context, p *pair) error {
 // tree.
 const updateLimit = 15 * time.Minute
 
-// update runs one method, with updateLimit as the timeout.
+// update measures one method of updating from the old version in p to the new version, with
+// updateLimit as the timeout.
 func (b *bench) update(ctx context.Context, way deltaMethod, p *pair) (delta, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateLimit)
 	defer cancel()

@@ -42,7 +42,7 @@ type usage struct {
 	peakRSS    int64 // bytes; sampled every few milliseconds if below the harness's own peak
 }
 
-// measureCommand runs a command and measures it.
+// measureCommand runs a command and returns its output and its resource usage.
 func measureCommand(ctx context.Context, argv ...string) (out string, u usage, err error) {
 	if _, err := exec.LookPath(argv[0]); err != nil {
 		return "", u, fmt.Errorf("%w: %s is not installed", errSkip, argv[0])

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// starlingChunks downloads the new tree through the exchange to a robot that has the old one
-// installed. The robot copies shared chunks locally.
+// starlingChunks uses the exchange to transfer the new tree to a robot that has the old tree
+// installed. The robot copies the chunks that both trees share from its own disk.
 func starlingChunks(ctx context.Context, b *bench, p *pair) (delta, error) {
 	return starlingUpdate(ctx, b, p, map[string]string{"old": p.older, "tree": "1"})
 }

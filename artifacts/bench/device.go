@@ -13,11 +13,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// readBackRate measures the rate, in bytes per second, at which each robot of f reads an image from
-// disk and hashes it while all other robots do the same. The result is the value for the device
-// parameter "hash" of the simulator, netsim. The measurement uses copies of the image and involves
-// no node. The copies stay on disk until the fleet is removed, because deleting them would cause
-// disk activity that disturbs the measurements.
+// readBackRate measures the rate, in bytes per second, at which a robot of f reads an image from
+// disk and hashes it. All robots do so at the same time. The result is the value for the device
+// parameter "hash" of the simulator, netsim.
+//
+// The measurement uses copies of the image and involves no node. The copies stay on disk until the
+// fleet is removed, because deleting them would cause disk activity that disturbs the measurements.
 func (f *fleet) readBackRate(ctx context.Context, im *image) (rate float64, err error) {
 	dir := filepath.Dir(im.path)
 	m, err := bundle.BuildImage(ctx, dir, nil)

@@ -42,8 +42,9 @@ func radioUplink(mbits int) uplink {
 }
 
 // newEmulatedNetwork connects n members through the link emulator. The link has no delay or loss
-// until emulator.set configures it. The emulator's random seed depends on the round and not on the
-// system under test, so all systems experience the same link outages in a round.
+// until emulator.set configures it. round is the number of the current repetition of the benchmark.
+// The emulator's random seed depends on round and not on the system under test, so all systems
+// experience the same link outages in one repetition.
 func (b *bench) newEmulatedNetwork(ctx context.Context, n int, u uplink, round int) (*netnsNetwork, error) {
 	program, err := b.program(ctx, "linkemud", repository, "./cmd/internal/linkemu/linkemud")
 	if err != nil {
@@ -73,8 +74,9 @@ type emulator struct {
 	out *bufio.Reader
 }
 
-// startEmulator returns when the devices tap0, tap1, … exist in the namespace. The emulator has a
-// high priority, so that busy members do not add delay to the link.
+// startEmulator starts the link emulator and waits until the devices tap0, tap1, … exist in the
+// namespace. The emulator has a high scheduling priority, so that busy members do not add delay to
+// the link.
 func startEmulator(program, namespace string, ports int, seed uint64) (*emulator, error) {
 	cmd := exec.Command("ip", "netns", "exec", namespace, "nice", "-n", "-15", program, "-ports", fmt.Sprint(ports), "-seed", fmt.Sprint(seed))
 	cmd.Stderr = os.Stderr

@@ -28,8 +28,8 @@ func (b *bench) ours(sizeMiB, fetchers int, uplink int64) (setup, error) {
 	return setup{system: s, image: im, fetchers: fetchers, uplink: uplink, own: b.own}, err
 }
 
-// story runs one fault scenario. It starts a swarm, starts the transfer, and then calls tell, which
-// injects the faults and reports the result.
+// story runs one fault scenario. It starts a swarm and the transfer. It then calls the function
+// given as tell, which injects the faults and reports the result.
 func (b *bench) story(ctx context.Context, s setup, tell func(ctx context.Context, w *swarm) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
@@ -170,8 +170,8 @@ func (b *bench) killed(ctx context.Context) error {
 	})
 }
 
-// progress waits until the downloaders' mean progress reaches permille, and returns the progress of
-// each member.
+// progress waits until the downloaders' mean progress reaches the given value, in per mille. It
+// returns the progress of each member.
 func (w *swarm) progress(ctx context.Context, permille int) ([]int, error) {
 	at := make([]int, len(w.children))
 	for {
@@ -283,8 +283,8 @@ func (w *swarm) settle(ctx context.Context, members []*child) ([]int, error) {
 	return at, nil
 }
 
-// crossed returns how many bytes the members with an index above half have received so far from the
-// members with an index of at most half.
+// crossed returns how many bytes the second half of the swarm has received so far from the first
+// half. The parameter half is the index of the last member of the first half.
 func (w *swarm) crossed(ctx context.Context, half int) (sum int64, err error) {
 	stats, err := w.stats(ctx)
 	for i, s := range stats {

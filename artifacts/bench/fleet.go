@@ -41,7 +41,8 @@ func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink in
 	return b.newFleetOn(ctx, self, network)
 }
 
-// newFleetOn is like newFleet, but uses the given network. The fleet takes ownership of it.
+// newFleetOn is like newFleet, but uses the given network. The fleet takes ownership of the
+// network.
 func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
 	f, err := b.newOperator(ctx, self, network)
 	if err != nil {
@@ -70,8 +71,8 @@ func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetw
 	return f, nil
 }
 
-// rolloutStart returns the arguments of the command that downloads a release to all robots at once
-// and activates it in two stages.
+// rolloutStart returns the arguments of the starling command that starts a rollout. In that
+// rollout, all robots download the release at once and then activate it in two stages.
 func rolloutStart(version string) []string {
 	return []string{
 		"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--soak", "1s", "--exposure", "2s",
@@ -143,8 +144,8 @@ func settled(all []*node.Status, _ time.Duration) bool {
 	})
 }
 
-// source creates the source directory of a release. It holds a program that sleeps, and the image
-// if im is not nil.
+// source creates the source directory of a release. The directory holds a program that only sleeps.
+// If im is not nil, the directory also holds that image.
 func (f *fleet) source(version string, im *image) (string, error) {
 	src := filepath.Join(f.dir, "src-"+version)
 	err := errors.Join(os.MkdirAll(src, 0o755), os.WriteFile(filepath.Join(src, "run"), []byte("#!/bin/sh\nexec sleep 3600\n"), 0o755))

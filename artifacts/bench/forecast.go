@@ -48,7 +48,8 @@ func (c forecast) network(ctx context.Context, b *bench, round int) (*netnsNetwo
 	return w, nil
 }
 
-// lose sets the packet loss rate of every member. A network with a bridge supports only zero.
+// lose sets the packet loss rate of every member. If the network uses a Linux bridge instead of the
+// link emulator, percent must be zero.
 func (w *netnsNetwork) lose(percent int) error {
 	if w.emulator == nil && percent == 0 {
 		return nil
@@ -104,9 +105,10 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast measures real rollouts and runs the simulator, netsim, to compare them with its
-// prediction. netsim is calibrated with only two measurements of this machine: how long it takes to
-// start a rollout, measured with other releases, and how fast a stored image is read from disk.
+// forecast measures real rollouts and compares them with the prediction of the simulator, netsim.
+// netsim is calibrated with only two measurements of this machine. The first is the time to start a
+// rollout, which is measured with separate releases. The second is the rate at which a stored image
+// is read from disk.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
@@ -143,9 +145,9 @@ func (b *bench) beside(ctx context.Context, scenario string, runs [][]phase, sta
 	return cmd.Run()
 }
 
-// trimmedMean returns the mean without the lowest and the highest tenth, as `netsim beside`
-// computes it for start times. The median would be too low, because start times on a busy machine
-// have a long tail.
+// trimmedMean returns the mean of the values, excluding the lowest and the highest 10 %. `netsim
+// beside` averages the times to start a rollout in the same way. The median would be too low,
+// because these times have a long tail on a busy machine.
 func trimmedMean(times []float64) (mean float64) {
 	tenth := len(times) / 10
 	kept := slices.Sorted(slices.Values(times))[tenth : len(times)-tenth]
@@ -228,9 +230,9 @@ func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRou
 }
 
 // timeStarts measures how long it takes to start a rollout, by repeatedly starting a rollout and
-// rolling it back. Measurements without packet loss (A) show how long the operator's command takes
-// on this machine, and are used to calibrate netsim. Measurements with packet loss (B) are not
-// given to netsim, and are used to check its prediction. They run in the order A B B A, so that
+// rolling it back. It takes two kinds of measurement. Kind A has no packet loss, shows how long the
+// operator's command takes on this machine, and is used to calibrate netsim. Kind B has packet loss
+// and is used only to check netsim's prediction. The measurements run in the order A B B A, so that
 // neither kind always runs later.
 func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, err error) {
 	for i := range 2 * startsPerRound {
@@ -252,9 +254,10 @@ func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, 
 	return t, nil
 }
 
-// timeStart starts a rollout. It returns the seconds from the command until the first robot
-// received the swarm's decision, and until the first robot began to download. The rollout gets no
-// further, because it requires robots to be charging and none is.
+// timeStart starts a rollout and returns two times, in seconds since the command was issued.
+// decided is when the first robot received the swarm's decision, and fetching is when the first
+// robot began to download. The rollout gets no further, because it requires robots to be charging
+// and no robot is charging.
 func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) (decided, fetching float64, err error) {
 	note := &image{path: filepath.Join(f.dir, "note-"+version)}
 	if err := errors.Join(os.WriteFile(note.path, []byte(version), 0o644), f.netns.lose(lossPercent), f.publish(ctx, version, note)); err != nil {

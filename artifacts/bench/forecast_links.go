@@ -12,7 +12,7 @@ import (
 // swarms.
 var forecastLinkCases = []linkCase{delayCase, lossCase, burstsCase, canaryCase}
 
-// forecast prints netsim's prediction for the case next to measured rollouts.
+// forecast prints netsim's prediction for case c side by side with the results of real rollouts.
 func (c linkCase) forecast(b *bench, ctx context.Context) error {
 	if b.scale != 1 {
 		b.say("%s left out: its scenario has a fixed size, so -scale must be 1", c.name)
@@ -37,7 +37,8 @@ func (c linkCase) forecast(b *bench, ctx context.Context) error {
 	return b.beside(ctx, "artifacts/bench/swarms/"+c.name+".yaml", runs, nil)
 }
 
-// phases runs one rollout until the receivers have committed it, and returns their phases.
+// phases runs one rollout until the receiving robots have committed the release. It returns the
+// update phases that these robots passed through.
 func (c linkCase) phases(ctx context.Context, b *bench, im *image, round int) (all []phase, err error) {
 	t, err := c.prepareNodes(ctx, b, nodes, im, round)
 	if err != nil {

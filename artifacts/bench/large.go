@@ -18,7 +18,8 @@ const (
 )
 
 // large measures how soon robots start to download a large image, and how much memory the
-// operator's node needs. It does so for a new image and for a slightly changed one.
+// operator's node needs. It measures this first for a new image and then for a slightly changed
+// version of that image.
 func (b *bench) large(ctx context.Context) (err error) {
 	if err := canUseNetns(); err != nil {
 		return fmt.Errorf("%w: %w", errSkip, err)

@@ -83,9 +83,9 @@ func badLinkCases() (all []benchCase) {
 	return all
 }
 
-// withoutBBR returns a variant of c in which the hosts do not allow BBR congestion control. aim is
-// its target time, as a multiple of the best possible time. The variant skips the competing
-// systems, because they use CUBIC in either case.
+// withoutBBR returns a copy of case c in which the hosts do not allow BBR congestion control. aim
+// is the target time of the new case, as a multiple of the best possible time. The new case skips
+// the competing systems, because they use CUBIC whether or not BBR is allowed.
 func (c linkCase) withoutBBR(aim float64) linkCase {
 	c.about, c.name = c.name+" with BBR refused", c.name+"-nobbr"
 	c.uplink.refuseBBR, c.aim, c.rivals = true, aim, nil
@@ -100,9 +100,9 @@ func (c linkCase) receivers() int {
 	return linkRobots
 }
 
-// best returns the best possible time in seconds, which is the time to send the image once over one
-// uplink, including headers and lost packets. A shared channel must carry the image once for each
-// receiver.
+// best returns the best possible transfer time in seconds. This is the time to send the image once
+// over one uplink, including headers and lost packets. If the members share one radio channel, the
+// result is at least the time that the channel needs to carry the image once for each receiver.
 func (c linkCase) best(sizeBytes int64) float64 {
 	bits := 8 * float64(sizeBytes) * (segment + headers) / segment / c.link.delivered()
 	seconds := bits / float64(c.uplink.bitsPerSec)
@@ -176,7 +176,7 @@ func (c linkCase) round(ctx context.Context, b *bench, s system, im *image, roun
 }
 
 // impair turns on the packet loss and the recurring outages of the case's link. It then waits for
-// leadIn, so that they are in effect before the transfer starts.
+// the duration leadIn, so that both are in effect before the transfer starts.
 func (c linkCase) impair(ctx context.Context, w *netnsNetwork) error {
 	if err := w.emulator.set(c.link); err != nil {
 		return err
@@ -222,8 +222,8 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 }
 
 // printStability prints how stable gossip and Raft were during the transfer. For each system that
-// runs complete Starling nodes, it prints the highest number of suspected members and the highest
-// number of leader changes in any round.
+// runs complete Starling nodes, it prints the number of suspected members and the number of leader
+// changes. Each number is the maximum over all runs of that system.
 func printStability(b *bench, systems []system, runs [][]linkResult) error {
 	var t table
 	t.add("system", "polls", "most members suspected or dead", "most leader changes", "aim: none")
@@ -241,7 +241,8 @@ func printStability(b *bench, systems []system, runs [][]linkResult) error {
 	return t.print(b.out)
 }
 
-// duration formats a time in seconds. +Inf stands for a time beyond the limit.
+// duration formats a time in seconds. +Inf means that a run exceeded the benchmark's time limit,
+// and is formatted as ">" followed by that limit.
 func (b *bench) duration(seconds float64) string {
 	if math.IsInf(seconds, 1) {
 		return fmt.Sprintf("> %.0f s", b.limit.Seconds())

@@ -102,7 +102,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	return b.run(ctx, *dir, flags.Args())
 }
 
-// run runs the named cases, or all.
+// run runs the named benchmark cases. If names is empty, it runs all cases.
 func (b *bench) run(ctx context.Context, dir string, names []string) (err error) {
 	chosen, err := choose(names)
 	if err != nil {

@@ -19,9 +19,9 @@ const (
 type direction struct{ from, to int }
 
 // neighbourCases returns the cases that measure how an image transfer affects a video stream when
-// both share an uplink with a long packet queue. The stream is sent either by a robot, whose uplink
-// the transfer saturates only at times, or by the laptop. The laptop is the only seed, so its
-// uplink is saturated continuously.
+// both share an uplink with a long packet queue. Either a robot or the laptop sends the stream. The
+// transfer saturates a robot's uplink only at times. It saturates the laptop's uplink continuously,
+// because the laptop is the only seed.
 func neighbourCases() []linkCase {
 	newCase := func(name, sender string, stream direction, delay time.Duration) linkCase {
 		c := linkCase{name: name, sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: &stream}

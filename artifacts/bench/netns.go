@@ -103,11 +103,12 @@ type uplink struct {
 	refuseBBR   bool
 }
 
-// configure gives each member's eth0 an address, routes and a rate.
+// configure gives each member's eth0 an address, routes and a rate limit.
 //
-// The route makes cubic the default congestion control, as on Debian, Ubuntu and Raspberry Pi OS,
-// whatever this host uses. A locked route also makes the kernel refuse TCP_CONGESTION on connected
-// sockets, with the same error as a host that does not allow BBR.
+// The route to the subnet makes CUBIC the default congestion control, regardless of this host's
+// setting. CUBIC is also the default on Debian, Ubuntu and Raspberry Pi OS. If u.refuseBBR is set,
+// the route locks that choice. The kernel then refuses TCP_CONGESTION on connected sockets, with
+// the same error as a host that does not allow BBR.
 func (w *netnsNetwork) configure(u uplink) error {
 	congestion := "congctl cubic"
 	if u.refuseBBR {
@@ -150,7 +151,8 @@ func (w *netnsNetwork) addr(i int) string { return subnet + strconv.Itoa(i+1) }
 // prefix returns the wrapper command that runs a command in the namespace of member i.
 func (w *netnsNetwork) prefix(i int) []string { return []string{"ip", "netns", "exec", w.members[i]} }
 
-// inside calls f on a thread in the namespace of member i. Sockets that f opens stay there.
+// inside calls f on a thread in the network namespace of member i. Sockets that f opens remain in
+// that namespace after f returns.
 func (w *netnsNetwork) inside(i int, f func() error) error {
 	var g errgroup.Group
 	g.Go(func() error {

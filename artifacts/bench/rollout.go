@@ -26,10 +26,10 @@ var nodes, otherNodes = system{name: "nodes"}, system{name: "nodes, other build"
 
 func (s system) wholeNodes() bool { return s.name == nodes.name || s.name == otherNodes.name }
 
-// contenders returns the systems to compare in a case that runs complete Starling nodes. These are
-// the systems that the flag -systems selects. Without that flag, they are the system "nodes" and
-// the given rivals. If the flag -command is set, the system otherNodes is added, which runs the
-// starling binary that the flag names.
+// contenders returns the systems to compare in a case that runs complete Starling nodes. If the
+// flag -systems is set, these are the systems that it selects. Otherwise they are the system
+// "nodes" and the given rivals. If the flag -command is set, the result also includes the system
+// otherNodes, which runs the starling binary that -command names.
 func (b *bench) contenders(rivals ...string) (all []system) {
 	picked := b.picked
 	if len(picked) == 0 {
@@ -52,8 +52,9 @@ func (b *bench) commandOf(ctx context.Context, s system) (string, error) {
 	return b.starling(ctx)
 }
 
-// rollouts returns a case that compares whole nodes with aria2, or with the selected systems. mbits
-// is the uplink rate in Mbit/s, including headers.
+// rollouts returns a benchmark case that compares complete Starling nodes with aria2. If the flag
+// -systems is set, the case compares the selected systems instead. mbits is the uplink rate in
+// Mbit/s, including headers.
 func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) error {
 	return func(b *bench, ctx context.Context) error {
 		if err := canUseNetns(); err != nil {
@@ -121,15 +122,15 @@ func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error)
 	return r, errors.Join(err, f.check(s.image))
 }
 
-// fetched waits until robot i leaves the phase "fetching" for a release, which means that its image
-// is complete and verified.
+// fetched waits until robot i leaves the phase "fetching" for the given version. The robot's image
+// is then complete and verified.
 func (f *fleet) fetched(ctx context.Context, i int, version string) error {
 	_, err := f.event(ctx, i, func(e *node.Event) bool { return e.Kind == "phase" && e.Release == version && e.Phase != "fetching" })
 	return err
 }
 
-// event returns the first event of member i that satisfies the predicate is. It blocks until such
-// an event occurs.
+// event returns the first event of member i that satisfies the given predicate. It blocks until
+// such an event occurs.
 func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*node.Event, error) {
 	c := api.Dial(f.socket(i))
 	defer c.Close()

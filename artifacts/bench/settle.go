@@ -14,14 +14,17 @@ const (
 	stripeBytes = 1 << 20
 )
 
-// settle puts the machine into the same state before every round, whichever system ran before.
+// settle puts the machine into the same state before every measurement, whichever system ran
+// before.
 //
-// First, it syncs the disk, so that this round does not wait for the previous round's dirty pages.
-// Second, it provides free memory that is backed by the host. A virtual machine may return free
-// memory to its host. The next process to touch that memory then takes ten times as long to write a
-// file, and the delay counts as its CPU time. settle therefore keeps every other stripe of a large
-// region and frees the stripes between. These are too small to be returned to the host, and are the
-// first to be reused.
+// First, it syncs the disk, so that this measurement does not wait for the dirty pages of the
+// previous measurement.
+//
+// Second, it prepares free memory that stays backed by the host of the virtual machine. A virtual
+// machine may return free memory to its host. The next process to touch that memory then takes ten
+// times as long to write a file, and the delay counts as its CPU time. To avoid this, settle
+// allocates a large region, divides it into stripes, and frees every second stripe. The freed
+// stripes are too small to be returned to the host, and are the first memory to be reused.
 func (b *bench) settle() (err error) {
 	syscall.Sync()
 	if b.stripes == nil {

@@ -31,8 +31,8 @@ type setup struct {
 }
 
 // bound returns the lower bound on the distribution time from Kumar and Ross (2006): max(F/u, N
-// F/((N+1) u)) for file size F, uplink rate u and N downloaders. It returns zero if there is no
-// limit.
+// F/((N+1) u)) for file size F, uplink rate u and N downloaders. If the uplink rate is unlimited,
+// it returns zero.
 func (s setup) bound() time.Duration {
 	if s.uplink == 0 {
 		return 0

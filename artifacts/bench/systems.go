@@ -67,8 +67,8 @@ func (b *bench) argv(ctx context.Context, s system) ([]string, error) {
 // repository is the root of Starling's module, seen from the benchmark's directory.
 const repository = "../.."
 
-// program returns the path of a program in b.bin. If it is missing, it is built from a package of
-// the module in dir.
+// program returns the path of the named program in b.bin. If the program is missing, it is first
+// built from package pkg of the module in dir.
 func (b *bench) program(ctx context.Context, name, dir, pkg string) (string, error) {
 	path := filepath.Join(b.bin, name)
 	if _, err := os.Stat(path); err == nil {

@@ -176,8 +176,8 @@ func (t *fleetTransfer) run(ctx context.Context, limit time.Duration) (r transfe
 }
 
 // rollOut starts the rollout and calls await concurrently for each robot. It waits until await has
-// returned for as many robots as must receive the image; see linkCase.receivers. It returns the
-// indexes of those robots, and the CPU time of the command that started the rollout.
+// returned for the required number of robots; see linkCase.receivers. It returns the indexes of
+// those robots, and the CPU time of the command that started the rollout.
 func (t *fleetTransfer) rollOut(ctx context.Context, await func(ctx context.Context, robot int) error) (finished []int, command time.Duration, err error) {
 	args := []string{
 		"rollout", "start", nextVersion, "--yes", "--exposure", "0s", "--waves", "100%", "--batch", "100%",

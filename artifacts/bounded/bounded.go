@@ -13,8 +13,9 @@ import (
 // ErrTooLarge is wrapped by the error for an input that exceeds its limit.
 var ErrTooLarge = errors.New("too large")
 
-// ReadFile is os.ReadFile for a file, pipe or device of at most limit bytes. kind names the
-// expected content with its article, such as "an invite". Every error includes the path.
+// ReadFile is like os.ReadFile, but accepts at most limit bytes. path may be a file, a pipe or a
+// device. The parameter kind describes the expected content for error messages, and includes the
+// article: "an invite". Every error includes the path.
 func ReadFile(path, kind string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -24,8 +25,9 @@ func ReadFile(path, kind string, limit int64) ([]byte, error) {
 	return Read(f, path, kind, limit)
 }
 
-// Read is like ReadFile for an open input. name identifies it in the error, such as
-// "standard input". A regular file that exceeds the limit is refused without being read.
+// Read is like ReadFile, but reads an input that is already open. The parameter name identifies the
+// input in errors, for example "standard input". If the input is a regular file that exceeds the
+// limit, Read rejects it without reading it.
 func Read(r io.Reader, name, kind string, limit int64) ([]byte, error) {
 	if f, ok := r.(fs.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() > limit {

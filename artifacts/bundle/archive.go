@@ -27,8 +27,8 @@ func isArchive(path string) bool {
 	return err == nil && (isArchiveFile(path, info) || isLayout(path, info) || isSkopeoDir(path, info))
 }
 
-// cutTag splits PATH:TAG, the notation of umoci and skopeo for an image in a layout. If path itself
-// exists, it has no tag, even if it contains a colon.
+// cutTag splits PATH:TAG, the notation of umoci and skopeo for an image in an OCI layout. If the
+// whole of path names an existing file, cutTag returns no tag, even if path contains a colon.
 func cutTag(path string) (file, tag string) {
 	if _, err := os.Lstat(path); err == nil {
 		return path, ""
@@ -213,8 +213,8 @@ func (l *layer) readFormat(form *archiveFormat, r *io.SectionReader) error {
 	return nil
 }
 
-// addArchiveEntries adds all names to the tree, including parent directories that the archive only
-// implies.
+// addArchiveEntries adds all entries in names to the tree. It also adds parent directories that
+// have no entry of their own in the archive.
 func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntry) error {
 	for _, p := range sortedPaths(names) {
 		if err := t.ctx.Err(); err != nil {
@@ -251,10 +251,10 @@ func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntr
 	return nil
 }
 
-// normalizeTarget rewrites the target of the link at p as a simple relative path, using the
-// archive's entries in names. It rewrites two kinds of target: a relative target in which ".."
-// follows a name, such as "a/../b", and an absolute target that exists in the tree. It returns all
-// other targets unchanged.
+// normalizeTarget rewrites the target of the link at p as a simple relative path. The map names
+// holds the archive's entries. Two kinds of target are rewritten: a relative target in which ".."
+// follows a name, such as "a/../b", and an absolute target that exists in the tree. All other
+// targets are returned unchanged.
 func (t *tree) normalizeTarget(p, target string, names map[string]*archiveEntry) string {
 	if path.IsAbs(target) {
 		to := resolveInRoot("", target)
@@ -300,7 +300,8 @@ func (a *archiveSource) openDecompressed(f *os.File) (*io.SectionReader, error) 
 	return a.decompress(io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()))
 }
 
-// decompress returns r, or a spooled copy of its decompressed contents if r is compressed.
+// decompress returns the uncompressed contents of r. If r is compressed, it decompresses r into a
+// temporary file, the spool. Otherwise it returns r itself.
 func (a *archiveSource) decompress(r *io.SectionReader) (*io.SectionReader, error) {
 	u, err := decompressor(io.NewSectionReader(r, 0, r.Size()))
 	if err != nil || u == nil {

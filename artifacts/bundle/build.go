@@ -73,9 +73,10 @@ type Spec struct {
 	Examined *Examined
 }
 
-// Build builds the release that spec describes, signs its provenance with builder, and writes both
-// with all images to a .star file at out. The file is replaced atomically. If progress is not nil,
-// it is called with the bytes read so far and the total.
+// Build builds the release that spec describes and signs the release's provenance with the builder
+// key. It writes the release, the provenance and all images to a .star file at the path given as
+// out. The file is replaced atomically. If progress is not nil, it is called with the bytes read so
+// far and the total.
 //
 // Errors for an invalid spec wrap manifest.ErrInvalid. Other errors name the path that caused them.
 func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out string, progress func(done, total int64)) (*manifest.Release, error) {
@@ -253,8 +254,8 @@ func checkOutsideInput(out, in string) error {
 	return nil
 }
 
-// assembleRelease returns the release that spec describes, without its provenance. It calls cut
-// once for each distinct image to obtain that image's manifest.
+// assembleRelease returns the release that spec describes, without its provenance. It obtains the
+// manifest of each distinct image by calling the function given as cut, once per image.
 func (b *build) assembleRelease(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*manifest.Release, error) {
 	r := &manifest.Release{
 		Format: manifest.PlainReleaseFormat, Component: spec.Component, Version: spec.Version, Counter: spec.Counter,
@@ -365,7 +366,8 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 	return b.to.finish(x)
 }
 
-// newIndex signs the provenance of r, adds its digest to r, and returns an index with both.
+// newIndex signs the provenance of release r and stores the provenance's digest in r. It returns an
+// index that holds the release and the provenance.
 func newIndex(r *manifest.Release, spec Spec, builder ed25519.PrivateKey) (*index, error) {
 	p := provenanceOf(r, cmp.Or(spec.Tool, defaultTool()), spec.Source)
 	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes {

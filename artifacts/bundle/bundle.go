@@ -184,8 +184,8 @@ func (b *Bundle) locateManifests(at int64) int64 {
 	return at
 }
 
-// locateChunks records the locations of the chunks of m that no earlier variant uses. They start at
-// the given offset. It returns the offset after the last of them.
+// locateChunks records the locations of the chunks of m that no earlier variant uses. These chunks
+// start at the given offset. locateChunks returns the offset after the last such chunk.
 func (b *Bundle) locateChunks(m *manifest.Manifest, at int64) (int64, error) {
 	for _, c := range m.Chunks {
 		if s, ok := b.chunks[c.Digest]; ok {

@@ -11,8 +11,9 @@ import (
 // chunkRecordBytes is the largest size of one chunk's entry in an encoded manifest.
 const chunkRecordBytes = 40
 
-// Check returns the error that Build would return for spec, without writing a bundle. It reads the
-// files' content only if the release is close to a limit that depends on the content.
+// Check returns the error that Build would return for spec, without writing a bundle. It normally
+// does not read the content of the files. It does so only if the release is close to a limit that
+// depends on the content, such as the number of chunks.
 func Check(ctx context.Context, spec Spec) error {
 	b := &build{ctx: ctx, images: map[string]*image{}}
 	defer b.close()
@@ -40,8 +41,8 @@ func Check(ctx context.Context, spec Spec) error {
 	return err
 }
 
-// validate assembles the release from manifests without chunks. That finds every error that does
-// not depend on file content, before any content is read.
+// validate assembles the release using manifests that list no chunks. This finds every error that
+// does not depend on file content, before any content is read.
 func (b *build) validate(spec Spec) error {
 	r, err := b.assembleRelease(spec, func(i *image) (*manifest.Manifest, error) {
 		if i.built != nil {

@@ -34,10 +34,11 @@ type block struct {
 // chunk should stay uncompressed. It is not safe for concurrent use.
 type compressor func(c manifest.Chunk, data, buf []byte) []byte
 
-// chunkStream reads r to its end, splits it into chunks and hashes them in parallel. It passes the
-// blocks to take in stream order, from a single goroutine. take must not retain a block. If pack is
-// not nil, each worker calls it once to get a compressor for its chunks. No goroutine outlives the
-// call.
+// chunkStream reads r to its end, splits the data into chunks and hashes the chunks in parallel. It
+// groups the chunks into blocks and calls the function take for each block, in stream order and
+// from a single goroutine. That function must not retain the block. If the function pack is not
+// nil, each worker calls it once to get a compressor for the worker's chunks. No goroutine outlives
+// the call.
 func chunkStream(ctx context.Context, r io.Reader, pack func() compressor, take func(*block) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	workers := min(processors.All, maxWorkers)
@@ -79,7 +80,8 @@ func chunkStream(ctx context.Context, r io.Reader, pack func() compressor, take 
 	return g.Wait()
 }
 
-// cutBlocks fills free blocks from r. It sends each block to work, and also to order, which
+// cutBlocks takes blocks from the channel named free and fills them with data from r. It sends each
+// block to two channels: the work channel, which the workers read, and the order channel, which
 // preserves the stream order for the consumer.
 func cutBlocks(ctx context.Context, r io.Reader, free <-chan *block, work, order chan<- *block) error {
 	var rest []byte // the previous block's bytes after its last chunk boundary
@@ -110,9 +112,11 @@ func cutBlocks(ctx context.Context, r io.Reader, free <-chan *block, work, order
 	}
 }
 
-// cut splits data into chunks, stores them in b, and returns the remaining bytes. The remainder is
-// shorter than the maximum chunk size, and is empty if last is set. It is valid until b is reused.
-// There are at least three blocks, so b is never reused before the next block has been filled.
+// cut splits data into chunks, stores the chunks in b, and returns the remaining bytes. The
+// remainder is shorter than the maximum chunk size. If last is true, the remainder is empty.
+//
+// The remainder is valid until b is reused. chunkStream uses at least three blocks, so b is never
+// reused before the next block has been filled.
 func (b *block) cut(data []byte, last bool) (rest []byte) {
 	b.chunks = b.chunks[:0]
 	at := 0

@@ -29,9 +29,9 @@ func spacedMask(ones int) (mask uint64) {
 const openFlags = unix.O_NOFOLLOW | unix.O_NONBLOCK
 
 // BuildImage reads a directory tree or a single file and returns its manifest. Equal trees produce
-// equal manifests: only the owner's execute bit is kept, and no times or owners. A single file is
-// listed under its own name, even if it is an archive. Only Build looks inside archives, so that
-// robots need not link the archive readers.
+// equal manifests, because a manifest records no times, no owners, and no permissions except the
+// owner's execute bit. A single file is listed under its own name, even if it is an archive. Only
+// Build looks inside archives, so that the binary for robots need not include the archive readers.
 //
 // Devices, pipes, sockets, set-id files and links that leave the tree cause errors that name the
 // path. If progress is not nil, it is called with the bytes read so far and the total. Memory use
@@ -51,8 +51,9 @@ func BuildImage(ctx context.Context, path string, progress func(done, total int6
 	return m, errors.Join(err, t.close())
 }
 
-// chunk reads t and returns its manifest. pack and take are as in chunkStream. take is called
-// before the final check that the tree has not changed.
+// chunk reads tree t and returns its manifest. The callbacks pack and take have the same meaning as
+// in chunkStream. All calls to the callback take happen before the final check that the tree has
+// not changed.
 func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*block) error) (*manifest.Manifest, error) {
 	m := &manifest.Manifest{Format: manifest.FormatOf(t.entries), PieceBytes: manifest.PieceBytesFor(t.bytes), Entries: t.entries}
 	s := t.stream(ctx)
@@ -72,12 +73,13 @@ func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*blo
 	return m, nil
 }
 
-// cutPoint returns the length of the first chunk of data. data must hold at least MaxChunkBytes, or
-// the rest of the stream.
+// cutPoint returns the length of the first chunk of data. data must hold either at least
+// MaxChunkBytes or all the remaining bytes of the stream.
 //
-// It computes the boundaries of the library's fastcdc-v1.0.0 at twice the speed, and a test compares
-// the two. The algorithm must not change, because the boundaries determine what two releases share.
-// Readers do not depend on it.
+// cutPoint finds the same chunk boundaries as the FastCDC library's algorithm fastcdc-v1.0.0, at
+// twice the speed. A test compares the two. The algorithm must not change, because the boundaries
+// determine which chunks two releases share. Code that reads images does not depend on the
+// algorithm.
 func cutPoint(data []byte) int {
 	n := min(len(data), manifest.MaxChunkBytes)
 	if n <= manifest.MinChunkBytes {
@@ -104,8 +106,9 @@ var gears = func() (g [4][256]uint64) {
 	return g
 }()
 
-// scan rolls the fingerprint over data until all bits of mask are zero, and returns that position.
-// If there is no such position, it returns the final fingerprint and -1.
+// scan advances the rolling fingerprint over data until the fingerprint bits that mask selects are
+// all zero, and returns that position. If there is no such position, it returns the final
+// fingerprint and -1.
 func scan(print uint64, data []byte, mask uint64) (uint64, int) {
 	for i := 0; i < len(data); {
 		var passed int
@@ -124,10 +127,12 @@ func scan(print uint64, data []byte, mask uint64) (uint64, int) {
 const skimBytes = 8
 
 // skim is a fast first pass of the search for a chunk boundary. It advances the rolling fingerprint
-// over a prefix of data that certainly contains no boundary, and returns the fingerprint and the
-// length of that prefix. For speed, it shifts the fingerprint only once per four bytes (Xia et al.
-// 2020, §3.7, shift it once per two bytes). The intermediate fingerprints therefore lack their
-// highest bits, so skim may also stop at a position that is not a boundary.
+// over a prefix of data that certainly contains no boundary. It returns the fingerprint and the
+// length of that prefix.
+//
+// For speed, skim shifts the fingerprint only once per four bytes. This extends the method of Xia
+// et al. 2020, §3.7, which shifts once per two bytes. The intermediate fingerprints therefore lack
+// their highest bits, so skim may also stop at a position that is not a boundary.
 func skim(print uint64, data []byte, mask uint64) (_ uint64, passed int) {
 	g := &gears
 	m3, m2, m1 := mask<<3, mask<<2, mask<<1

@@ -36,8 +36,10 @@ var compressions = []compression{
 }
 
 // RegisterCompression adds a compression format that Build can read. Files in this format start
-// with magic. If the reader that open returns is an io.Closer, Build closes it. The caller supplies
-// the library so that robots, which build nothing, need not link it. Call it from an init function.
+// with the bytes in magic. The function given as open returns a decompressing reader. If that
+// reader is an io.Closer, Build closes it. The caller supplies the decompressor so that the binary
+// for robots, which build no releases, need not include its library. Call RegisterCompression from
+// an init function.
 func RegisterCompression(name, magic string, open func(io.Reader) (io.Reader, error)) {
 	compressions = append(compressions, compression{name, magic, open})
 }
@@ -58,7 +60,9 @@ type archiveFormat struct {
 var archiveFormats []archiveFormat
 
 // RegisterArchive adds an archive format other than tar that Build can read. Files in this format
-// start with magic. The content of a symbolic link is its target. Call it from an init function.
+// start with the bytes in magic. The function given as list returns the archive's files. For a
+// symbolic link, it must return the link's target as the content. Call RegisterArchive from an init
+// function.
 func RegisterArchive(name, magic string, list func(r io.ReaderAt, size int64) ([]PackedFile, error)) {
 	archiveFormats = append(archiveFormats, archiveFormat{name, magic, list})
 }
@@ -124,10 +128,10 @@ func cutExtension(name string) (before, ending string) {
 	return strings.TrimSuffix(base, "."+ending), ending
 }
 
-// isArchiveFile reports whether the file should be treated as the tree that it contains. The
-// extension decides first, then the content. A tar file, compressed or not, is detected by content.
-// A zip file is detected by content only if its name has no extension, because many programs use
-// zip files directly.
+// isArchiveFile reports whether the file is an archive whose contents should form the image. It
+// checks the file name extension first, and then the content. A tar file, compressed or not, is
+// detected by content. A zip file is detected by content only if its name has no extension, because
+// many programs read zip files without unpacking them.
 func isArchiveFile(name string, info fs.FileInfo) bool {
 	_, ending := cutExtension(name)
 	switch {

@@ -26,8 +26,8 @@ const (
 // containerTag returns the tag of a container image on robots, derived from its config's digest.
 func containerTag(config manifest.Digest) string { return "localhost/starling:" + config.String()[:24] }
 
-// addContainerImage lists a container image without flattening it. blob returns layer i of n,
-// decompressed.
+// addContainerImage adds the config and the n layers of a container image to the tree as separate
+// files, without merging the layers. The function blob returns layer i, decompressed.
 func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n int, blob func(i int) (*io.SectionReader, error)) error {
 	t.packed = true
 	d, err := readDocument(config)

@@ -46,7 +46,8 @@ type fileState struct {
 	modified int64 // Unix time in nanoseconds
 }
 
-// listedState returns the state in info. Like the rest of this file, it requires a Unix system.
+// listedState extracts the device, inode, size and modification time of a file from info. Like the
+// rest of this source file, it requires a Unix system.
 func listedState(info fs.FileInfo) fileState {
 	st := info.Sys().(*syscall.Stat_t)
 	return fileState{uint64(st.Dev), st.Ino, info.Size(), info.ModTime().UnixNano()} //nolint:unconvert // its type differs by system
@@ -56,7 +57,8 @@ func stateOf(st *unix.Stat_t) fileState {
 	return fileState{uint64(st.Dev), st.Ino, st.Size, st.Mtim.Nano()} //nolint:unconvert // its type differs by system
 }
 
-// openDirectory lists the directory or file real, which is t.path with links resolved.
+// openDirectory lists a directory or a single file. The parameter real is t.path with links
+// resolved.
 func (t *tree) openDirectory(real string, info fs.FileInfo) error {
 	f := &directorySource{path: t.path, dir: -1}
 	dir := real
@@ -86,8 +88,9 @@ func (t *tree) openDirectory(real string, info fs.FileInfo) error {
 	return nil
 }
 
-// list recursively lists the directory r, whose entry path is p. It opens each directory from its
-// parent, because opening from the root costs one system call per path component.
+// list recursively lists the directory r, whose path in the image is p. It opens each subdirectory
+// relative to its parent, because opening it from the root costs one system call per path
+// component.
 func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 	entries, err := fs.ReadDir(r.FS(), ".")
 	if errors.Is(err, fs.ErrPermission) {
@@ -196,9 +199,9 @@ func (f *directorySource) name(path string) string {
 }
 
 // parentDir returns a descriptor of the directory that contains the entry, and the entry's base
-// name. The descriptor is cached, because files are read directory by directory. Links created in
-// the path since the listing are followed. That is safe because callers compare the file with its
-// listed state.
+// name. The descriptor is cached, because files are read directory by directory. If a directory in
+// the path has been replaced by a link since the tree was listed, parentDir follows that link. This
+// is safe because callers compare the file with the state that was recorded in the listing.
 func (f *directorySource) parentDir(entry string) (dir int, base string, err error) {
 	above, base := filepath.Split(f.name(entry))
 	if f.dir < 0 || above != f.last {
@@ -248,8 +251,9 @@ func (f *directorySource) isUnchanged(entry string, st *unix.Stat_t) bool {
 	return ok && f.seen[i].fileState == stateOf(st)
 }
 
-// checkUnchanged compares the size, modification time and inode of every file with its listed
-// state. It misses a change within the same file system clock tick as the listing.
+// checkUnchanged compares the size, modification time and inode of every file with the values
+// recorded when the tree was listed. It cannot detect a change that happened in the same tick of
+// the file system clock as the listing.
 func (f *directorySource) checkUnchanged() error {
 	for _, was := range f.seen {
 		dir, base, err := f.parentDir(was.path)

@@ -24,8 +24,9 @@ type savedImage struct {
 	Layers   []string // tar files, possibly compressed; the base layer comes first
 }
 
-// savedImages parses savedFile. It returns nil if the archive is not a saved image, because many
-// other trees also have a manifest.json.
+// savedImages parses savedFile, the manifest.json that docker save writes. If the archive is not a
+// saved container image, it returns nil. This is not an error, because many other trees also have a
+// manifest.json.
 func savedImages(open blobs) []savedImage {
 	r, err := open(savedFile)
 	if err != nil || r.Size() > maxDocument {
@@ -99,9 +100,9 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 }
 
 // verifyLayer checks the content of layer i against sums, the layer digests from the image's
-// config. It does nothing if sums is empty. It also accepts a layer that matches the digest in its
-// own file name, because after "podman import root.tar.xz" the config holds the digest of the
-// compressed file instead.
+// config. If sums is empty, it does nothing. A layer that does not match the config is still
+// accepted if it matches the digest in its own file name. This exception is needed after "podman
+// import root.tar.xz", which writes the digest of the compressed file into the config.
 func verifyLayer(r *io.SectionReader, sums []string, i int, layers []string) error {
 	if len(sums) == 0 {
 		return nil

@@ -43,8 +43,9 @@ func Look(path, platform string) (*Found, error) {
 	return f, nil
 }
 
-// Examine lists the image that Build would make from path, with all faults and warnings. It returns
-// an error, as Build does, only if path cannot be listed because it is missing or damaged.
+// Examine lists the image that Build would make from path, with all faults and warnings. Faults are
+// part of the result and do not cause an error. If path cannot be listed because it is missing or
+// damaged, Examine returns an error, as Build does.
 func Examine(path string, how Reading) (*Found, error) {
 	var e Examined
 	defer e.Close() //nolint:errcheck // open for reading only

@@ -16,13 +16,14 @@ type examinedKey struct {
 	how  Reading
 }
 
-// Examine is like the function [Examine], but keeps the tree open.
+// Examine is like the function [Examine], but keeps the listed tree open, so that a later Build or
+// Check can reuse it.
 func (e *Examined) Examine(path string, how Reading) (*Found, error) {
 	return e.ExamineContext(context.Background(), path, how)
 }
 
-// ExamineContext is like Examine, but stops when ctx is cancelled. ctx must last until the end of
-// the Build or Check that follows.
+// ExamineContext is like Examine, but stops when ctx is cancelled. If a Build or Check follows, ctx
+// must not be cancelled before that call has returned.
 func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading) (*Found, error) {
 	file, list := how.lister(path)
 	t, err := listOf(ctx, file, list)
@@ -42,7 +43,8 @@ func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading)
 	return f, nil
 }
 
-// take is like openTree, but hands over an already examined tree if there is one. e may be nil.
+// take is like openTree, but reuses earlier work. If e holds a tree that was examined with the same
+// path and options, take removes that tree from e and returns it. e may be nil.
 func (e *Examined) take(ctx context.Context, path string, how Reading) (*tree, error) {
 	key := examinedKey{path, how}
 	if e == nil || e.trees[key] == nil {

@@ -27,10 +27,12 @@ type Export struct {
 	packs   []Carried
 }
 
-// NewExport checks that the parts belong together. release and provenance are the bytes that Bundle
-// returned. images must have an image for each manifest of the release. At most MaxPacks packs can
-// be included. Errors wrap ErrNotHeld for a missing image, wrap canonical.ErrTooLarge, or name the
-// part that does not match the release.
+// NewExport returns an Export after checking that its arguments all belong to the same release.
+// release and provenance are the encoded forms that a Bundle returned. images must have an image
+// for each manifest of the release. At most MaxPacks packs can be included.
+//
+// If an image is missing, the error wraps ErrNotHeld. If a size limit is exceeded, the error wraps
+// canonical.ErrTooLarge. If a part does not match the release, the error names that part.
 func NewExport(release, provenance, metadata []byte, images map[manifest.Digest]Held, packs []Carried) (*Export, error) {
 	r, err := manifest.DecodeRelease(release)
 	if err != nil {
@@ -120,7 +122,8 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// chunks writes the chunks of an image that are not in seen, or all of them if seen is nil.
+// chunks writes the chunks of an image to w, skipping the chunks whose digests are in the set seen.
+// If that set is nil, it writes all chunks.
 func (e *Export) chunks(ctx context.Context, w io.Writer, i Held, seen map[manifest.Digest]bool) error {
 	buf := make([]byte, manifest.MaxChunkBytes)
 	for n, c := range i.Manifest().Chunks {

@@ -27,7 +27,8 @@ type Fault struct {
 	Advice string // the suggested remedy
 }
 
-// Text returns the fault with its first few names and without the advice.
+// Text describes the fault and lists the first few affected files. It omits the advice on how to
+// fix the fault.
 func (f *Fault) Text() string {
 	n := min(len(f.Names), shownNames)
 	text := f.What + ": " + strings.Join(f.Names[:n], ", ")
@@ -108,7 +109,8 @@ var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
 // faults collects the faults of one tree.
 type faults struct{ found [faultKinds]Fault }
 
-// add records a faulty name with optional detail.
+// add records a fault of the given kind for the named file. The parameter more holds optional
+// details.
 func (f *faults) add(kind faultKind, name, more string) {
 	k := &f.found[kind]
 	if len(k.Names) == MaxNamed {
@@ -129,8 +131,8 @@ func abbreviate(text string) string {
 // link records a faulty link with its target.
 func (f *faults) link(kind faultKind, name, target string) { f.add(kind, name, "-> "+target) }
 
-// err returns a *FaultsError with all faults of the image at path, or nil if there are none. packed
-// is true for a tree in an archive.
+// err returns a *FaultsError with all faults of the image at path, or nil if there are none. The
+// parameter packed is true if the image's files come from an archive.
 func (f *faults) err(path string, packed bool) error {
 	var out []Fault
 	for kind := range f.found {

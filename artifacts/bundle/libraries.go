@@ -23,11 +23,13 @@ func isLibrary(p string) bool {
 	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.")
 }
 
-// Libraries returns the shared libraries that the image needs and that robots must provide, apart
-// from those that every Linux system has. The result program lists the libraries that the
-// executable of command needs. The result others lists the libraries that the remaining files need.
-// It omits libraries that exist anywhere in the image, because a script can add any directory of
-// the image to the library search path.
+// Libraries returns the shared libraries that the image needs and that robots must provide.
+// Libraries that every Linux system has are omitted.
+//
+// The first result lists the libraries that the executable of the given command needs. The second
+// result lists the libraries that the remaining files need. The second result also omits libraries
+// that exist anywhere in the image, because a script can add any directory of the image to the
+// library search path.
 func (f *Found) Libraries(command string) (program, others []Library) {
 	held := map[string]string{} // library paths by base name
 	for i := range f.Entries {
@@ -71,10 +73,10 @@ func (f *Found) Libraries(command string) (program, others []Library) {
 	return program, others
 }
 
-// library returns the path in the image from which the dynamic loader would load the library called
-// name, or "" if there is none. by is the file that needs the library, and search is that file's
-// library search path. If the library is not found there, library tries ofProgram, the search path
-// of the executable program.
+// library returns the path in the image from which the dynamic loader would load the named library,
+// or "" if there is none. The parameter by is the file that needs the library, and the parameter
+// search is that file's library search path. If the library is not found there, the function tries
+// ofProgram, which is the search path of the main executable, given as program.
 func (f *Found) library(name, by string, search []string, program string, ofProgram []string) string {
 	for _, from := range []struct {
 		file string

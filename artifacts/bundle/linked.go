@@ -13,13 +13,14 @@ import (
 // Examine reads none.
 var linkedTo = readLinked
 
-// RegisterLinked replaces the function with which Examine reads the shared libraries that an ELF
-// file needs. Call it from an init function.
+// RegisterLinked replaces the function that Examine uses to determine which shared libraries an ELF
+// file needs. Call RegisterLinked from an init function.
 //
-// Deprecated: Examine reads them with debug/elf by default.
+// Deprecated: Examine reads this information with debug/elf by default.
 func RegisterLinked(read func(io.ReaderAt) executable.Linked) { linkedTo = read }
 
-// readLinked returns the shared libraries that an ELF file needs. A damaged file needs none.
+// readLinked returns the shared libraries that an ELF file needs. If the file is damaged, it
+// returns no libraries.
 func readLinked(r io.ReaderAt) executable.Linked {
 	f, err := elf.NewFile(r)
 	if err != nil {

@@ -16,7 +16,8 @@ type listedDir struct {
 	at  string // path in the image; "." for the tree itself
 }
 
-// contains reports whether file, an absolute path without links, is the directory or lies below it.
+// contains reports whether file is the directory l itself or lies below l. file must be an absolute
+// path without links.
 func (l listedDir) contains(file string) bool {
 	return file == l.dir || strings.HasPrefix(file, strings.TrimSuffix(l.dir, "/")+"/")
 }
@@ -58,9 +59,9 @@ func topDir(file string) string {
 	return top
 }
 
-// link lists the link at p, whose target is raw. A target that lexically leaves the tree but
-// resolves to a path inside it is rewritten as a relative path, because the tree has another
-// location on a robot.
+// link adds the link at p to the tree. raw is the link's target. If the target appears to leave the
+// tree but resolves to a path inside the tree, it is rewritten as a relative path. This is needed
+// because the tree has a different location on a robot.
 func (f *directorySource) link(t *tree, p, raw string) error {
 	here := f.dirStack[len(f.dirStack)-1]
 	if t.system && here.at == "." && reachesRoot(p, raw) {
@@ -90,8 +91,8 @@ func (f *directorySource) link(t *tree, p, raw string) error {
 	return f.follow(t, p, raw, to)
 }
 
-// escapes reports whether a link at path p in a tree, with the relative target raw, may point
-// outside that tree.
+// escapes reports whether the link at path p in a tree may point outside that tree. raw is the
+// link's target, which must be relative.
 func escapes(p, raw string) bool {
 	to := path.Join(path.Dir(p), raw)
 	return hasInnerDotDot(raw) || to == ".." || strings.HasPrefix(to, "../")

@@ -10,9 +10,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// SetMetadata replaces the metadata of the bundle at path with at most MaxMetadataBytes of opaque
-// bytes. Empty metadata removes it. The file is rewritten atomically, and its data is copied
-// unchanged. Errors are those of Open, or wrap canonical.ErrTooLarge.
+// SetMetadata replaces the metadata of the bundle at path. The metadata is opaque and may have at
+// most MaxMetadataBytes. If metadata is empty, the bundle's existing metadata is removed. The file
+// is rewritten atomically, and its data section is copied unchanged. Errors are those of Open, or
+// wrap canonical.ErrTooLarge.
 func SetMetadata(path string, metadata []byte) error {
 	if len(metadata) > MaxMetadataBytes {
 		return fmt.Errorf("bundle metadata: %w: %d bytes, the limit is %d", canonical.ErrTooLarge, len(metadata), MaxMetadataBytes)
@@ -48,8 +49,8 @@ func SetMetadata(path string, metadata []byte) error {
 	return nil
 }
 
-// replace atomically replaces the file at path with what fill writes. Errors from fill are returned
-// unchanged. Other errors name the file.
+// replace atomically replaces the file at path with the contents that the function fill writes.
+// Errors from that function are returned unchanged. Other errors name the file.
 func replace(path string, fill func(*os.File) error) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real // replace the link's target, not the link

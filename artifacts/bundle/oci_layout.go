@@ -175,7 +175,8 @@ func (d *descriptor) open(open blobs) (*io.SectionReader, error) {
 	return b, nil
 }
 
-// relative returns the relative path from dir to to. Both are paths in the image.
+// relative returns the relative path from the directory dir to the path given as to. Both are paths
+// in the image.
 func relative(dir, to string) string {
 	if dir == "." {
 		dir = ""

@@ -25,7 +25,8 @@ type packEntry struct {
 // bytes returns the pack's length in the file.
 func (e *packEntry) bytes() uint64 { return uint64(e.Manifest) + e.Bytes }
 
-// checkPacks checks that the format allows the packs, and that they fit in the data length of h.
+// checkPacks checks that the bundle format allows the packs in x, and that the packs fit in the
+// data section whose length header h states.
 func (x *index) checkPacks(h header) error {
 	if len(x.Packs) > MaxPacks {
 		return fmt.Errorf("%w: %d packs, the limit is %d", canonical.ErrTooLarge, len(x.Packs), MaxPacks)
@@ -106,8 +107,8 @@ func (p *Pack) Notice() []byte { return append([]byte(nil), p.entry.Notice...) }
 func (p *Pack) Bytes() int64 { return int64(p.entry.bytes()) }
 
 // Image returns the pack as a single-file image, the form in which packs are transferred. The
-// caller must check that the notice refers to its manifest. The error is a *DamagedError or a file
-// system error.
+// caller must check that the pack's notice refers to the manifest of the returned image. The error
+// is a *DamagedError or a file system error.
 func (p *Pack) Image() (*PackImage, error) {
 	data := make([]byte, p.entry.Manifest)
 	if err := p.read(data, 0); err != nil {

@@ -27,9 +27,10 @@ var capabilityNames = strings.Fields(`CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER 
 	SYS_BOOT SYS_NICE SYS_RESOURCE SYS_TIME SYS_TTY_CONFIG MKNOD LEASE AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG
 	WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMON BPF CHECKPOINT_RESTORE`)
 
-// capabilitiesIn returns the permitted set in a capability attribute, in systemd's notation:
-// "CAP_NET_RAW CAP_SYS_NICE". The attribute consists of a version and flags word, the low halves of
-// the permitted and inheritable sets, and then their high halves.
+// capabilitiesIn returns the permitted capabilities in a file's capability attribute, in systemd's
+// notation: "CAP_NET_RAW CAP_SYS_NICE". The attribute starts with one word that holds the version
+// and flags. The low halves of the permitted set and of the inheritable set follow, and then the
+// high halves of both sets.
 func capabilitiesIn(attribute []byte) string {
 	if len(attribute) < 12 {
 		return ""
@@ -75,8 +76,9 @@ func (w *warnings) warnCapabilities(t *tree) {
 	}
 }
 
-// andMore returns the end of a warning that applies to several names: words, the number of names
-// after the first, and the first few of those names. It returns "" if there is only one name.
+// andMore returns the ending for a warning that mentions the first of several names. The ending has
+// the form "WORDS 3 more: b, c, d", and lists only the first few of the remaining names. If there
+// is only one name, andMore returns "".
 func andMore(names []string, words string) string {
 	if len(names) == 1 {
 		return ""
@@ -114,10 +116,10 @@ func (m *modes) add(p string, mode fs.FileMode) {
 	}
 }
 
-// warnModes warns about file permissions and owners that the image does not preserve. One warning
-// is about files that are private on this machine but will be world-readable on robots. That
-// warning is omitted if no file in the tree is world-readable, because the cause is then the
-// builder's umask.
+// warnModes warns about file permissions and owners that the image does not preserve. This includes
+// files that are private on this machine but will be world-readable on robots. If no file in the
+// tree is world-readable, the warning about private files is omitted, because the files are then
+// private only as a result of the builder's umask.
 func (w *warnings) warnModes(t *tree) {
 	if o := t.modes.owners; len(o) > 1 {
 		users := slices.Sorted(maps.Keys(o))

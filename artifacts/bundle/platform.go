@@ -87,7 +87,8 @@ func (s ociPlatform) distance(o ociPlatform) int {
 	return i
 }
 
-// nearest returns the images that suit s best, or all images if none runs on s.
+// nearest returns the container images that best match platform s. If no image runs on s, it
+// returns all images.
 func (s ociPlatform) nearest(all []candidate) (out []candidate) {
 	for best := 0; len(out) == 0 && best <= newerProcessor; best++ {
 		for _, l := range all {

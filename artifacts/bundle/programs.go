@@ -69,8 +69,8 @@ func (w *warnings) python(shown, p string, head []byte) {
 	}
 }
 
-// Runs returns the problems that would prevent robots of the given platform from running command,
-// the first word of a variant's Run. platform may be empty.
+// Runs returns the problems that would prevent robots of the given platform from running command.
+// command is the first word of the Run field of a variant. platform may be empty.
 func (f *Found) Runs(command, platform string) []Warning {
 	var out []Warning
 	fail := func(what, advice string) []Warning {

@@ -156,8 +156,9 @@ func (c *imageSelector) add(l candidate, tag string) error {
 	return nil
 }
 
-// choose returns the single image for the platform. If the layout has only one image, that image
-// need not declare a platform, but a declared platform must match.
+// choose returns the container image that matches the requested platform. It fails unless it can
+// select exactly one image. An image that declares no platform is accepted only if it is the only
+// image in the layout, or if no platform was requested.
 func (c *imageSelector) choose() (*candidate, error) {
 	want := parsePlatform(c.platform)
 	var fit []candidate

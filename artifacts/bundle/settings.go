@@ -14,8 +14,9 @@ func entryAt(entries []manifest.Entry, path string) (int, bool) {
 	return slices.BinarySearchFunc(entries, path, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
 }
 
-// addSettings adds the encoded settings and measure files to the tree, replacing existing ones. A
-// nil argument adds nothing.
+// addSettings adds manifest.SettingsFile and manifest.MeasureFile to the tree, with the given
+// encoded contents. Existing files with those names are replaced. If an argument is nil, the
+// corresponding file is not added.
 func (t *tree) addSettings(settings, measure []byte) error {
 	if settings != nil {
 		if _, err := manifest.ParseSettings(settings); err != nil {

@@ -70,7 +70,7 @@ func cutPart(path string) (whole, number string, ok bool) {
 	return path[:i], path[i+1:], true
 }
 
-// openParts opens all parts of a split bundle. It takes ownership of first.
+// openParts opens all parts of a split bundle. It takes ownership of the already open first part.
 func openParts(whole string, digits int, first *os.File) (file, error) {
 	p := &splitFile{}
 	end := int64(0)

@@ -20,7 +20,8 @@ func isSystemRoot(has func(name string) bool) bool {
 	return has("etc/os-release") || has("usr/lib/os-release")
 }
 
-// warnings returns the warnings about the dropped items.
+// warnings returns warnings about the set-id bits and the special files that were dropped from the
+// image of a root file system.
 func (o *dropped) warnings(image string) (out []Warning) {
 	if o.setID > 0 {
 		out = append(out, Warning{Name: image, What: fmt.Sprintf("the set-id bit of %d files is not kept: an image holds none", o.setID), Advice: "give the right by a systemd unit (AmbientCapabilities=)"})
@@ -53,8 +54,9 @@ func reachesRoot(p, target string) bool {
 	return path.IsAbs(target) || strings.HasPrefix(path.Join(path.Dir(p), target), "..")
 }
 
-// confined converts the target of the link at p to a relative path that stays within the tree, by
-// treating the tree as the root directory. It is used for links for which reachesRoot returns true.
+// confined converts the target of the link at p to a relative path that stays within the tree. To
+// do so, it treats the top of the tree as the root directory. Call confined only if reachesRoot
+// returns true for the link.
 func confined(p, target string) string {
 	return relative(path.Dir(p), resolveInRoot(path.Dir(p), target))
 }

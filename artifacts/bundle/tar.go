@@ -35,9 +35,9 @@ type layer struct {
 	faults     *faults // names that cannot be in an image
 }
 
-// readTar lists the entries of a tar file. If below is not nil, the file is a layer of a container
-// image and below holds the lower layers. It may then have whiteouts, and hard links to lower
-// layers.
+// readTar lists the entries of a tar file. If the map named below is not nil, the tar file is a
+// layer of a container image, and the map holds the entries of the lower layers. Such a layer may
+// contain whiteout files, and hard links to files in lower layers.
 func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) error {
 	at := io.NewSectionReader(r, 0, r.Size()) // a Seeker, so that tar skips file contents
 	end := int64(0)                           // end offset of the last entry
@@ -94,8 +94,9 @@ func isSparse(h *tar.Header) bool {
 // tarBlock is the block size of tar files, in bytes.
 const tarBlock = 512
 
-// checkTarEnd checks for the zero block that must follow the last entry, which ends at end.
-// archive/tar does not report a file that was truncated between two entries.
+// checkTarEnd checks for the zero block that must follow the last entry of a tar file. The
+// parameter end is the offset at which that entry ends. The check is needed because archive/tar
+// does not report a file that was truncated between two entries.
 func checkTarEnd(r io.ReaderAt, end int64) error {
 	var block [tarBlock]byte
 	n, err := r.ReadAt(block[:], (end+tarBlock-1)/tarBlock*tarBlock)
@@ -163,7 +164,8 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 	l.names[name] = p
 }
 
-// checkTarget reports whether a link's target is short enough to resolve, or records a fault.
+// checkTarget reports whether a link's target is short enough to resolve. If the target is too
+// long, it also records a fault.
 func (l *layer) checkTarget(name, target string) bool {
 	if len(target) > maxArchivePath {
 		l.faults.link(linkBad, name, target)
@@ -225,7 +227,8 @@ func resolveInRoot(dir, target string) string {
 	return strings.TrimPrefix(path.Clean("/"+path.Join(dir, target)), "/")
 }
 
-// applyTo applies l to the lower layers in below.
+// applyTo applies the changes of layer l to the given map, which holds the entries of the lower
+// layers.
 func (l *layer) applyTo(below map[string]*archiveEntry) {
 	drop := func(dir string, self bool) {
 		if self {

@@ -69,16 +69,17 @@ type Reading struct {
 	Container bool
 }
 
-// openTree lists the directory, file or archive at p. An archive stands for its contents. It can be
-// a tar or zip file (see isArchiveFile), or a container image as an OCI layout or in the format of
-// docker save. Among several images, openTree selects by platform and by the tag in PATH:TAG.
+// openTree lists the directory, file or archive at p. For an archive, it lists the archive's
+// contents. The archive can be a tar or zip file (see isArchiveFile), or a container image as an
+// OCI layout or in the format of docker save. If the archive holds several container images,
+// openTree selects an image by platform and by the tag in PATH:TAG.
 func openTree(ctx context.Context, p string, how Reading) (*tree, error) {
 	file, list := how.lister(p)
 	return openOf(ctx, file, list)
 }
 
-// lister returns the two arguments that openOf and listOf need to read p with the options in how:
-// the path without its ":TAG" suffix, and the function that lists the tree.
+// lister returns the two arguments that openOf and listOf need to read p with the receiver's
+// options. file is p without its ":TAG" suffix, and list is the function that lists the tree.
 func (how Reading) lister(p string) (file string, list func(*tree, string, fs.FileInfo) error) {
 	file, tag := cutTag(p)
 	return file, func(t *tree, real string, info fs.FileInfo) error {
@@ -121,8 +122,8 @@ func (t *tree) check() error {
 	return nil
 }
 
-// listOf lists the tree at p. It calls list with the resolved path and its file info. list must set
-// t.from and add the entries and faults.
+// listOf lists the tree at p. It resolves the links in p, and passes the resolved path and its file
+// info to the callback list. The callback must set t.from and add the entries and faults.
 func listOf(ctx context.Context, p string, list func(t *tree, real string, info fs.FileInfo) error) (*tree, error) {
 	real, err := filepath.EvalSymlinks(p)
 	if err != nil {
@@ -207,9 +208,10 @@ func validPath(p string) bool {
 }
 
 // cleanTarget returns the cleaned target of the link at p. A clean target has ".." only at its
-// start, where it ascends real directories. Its lexical meaning then matches what the kernel
-// resolves, even through other links. If the target cannot be cleaned, cleanTarget returns an empty
-// target and the kind of fault.
+// start, so each ".." leaves a real directory and never a link. Resolving a clean target as text
+// therefore gives the same result as the kernel's resolution, even if the path passes through other
+// links. If the target cannot be cleaned, cleanTarget returns an empty target and the kind of
+// fault.
 func cleanTarget(p, raw string) (target string, why faultKind) {
 	clean := path.Clean(raw)
 	to := path.Join(path.Dir(p), clean)
@@ -224,7 +226,8 @@ func cleanTarget(p, raw string) (target string, why faultKind) {
 	return clean, 0
 }
 
-// hasInnerDotDot reports whether a link target has ".." after a name, which may itself be a link.
+// hasInnerDotDot reports whether a link target has ".." after a name, as in "a/../b". Such a target
+// cannot be resolved as text, because "a" may itself be a link.
 func hasInnerDotDot(raw string) bool {
 	up := true
 	for part := range strings.SplitSeq(raw, "/") {

@@ -39,8 +39,9 @@ func (v *virtualEnvs) inspect(shown string, e *manifest.Entry, head []byte) {
 	}
 }
 
-// warning returns the warning for a script or command that sources activate. It returns nil if the
-// tree has no virtual environment.
+// warning returns the warning for a script or command that sources the activate script of a Python
+// virtual environment. reader is the name of that script or command. If the tree has no virtual
+// environment, the result is nil.
 func (v *virtualEnvs) warning(reader string) *Warning {
 	if v.activate == "" {
 		return nil
@@ -49,8 +50,8 @@ func (v *virtualEnvs) warning(reader string) *Warning {
 		Advice: "start the environment's own bin/python3, which finds its packages without it", Fails: true}
 }
 
-// Activates returns a warning if the command run sources the activate script of a virtual
-// environment, which would fail on a robot.
+// Activates returns a warning if the given command line sources the activate script of a Python
+// virtual environment. Such a command would fail on a robot.
 func (f *Found) Activates(run []string) []Warning {
 	if w := f.venv.warning("the command to run"); w != nil && usesActivate(strings.Join(run, " ")) {
 		return []Warning{*w}

@@ -66,7 +66,8 @@ func (w *warnings) warn(name, what, advice string) {
 	w.add(Warning{Name: name, What: what, Advice: advice})
 }
 
-// all returns the warnings for the image at path. If some were omitted, a last warning counts them.
+// all returns the warnings for the image at path. If some warnings were omitted, a final warning
+// states how many.
 func (w *warnings) all(path string) []Warning {
 	if w.more > 0 {
 		w.out = append(w.out, Warning{Name: path, What: fmt.Sprintf("%d more warnings", w.more), Advice: "mend these, and look again"})
@@ -82,8 +83,8 @@ func texts(all []Warning) []string {
 	return out
 }
 
-// inspectName adds the warnings that depend only on the name p, and reports whether there were any.
-// shown is the display path of p.
+// inspectName adds the warnings that depend only on the file name p, and reports whether it added
+// any. The parameter shown is the form of p that appears in messages.
 func (w *warnings) inspectName(shown, p string) bool {
 	switch base := path.Base(filepath.ToSlash(p)); {
 	case base == ".git":
@@ -116,8 +117,8 @@ func (w *warnings) warnLeftovers() {
 	w.warn(w.metadataFiles[0], "is a leftover of macOS or Windows, of no use to robots"+andMore(w.metadataFiles, ", as are"), "delete it, and pack again without (zip -x '__MACOSX/*' '*.DS_Store', COPYFILE_DISABLE=1 tar)")
 }
 
-// worthInspecting reports whether the start of a file could cause a warning. Other files are not
-// opened.
+// worthInspecting reports whether the first bytes of a file could cause a warning. If it returns
+// false, the file is not opened.
 func worthInspecting(shown string, e *manifest.Entry) bool {
 	return e.Bytes > 0 && (mayBeKey(shown) || isPythonPathFile(shown) || isLibrary(shown) || isActivate(shown) || e.Bytes >= manifest.AverageChunkBytes || e.Mode&0o100 != 0)
 }
@@ -143,10 +144,13 @@ func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 	}
 }
 
-// Warnings returns messages about files in the tree or file at path that probably should not be
-// shipped: .git, .env, private keys, programs that run only on this machine, and compressed files,
-// which turn every update into a full download. None of these stops a build. Unreadable files are
-// skipped, and BuildImage reports them. Examine gives more detail and also supports archives.
+// Warnings returns messages about files that probably should not be shipped. path is a directory
+// tree or a single file. The messages cover .git, .env, private keys, programs that run only on
+// this machine, and compressed files. A compressed file has to be downloaded in full after every
+// change.
+//
+// None of these findings stops a build. Warnings skips unreadable files, which BuildImage reports.
+// Examine gives more detail and also supports archives.
 func Warnings(path string) []string {
 	t, err := listOf(context.Background(), path, (*tree).openDirectory)
 	if err != nil {

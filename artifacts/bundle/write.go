@@ -30,8 +30,9 @@ type writer struct {
 	seen map[manifest.Digest]struct{} // chunks already written
 }
 
-// newWriter starts writing a bundle to the empty file f. path is the bundle's final name. f is
-// complete after finish. The caller must always call wait, even after an error.
+// newWriter starts writing a bundle to the empty file f. path is the bundle's final name. The file
+// is complete after a call to the finish method. The caller must always call the wait method, even
+// after an error.
 func newWriter(path string, f *os.File, plain bool) *writer {
 	w := &writer{path: path, file: f, disk: newWriteback(f), out: bufio.NewWriterSize(f, blockBytes/2), plain: plain, seen: map[manifest.Digest]struct{}{}}
 	_, _ = w.out.Write(make([]byte, headerBytes)) // finish fills it in; a later write repeats any error
@@ -63,15 +64,16 @@ func (w *writer) newCompressor() compressor {
 	}
 }
 
-// newEncoder returns an encoder at the fastest level, which gives up quickly on incompressible
-// data. It need not be closed, because without a stream it holds only memory.
+// newEncoder returns a zstd encoder at the fastest level, which gives up quickly on incompressible
+// data. The encoder need not be closed, because it is not attached to an output stream and holds
+// only memory.
 func newEncoder() (*zstd.Encoder, error) {
 	return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 }
 
-// writeBlock writes the chunks of b that are new. Consecutive uncompressed chunks go into one
-// write, which bypasses the buffer if it is large.
+// writeBlock writes the chunks of b that are not in the bundle yet. Consecutive uncompressed chunks
+// are combined into one write. A large write bypasses the output buffer.
 func (w *writer) writeBlock(b *block) error {
 	from, to := 0, 0 // range of b.data that is waiting to be written uncompressed
 	for i, k := range b.chunks {

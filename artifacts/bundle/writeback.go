@@ -24,8 +24,9 @@ func newWriteback(f *os.File) writeback {
 	return writeback{send: func(off, n int64) { startWriteback(f, off, n) }, sync: f.Sync}
 }
 
-// notifySize reports the file's current size and starts writeback when it is due. It returns the
-// error of an earlier sync, because later syncs would not report that error again.
+// notifySize informs w of the file's current size. If enough new data has been written, it starts
+// writeback in the background. If an earlier background sync failed, notifySize returns that error,
+// because later syncs would not report it again.
 func (w *writeback) notifySize(bytes int64) error {
 	if bytes-w.sent < sendBytes || w.pending != nil && len(w.pending) == 0 {
 		return nil

@@ -90,8 +90,8 @@ func Decode(data []byte, limit int, v any) error {
 }
 
 // DecodeFormat is like Decode for a document whose key 0 is a format number. It checks that number
-// first. A format above newest gives ErrFuture, and zero is malformed. what names the document in
-// errors.
+// first. If the number is greater than the parameter newest, the error is ErrFuture. If the number
+// is zero, the document is malformed. The parameter what is the document's name in errors.
 func DecodeFormat(data []byte, limit int, what string, newest uint, v any) error {
 	if len(data) > limit {
 		return fmt.Errorf("%s: %w: %d bytes, the limit is %d", what, ErrTooLarge, len(data), limit)

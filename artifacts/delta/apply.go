@@ -25,14 +25,15 @@ type Applied struct {
 	Skipped int   // segments whose source bytes the old image lacks
 }
 
-// Apply reconstructs from old the chunks that into lacks and the pack covers. If a part of old
-// cannot be read, the chunks that depend on it stay missing. into verifies every chunk, so a wrong
-// chunk is never written. Apply needs less than 32 MiB of memory.
+// Apply uses the pack and the old image to reconstruct chunks of the new image, and writes them to
+// the slot given as into. It writes only the chunks that the slot lacks. If a part of the old image
+// cannot be read, the chunks that depend on that part stay missing. The slot verifies every chunk,
+// so a wrong chunk is never written. Apply needs less than 32 MiB of memory.
 //
-// The error is ErrOther for a pack between other images, ErrBad for a pack that produces wrong
-// output, or an error from the pack's reader, into or ctx. Chunks written before an error remain.
-// If progress is not nil, it is called with the output bytes of the segments processed so far, and
-// the total.
+// If the pack was built for a different pair of images, the error is ErrOther. If the pack produces
+// wrong output, the error is ErrBad. Other errors come from the pack's reader, the slot or ctx.
+// Chunks written before an error remain in the slot. If progress is not nil, it is called with the
+// output bytes of the segments processed so far, and the total.
 func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(done, total int64)) (Applied, error) {
 	var a Applied
 	m := into.Manifest()
@@ -66,7 +67,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 	return a, nil
 }
 
-// wanted reports whether into lacks a chunk that s produces.
+// wanted reports whether the given slot lacks any chunk that segment s produces.
 func (s *Segment) wanted(into Slot) bool {
 	for _, r := range s.Runs {
 		for n := r.First; n < r.First+r.Count; n++ {

@@ -28,10 +28,13 @@ type Stats struct {
 	Pack    int64 // length of the pack
 }
 
-// Build writes to w a pack that produces the chunks of fresh that old lacks. Equal images give
-// equal packs. It uses half of the processors and at most about 300 MiB of memory. Content that
-// resembles nothing in old is skipped quickly. progress may be nil. Errors come from the images or
-// from w, or wrap ErrOther if the images are identical.
+// Build writes to w a pack that produces the chunks of the new image, given as fresh, that the old
+// image lacks. The same two images always give the same pack. Build uses half of the processors and
+// at most about 300 MiB of memory. Content that resembles nothing in the old image is skipped
+// quickly. progress may be nil.
+//
+// If the two images are identical, the error wraps ErrOther. Other errors come from the images or
+// from w.
 func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(done, total int64)) (Stats, error) {
 	b := newBuilder(old, fresh, w)
 	if b.index.From == b.index.To {
@@ -60,7 +63,8 @@ func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(don
 	return b.stats, b.finish()
 }
 
-// missingChunks returns the indexes of the distinct chunks of m that old does not have.
+// missingChunks returns the indexes of the distinct chunks of manifest m that the old image does
+// not have.
 func missingChunks(old Image, m *manifest.Manifest) []int {
 	has := map[manifest.Digest]bool{}
 	for k, c := range old.Manifest().Chunks {
@@ -78,7 +82,8 @@ func missingChunks(old Image, m *manifest.Manifest) []int {
 	return out
 }
 
-// groupChunks splits chunks into lists of runs, each with about SegmentBytes.
+// groupChunks splits the given chunks into groups of about SegmentBytes each. Each group is a list
+// of runs of consecutive chunks.
 func groupChunks(m *manifest.Manifest, chunks []int) [][]Run {
 	var out [][]Run
 	var runs []Run
@@ -145,7 +150,8 @@ func (b *builder) write(data []byte) error {
 	return nil
 }
 
-// addPiece queues these chunks for encoding, unless the old image has nothing similar.
+// addPiece queues the chunks in runs for encoding. If the old image contains nothing similar to
+// these chunks, it skips them.
 func (b *builder) addPiece(runs []Run) error {
 	size := int64((&Segment{Runs: runs}).bytes(b.m))
 	if b.skipper.shouldSkip(b.layout.Extents(int(runs[0].First))[0].Entry) {
@@ -261,9 +267,10 @@ func (b *builder) flush() error {
 	return nil
 }
 
-// expectedStart returns the position in the reference (the searched part of the old image) at which
-// a match for chunk n is most likely. If the old image has a file of the same name, this is the
-// chunk's offset in that file. Otherwise it is the position at which the previous piece ended.
+// expectedStart returns the position at which a match for chunk n is most likely. The position is
+// relative to the reference, which is the searched part of the old image. If the old image has a
+// file with the same name as the chunk's file, the position is the same offset in that old file.
+// Otherwise it is the position at which the previous piece ended.
 func (b *builder) expectedStart(n int) int64 {
 	if at, ok := b.reference.sameFilePosition(b.m, b.layout, n); ok {
 		return at

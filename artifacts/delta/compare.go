@@ -26,7 +26,7 @@ type FileChange struct {
 	New     bool  // the older image has no file of this name
 }
 
-// Compare returns the parts of fresh that old lacks.
+// Compare returns the parts of the new image, given as fresh, that the old image lacks.
 func Compare(old, fresh *manifest.Manifest) *Comparison {
 	c := &Comparison{Bytes: fresh.Bytes()}
 	has, before, layout := digests(old), files(old), manifest.NewLayout(fresh)

@@ -59,8 +59,9 @@ func (k *encoder) encode(p *piece) error {
 	return k.segment(p, p.runs, p.data)
 }
 
-// segment encodes these chunks as one segment, or splits them in half if the segment would need too
-// much of the old image. It drops segments that save too little.
+// segment encodes the chunks in runs as one segment. If that segment would refer to too much of the
+// old image, it splits the chunks into two halves and encodes each half separately. Segments that
+// save too few bytes are dropped.
 func (k *encoder) segment(p *piece, runs []Run, data []byte) error {
 	d, wire := k.draft(p.win, runs, data)
 	ranges, base, ops, ok := d.base()
@@ -90,8 +91,8 @@ func (k *encoder) segment(p *piece, runs []Run, data []byte) error {
 	return nil
 }
 
-// draft matches data, the bytes of the chunks in runs, against the old image. wire is their
-// transfer size without a pack.
+// draft searches the old image for matches to data, which holds the bytes of the chunks in runs.
+// The result wire is the number of bytes needed to transfer these chunks without a pack.
 func (k *encoder) draft(win *window, runs []Run, data []byte) (d *segmentDraft, wire int64) {
 	d = &segmentDraft{win: win}
 	for _, r := range runs {
@@ -146,8 +147,8 @@ func (k *encoder) expectedStart(n int) int64 {
 	return k.end
 }
 
-// halves splits runs into two lists with about the same number of chunks. two is nil for a single
-// chunk.
+// halves splits runs into two lists with about the same number of chunks. If runs holds a single
+// chunk, the second list is nil.
 func halves(runs []Run) (one, two []Run) {
 	total := uint32(0)
 	for _, r := range runs {

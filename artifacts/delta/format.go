@@ -64,7 +64,7 @@ type Range struct {
 // end returns the offset after r.
 func (r Range) end() uint64 { return r.Offset + uint64(r.Bytes) }
 
-// base returns the total length of the ranges.
+// base returns the total length of the ranges of the old image that segment s reads.
 func (s *Segment) base() int {
 	n := 0
 	for _, r := range s.Base {
@@ -143,8 +143,9 @@ func (s *Segment) checkBase() error {
 	return nil
 }
 
-// fits checks x against the two images. It returns ErrOther if x is for other images, and ErrBad if
-// it refers to bytes or chunks that they do not have.
+// fits checks index x against the manifests of the old and the new image. If x was built for a
+// different pair of images, it returns ErrOther. If x refers to bytes or chunks that the images do
+// not have, it returns ErrBad.
 func (x *Index) fits(from, to *manifest.Manifest) error {
 	if f, t := from.Digest(), to.Digest(); f != x.From || t != x.To {
 		return fmt.Errorf("%w: from %s to %s, wanted from %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
@@ -225,8 +226,8 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 // Index returns the pack's index. The caller must not modify it.
 func (p *Pack) Index() *Index { return p.index }
 
-// readAt fills b. It returns ErrNotPack at the end of r, because the pack is then shorter than its
-// stated size.
+// readAt fills b from the given offset of r. If r ends before b is full, it returns ErrNotPack,
+// because the pack is then shorter than its stated size.
 func readAt(r io.ReaderAt, b []byte, at int64) error {
 	n, err := r.ReadAt(b, at)
 	switch {

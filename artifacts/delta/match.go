@@ -34,7 +34,8 @@ type matcher struct {
 	bits uint    // width of a hash
 }
 
-// reuseFor returns a matcher for old that reuses the memory of m. m is invalid afterwards.
+// reuseFor returns a matcher for the given old data. The new matcher reuses the memory of m, so m
+// is invalid afterwards.
 func (m matcher) reuseFor(old []byte) *matcher {
 	m.old, m.bits = old, uint(max(10, bits.Len(uint(len(old)/stride))))
 	m.head = slices.Grow(m.head[:0], 1<<m.bits)[:1<<m.bits]
@@ -67,8 +68,9 @@ func commonPrefix(a, b []byte) int {
 	return i
 }
 
-// find returns the position and length of the longest match for a prefix of s. It tries the
-// expected position near, and then the hash chain. The length is 0 if there is no match.
+// find returns the position and length of the longest match for a prefix of s in the old data. It
+// first tries the expected position, given as near, and then the hash chain. If there is no match,
+// the length is 0.
 func (m *matcher) find(s []byte, near int) (pos, n int) {
 	if near >= 0 && near < len(m.old) {
 		if pos, n = near, commonPrefix(m.old[near:], s); n >= goodMatchBytes {
@@ -91,8 +93,8 @@ func (m *matcher) find(s []byte, near int) (pos, n int) {
 	return pos, n
 }
 
-// diff returns the ops that produce fresh from the old bytes. The first match is expected at
-// position at.
+// diff returns the operations that produce the new data, given as fresh, from the old data. The
+// parameter at is the position in the old data where the first match is expected.
 func (m *matcher) diff(fresh []byte, at int) []op {
 	var out []op
 	var pos, n int         // the candidate match
@@ -135,7 +137,9 @@ func (m *matcher) diff(fresh []byte, at int) []op {
 	return out
 }
 
-// forward returns how far to extend a match of fresh at pos, maximising matches minus mismatches.
+// forward compares the new data, given as fresh, with the old data starting at pos. It returns the
+// length of the prefix that maximises the number of matching bytes minus the number of differing
+// bytes.
 func (m *matcher) forward(fresh []byte, pos int) int {
 	right, best, n := 0, 0, 0
 	for i := 0; i < len(fresh) && pos+i < len(m.old); {
@@ -149,7 +153,8 @@ func (m *matcher) forward(fresh []byte, pos int) int {
 	return n
 }
 
-// backward is like forward, but extends backwards from the end of fresh and from pos.
+// backward is like forward, but compares in the opposite direction. It starts at the end of the new
+// data and just before pos in the old data.
 func (m *matcher) backward(fresh []byte, pos int) int {
 	right, best, n := 0, 0, 0
 	for i := 1; i <= len(fresh) && i <= pos; i++ {
@@ -163,9 +168,10 @@ func (m *matcher) backward(fresh []byte, pos int) int {
 	return n
 }
 
-// splitOverlap divides the bytes that two adjacent matches both cover. The parameter both holds
-// those bytes, and first and second are their positions in the old data according to each match. It
-// returns how many leading bytes to assign to the first match.
+// splitOverlap divides the bytes that two adjacent matches both cover. The slice named both holds
+// those bytes. The parameters first and second are the positions of those bytes in the old data,
+// according to the first and the second match. splitOverlap returns how many leading bytes to
+// assign to the first match.
 func (m *matcher) splitOverlap(both []byte, first, second int) int {
 	lead, best, keep := 0, 0, 0
 	for i, b := range both {

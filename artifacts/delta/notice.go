@@ -33,9 +33,9 @@ type Notice struct {
 	Wire   uint64 `cbor:"6,keyasint"`
 }
 
-// Name returns the lookup key with which a robot requests the Notice for a pack that converts the
-// image from into the image to. The key depends only on the two image digests, because a robot
-// knows those but not the digest of the notice.
+// Name returns the lookup key with which a robot requests the Notice of a pack. The parameters from
+// and to are the digests of the pack's old and new image. The key depends only on these two
+// digests, because a robot knows them but does not know the digest of the notice.
 func Name(from, to manifest.Digest) manifest.Digest {
 	return manifest.Sum(append(append([]byte("starling/delta/1\x00"), from[:]...), to[:]...))
 }
@@ -85,8 +85,9 @@ func NameOf(data []byte) (manifest.Digest, error) {
 	return Name(n.From, n.To), nil
 }
 
-// OpenNotice verifies that keys have signed the notice for this trust root and these two images,
-// and returns it. Errors are those of package envelope, ErrBad or ErrOther.
+// OpenNotice verifies and returns a signed notice. The notice must be signed by the given keys for
+// the given trust root. It must describe a pack between the images whose digests are given as from
+// and to. Errors are those of package envelope, ErrBad or ErrOther.
 func OpenNotice(data []byte, root manifest.Digest, keys envelope.Keys, from, to manifest.Digest) (*Notice, error) {
 	n, e, err := open(data)
 	if err != nil {
@@ -101,7 +102,8 @@ func OpenNotice(data []byte, root manifest.Digest, keys envelope.Keys, from, to 
 	return n, nil
 }
 
-// OpenNoticeOf is like OpenNotice, but accepts a pack from any image to any image of the release.
+// OpenNoticeOf is like OpenNotice, but does not require a specific pair of images. The pack's old
+// image may be any image, and its new image may be any image of release rel.
 func OpenNoticeOf(data []byte, root manifest.Digest, keys envelope.Keys, rel *manifest.Release) (*Notice, error) {
 	n, _, err := open(data)
 	if err != nil {

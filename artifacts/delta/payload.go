@@ -24,8 +24,9 @@ import (
 // An op produces add bytes that resemble the base at pos, followed by insert new bytes.
 type op struct{ pos, add, insert int }
 
-// appendPayload appends the payload that produces fresh from base. The lengths of ops must add up
-// to the length of fresh.
+// appendPayload appends to dst the payload that produces the new data, given as fresh, from the old
+// data, given as base. The lengths of the operations in ops must add up to the length of the new
+// data.
 func appendPayload(dst []byte, ops []op, base, fresh []byte) []byte {
 	var list, gaps, values, extra []byte
 	at, gap := 0, 0

@@ -27,7 +27,8 @@ type reference struct {
 // fileRange is the location of a file in an image's stream.
 type fileRange struct{ offset, bytes int64 }
 
-// newReference selects the chunks of old that may be needed to produce fresh.
+// newReference selects the chunks of the old image that may be needed to produce the new image,
+// whose manifest is given as fresh.
 func newReference(old Image, fresh *manifest.Manifest) *reference {
 	m := old.Manifest()
 	g := &reference{old: old, m: m, layout: manifest.NewLayout(m), paths: map[string]fileRange{}, starts: []int64{0}}
@@ -95,7 +96,8 @@ func (g *reference) sameFilePosition(m *manifest.Manifest, l *manifest.Layout, n
 	return g.position(old.offset + min(x.Offset, old.bytes)), true
 }
 
-// inWindow reports whether place lies in the current window with a wide margin on both sides.
+// inWindow reports whether the given position in the reference lies in the current window, with a
+// wide margin on both sides.
 func (g *reference) inWindow(place int64) bool {
 	w, total := g.win, g.starts[len(g.chunks)]
 	if w == nil {
@@ -105,8 +107,8 @@ func (g *reference) inWindow(place int64) bool {
 	return (lo == 0 || place >= lo+windowBytes/4) && (hi == total || place <= hi-windowBytes/4)
 }
 
-// windowAround returns a window that contains place with a wide margin on both sides. It may reuse
-// the memory of the previous window, which is then invalid.
+// windowAround returns a window that contains the given position in the reference, with a wide
+// margin on both sides. It may reuse the memory of the previous window, which is then invalid.
 func (g *reference) windowAround(place int64) (*window, error) {
 	if g.inWindow(place) {
 		return g.win, nil

@@ -32,8 +32,10 @@ func neededSpans(ops []op, gap int) []span {
 	return out
 }
 
-// base selects the ranges of the old image that the draft needs, and rebases its ops from the
-// window onto them. ok is false if the ranges are too many or too large.
+// base selects the ranges of the old image that the draft needs, and returns them with their
+// concatenated bytes in data. It also returns the draft's operations, with their positions
+// converted from offsets in the window to offsets in data. If the ranges are too many or too large,
+// ok is false.
 func (d *segmentDraft) base() (ranges []Range, data []byte, ops []op, ok bool) {
 	var spans []span
 	for gap := 256; ; gap *= 4 {

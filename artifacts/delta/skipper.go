@@ -40,7 +40,8 @@ func (d *skipper) shouldSkip(file int) bool {
 	return true
 }
 
-// missed records a piece that gave no useful segment, with its size and transfer size.
+// missed records a piece that gave no useful segment. size is the piece's length in bytes, and wire
+// is the number of bytes needed to transfer it without a pack.
 func (d *skipper) missed(size, wire int64) {
 	d.lastSize, d.lastWire = size, wire
 	if d.misses++; d.misses > maxMisses {
@@ -48,14 +49,15 @@ func (d *skipper) missed(size, wire int64) {
 	}
 }
 
-// reset ends the backoff after a useful segment.
+// reset stops the skipping of pieces and clears the count of misses. It is called after a piece has
+// given a useful segment.
 func (d *skipper) reset() { d.misses, d.skip = 0, 0 }
 
 // estimateWire estimates the transfer size of a skipped piece from the last examined piece.
 func (d *skipper) estimateWire(size int64) int64 { return size * d.lastWire / max(d.lastSize, 1) }
 
-// hasSimilar reports whether the old bytes contain something similar to data, which is expected at
-// position at. It only samples data.
+// hasSimilar reports whether the old bytes contain something similar to data. The parameter at is
+// the position where a match is expected. Only samples of data are compared.
 func (m *matcher) hasSimilar(data []byte, at int) bool {
 	if len(data) < samples*sampleBytes {
 		return true

@@ -19,7 +19,8 @@ var activeTemps = struct {
 	names map[string]bool
 }{names: map[string]bool{}}
 
-// createTemp creates a temporary file for path. Sweep skips it until done is called.
+// createTemp creates a temporary file for path. Sweep does not remove the file until the returned
+// function has been called.
 func createTemp(path string) (f *os.File, done func(), err error) {
 	activeTemps.Lock()
 	defer activeTemps.Unlock()
@@ -36,8 +37,9 @@ func createTemp(path string) (f *os.File, done func(), err error) {
 	}, nil
 }
 
-// WriteFile atomically replaces the file at path with data. When it returns nil, the new contents
-// survive a power cut. On error the old contents remain, unless syncing the directory failed.
+// WriteFile atomically replaces the file at path with data. If it returns nil, the new contents
+// survive a power cut. If only the final sync of the directory fails, the file may already have the
+// new contents. After any other error, the old contents remain.
 func WriteFile(path string, data []byte, mode fs.FileMode) error {
 	return Replace(path, mode, func(f *os.File) error {
 		if _, err := f.Write(data); err != nil {
@@ -47,9 +49,9 @@ func WriteFile(path string, data []byte, mode fs.FileMode) error {
 	})
 }
 
-// Replace is like WriteFile, but fill writes the contents. Replace fills and syncs a temporary file
-// in the same directory, renames it to path, and syncs the directory. Errors from fill are returned
-// unchanged.
+// Replace is like WriteFile, but the callback fill writes the contents. Replace lets the callback
+// write a temporary file in the same directory. It then syncs that file, renames it to path, and
+// syncs the directory. Errors from the callback are returned unchanged.
 func Replace(path string, mode fs.FileMode, fill func(*os.File) error) error {
 	dir, err := os.Open(filepath.Dir(path)) // first, so that a failure changes nothing
 	if err != nil {
@@ -95,8 +97,8 @@ func isTempName(name string) bool {
 	return i > 1 && name[0] == '.' && i+1 < len(name) && strings.Trim(name[i+1:], "0123456789") == ""
 }
 
-// WriteVital is like WriteFile, but uses the Reserve if the disk is full. It is for the few files
-// that must always be writable.
+// WriteVital is like WriteFile, but if the disk is full, it frees space from the Reserve and tries
+// again. Use it for the few files that must always be writable.
 func WriteVital(path string, data []byte, mode fs.FileMode) error {
 	return Retry(path, func() error { return WriteFile(path, data, mode) })
 }

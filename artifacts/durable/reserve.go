@@ -37,8 +37,9 @@ var reserves = struct {
 	in map[string]*Reserve
 }{in: map[string]*Reserve{}}
 
-// Keep opens the reserve of dir, which is the file "reserve" with the given full size. The file
-// keeps its current size until Refill. A directory can have only one open reserve.
+// Keep opens the disk space reserve of dir, which is stored in a file named "reserve". The
+// parameter bytes is the size of the reserve when it is full. Keep does not change the size of the
+// file; Refill does. A directory can have only one open reserve.
 func Keep(dir string, bytes int64) (*Reserve, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -129,8 +130,9 @@ func (r *Reserve) releasePart() bool {
 	return true
 }
 
-// Retry calls write, which writes the file at path. While the disk is full, it releases a part of
-// the nearest reserve above path and tries again, until the reserve is empty.
+// Retry calls the given function, which writes the file at path. If the write fails because the
+// disk is full, Retry frees a part of the disk space reserve and tries again, until the reserve is
+// empty. It uses the reserve of the nearest directory above path that has a reserve.
 func Retry(path string, write func() error) error {
 	for {
 		err := write()

@@ -122,8 +122,8 @@ type Keys struct {
 	Threshold uint  `cbor:"1,keyasint" json:"threshold"`
 }
 
-// Check validates k as the keys of a role. The zero value is valid. Otherwise k needs at most
-// MaxSignatures distinct keys, and a threshold between 1 and their number.
+// Check validates k as the signing keys of a role. The zero value is valid. Any other value must
+// have at most MaxSignatures keys, all distinct, and a threshold between 1 and the number of keys.
 func (k Keys) Check() error {
 	if len(k.Keys) == 0 && k.Threshold == 0 {
 		return nil
@@ -192,7 +192,7 @@ func (e *Envelope) signed() []byte {
 // have the same digest.
 func (e *Envelope) Digest() manifest.Digest { return manifest.Sum(e.signed()) }
 
-// Sign adds the signature of priv, or replaces it.
+// Sign signs e with priv. If e already has a signature by that key, the new signature replaces it.
 func (e *Envelope) Sign(priv ed25519.PrivateKey) *Envelope {
 	s := Signature{Key: KeyOf(priv)}
 	copy(s.Sig[:], ed25519.Sign(priv, e.signed()))
@@ -276,8 +276,8 @@ func (e *Envelope) Verify(scope string, keys Keys) error {
 	return nil
 }
 
-// Open parses the body of e into v, a pointer to a zero value. newest is the
-// newest body format that v can hold. Call it after Verify.
+// Open parses the body of e into v, which must point to a zero value. The parameter newest is the
+// highest body format that v can hold. Call Open only after Verify.
 func (e *Envelope) Open(newest uint, v any) error {
 	if e.Format == 0 || e.Format > newest {
 		return fmt.Errorf("%s: %w: format %d, this build reads up to %d; update starling", e.Kind, canonical.ErrFuture, e.Format, newest)

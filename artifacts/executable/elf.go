@@ -40,8 +40,10 @@ func ofELF(head []byte) Program {
 	return p
 }
 
-// loadable returns a copy of head in which the header fields that Linux ignores cannot make
-// elf.NewFile fail: the version, and the section table, which lies at the end of the file.
+// loadable returns a copy of head, the first bytes of an ELF file, that is adjusted for
+// elf.NewFile. Linux ignores the ELF version and the section table, which lies at the end of the
+// file, but elf.NewFile can fail because of either. loadable overwrites these header fields to
+// prevent such failures.
 func loadable(head []byte, order binary.ByteOrder) []byte {
 	head = bytes.Clone(head)
 	order.PutUint32(head[20:], uint32(elf.EV_CURRENT)) // e_version

@@ -52,7 +52,7 @@ func Rate(s string) (int64, error) {
 	return a.count(8, invalid)
 }
 
-// BitRate is Rate in bits per second. Any number other than 0 needs a unit.
+// BitRate is like Rate, but returns bits per second. Any number other than 0 needs a unit.
 func BitRate(s string) (int64, error) {
 	invalid := notARate(s)
 	a, err := parseAmount(s, invalid)
@@ -67,8 +67,9 @@ func BitRate(s string) (int64, error) {
 
 func notARate(s string) *Error { return &Error{s, "is not a rate", "2Mbit/s, 250kbit/s or 200KiB/s"} }
 
-// MissingUnit detects a size or rate whose unit was probably forgotten. It returns an *Error if s
-// is a bare number above 0 and below least bytes, and nil for any other text, including "200B".
+// MissingUnit detects a size or rate whose unit was probably forgotten. If s is a number without a
+// unit that is greater than 0 and smaller than the parameter least, in bytes, it returns an *Error.
+// For any other text, including "200B", it returns nil.
 func MissingUnit(s string, least int64) error {
 	a, err := parseAmount(s, &Error{})
 	if err != nil || !a.bare || a.bits.Sign() == 0 || a.bits.Cmp(big.NewRat(8*least, 1)) >= 0 {
@@ -85,8 +86,9 @@ type amount struct {
 	bare, inBits, perSecond bool
 }
 
-// parseAmount parses a size or a transfer rate. If s is malformed, it returns an error that
-// describes the specific mistake if possible, and otherwise the error passed as invalid.
+// parseAmount parses a size or a transfer rate. If s has a mistake that parseAmount recognises, the
+// error describes that mistake. For any other malformed s, it returns the error given in the
+// parameter invalid.
 func parseAmount(s string, invalid *Error) (amount, error) {
 	number, unit, rest := cutQuantity(Trim(s))
 	number, clear := decimal(number)

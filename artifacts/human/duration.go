@@ -59,9 +59,9 @@ func Duration(s string) (time.Duration, error) {
 	return sum, nil
 }
 
-// parseTerm converts one term of the duration s, such as "30 min", to the duration d. size is the
-// duration of one unit, such as a minute, or zero if the term is invalid. err is set only if the
-// term is ambiguous.
+// parseTerm converts one term of the duration s, such as "30 min", to the duration d. The result
+// size is the length of the term's unit, such as one minute. If the term is invalid, size is zero.
+// err is non-nil only if the term is ambiguous.
 func parseTerm(s, number, unit, rest string) (d, size time.Duration, err error) {
 	number, clear := decimal(number)
 	n, bad := strconv.ParseFloat(number, 64)

@@ -18,8 +18,8 @@ var labelKey = regexp.MustCompile(`^[\pL\pN._/-]+$`)
 // nextLabel matches the separator and key that end an unquoted value.
 var nextLabel = regexp.MustCompile(`[,;\s]+[^,;\s=]+\s*=`)
 
-// Labels parses lists of KEY=VALUE pairs, separated by commas, semicolons or spaces, and merges
-// them. A value may be empty or contain spaces. It needs double quotes if it contains a comma:
+// Labels parses lists of KEY=VALUE pairs, separated by commas, semicolons or spaces, and merges the
+// lists. A value may be empty or contain spaces. A value that contains a comma needs double quotes:
 // site="Portland, OR". Two values for one key are an error. All errors are of type *Error.
 func Labels(lists ...string) (map[string]string, error) {
 	labels := map[string]string{}
@@ -44,7 +44,8 @@ func Labels(lists ...string) (map[string]string, error) {
 	return labels, nil
 }
 
-// cutLabelValue splits s after its first value; clear is false if the value's end is ambiguous.
+// cutLabelValue splits s after its first label value. If it is ambiguous where the value ends, the
+// third result is false.
 func cutLabelValue(s string) (value, rest string, clear bool) {
 	if text := strings.TrimSpace(s); strings.HasPrefix(text, `"`) {
 		if quoted, err := strconv.QuotedPrefix(text); err == nil {

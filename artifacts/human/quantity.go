@@ -18,8 +18,9 @@ func (e *Error) Error() string { return fmt.Sprintf("%q %s: write %s", e.Text, e
 
 const commaWhy = "has a comma that may separate thousands"
 
-// Percent parses "5%", "2.5 %" or "2,5%" and returns the number before the percent sign, with a
-// decimal point. The caller validates the number. All errors are of type *Error.
+// Percent parses "5%", "2.5 %" or "2,5%" and returns the text before the percent sign. A decimal
+// comma is replaced with a point. The caller must check that the text is a valid number. All errors
+// are of type *Error.
 func Percent(s string) (string, error) {
 	number, ok := strings.CutSuffix(Trim(s), "%")
 	if !ok {
@@ -76,7 +77,7 @@ func cutQuantity(s string) (number, unit, rest string) {
 	return number, unit, rest
 }
 
-// cutLeading splits s after the longest prefix whose runes satisfy in.
+// cutLeading splits s after the longest prefix whose runes all satisfy the given predicate.
 func cutLeading(s string, in func(rune) bool) (head, rest string) {
 	rest = strings.TrimLeftFunc(s, in)
 	return s[:len(s)-len(rest)], rest

@@ -10,7 +10,7 @@ import (
 
 // Printable returns s as one line that is safe to print on a terminal. Control characters,
 // invisible formatting characters and invalid UTF-8 become Go escapes, such as \n, \x1b and \u202e.
-// Nothing is dropped, and applying it twice changes nothing more.
+// No character is dropped. Applying Printable to its own result changes nothing.
 func Printable(s string) string {
 	return replaceInvisible(s, func(char string) string {
 		if len(char) == 1 && char != "\n" && char != "\t" {
@@ -37,8 +37,9 @@ var lineBreaks = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
 // bytes.
 func OneLine(s string, n int) string { return Clip(Printable(lineBreaks.Replace(s)), n) }
 
-// ShellQuote returns s as one word of a POSIX shell command, with quotes only if it needs them.
-// Printable leaves the result unchanged, unless s contains a newline.
+// ShellQuote returns s as one word of a POSIX shell command, and adds quotes only if they are
+// needed. If s contains no newline, the result is also safe to print: Printable would not change
+// it.
 func ShellQuote(s string) string {
 	const safe = "/._-+=:,@%0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	if s != "" && s[0] != '=' && strings.Trim(s, safe) == "" { // zsh expands =word
@@ -56,7 +57,8 @@ func ShellQuote(s string) string {
 	}) + "'"
 }
 
-// replaceInvisible replaces each invalid byte, and each character that is not visible or a space.
+// replaceInvisible replaces each invalid byte in s, and each character that is neither visible nor
+// a space. The given function returns the replacement.
 func replaceInvisible(s string, with func(char string) string) string {
 	var out []byte
 	copied := 0

@@ -17,9 +17,10 @@ import (
 // removes zero-width characters.
 var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u2009", " ", "\u202f", " ", "\u3000", " ", "\u200b", "", "\u2060", "", "\ufeff", "")
 
-// Text returns a file's text in UTF-8 and undoes the effects of saving and sending it: a byte-order
-// mark, UTF-16, no-break spaces, CR line ends, a Markdown code fence and email quoting with ">".
-// Line numbers are preserved, and everything else stays unchanged.
+// Text returns a file's text in UTF-8 and undoes the changes that editors, email and chat programs
+// make to text. It handles a byte-order mark, UTF-16, no-break spaces, CR line ends, a Markdown
+// code fence and email quoting with ">". Line numbers are preserved, and everything else stays
+// unchanged.
 func Text(data []byte) []byte { return []byte(unwrapped(spaces.Replace(toUTF8(data)))) }
 
 // toUTF8 converts UTF-16, and removes a byte-order mark.

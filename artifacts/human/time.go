@@ -22,9 +22,10 @@ var (
 	zoneComment   = regexp.MustCompile(`(\d) \([A-Za-z ]+\)$`) // +0200 (Central European Time)
 )
 
-// Time parses a point in time as people type it, and as Starling, date(1) and common log formats
-// print it. The default zone is that of now. A date without a year is its latest occurrence up to
-// now. Ambiguous input is an error. All errors are of type *Error.
+// Time parses a point in time. It accepts the forms that people type, and the forms that Starling,
+// date(1) and common log formats print. If s has no time zone, the zone of the parameter now
+// applies. A date without a year means its latest occurrence that is not after now. Ambiguous input
+// is an error. All errors are of type *Error.
 func Time(s string, now time.Time) (time.Time, error) {
 	text := strings.Join(strings.Fields(strings.Trim(Trim(s), "[]")), " ")
 	if strings.EqualFold(text, "now") {
@@ -75,8 +76,10 @@ func Time(s string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// cutZone removes the time zone from text, the part of s after the time of day. Abbreviations are
-// not unique worldwide, so only the local ones count, unless there is also a numeric offset.
+// cutZone removes the time zone from text, the part of s after the time of day, and returns the
+// remaining text and the zone. Zone abbreviations are not unique worldwide. An abbreviation that
+// does not belong to the local zone or to UTC is therefore accepted only together with a numeric
+// offset.
 func cutZone(s, text string, now time.Time) (string, *time.Location, error) {
 	text = zoneComment.ReplaceAllString(spacedOffset.ReplaceAllString(text, "$1$2"), "$1")
 	var offset, named *time.Location

@@ -44,7 +44,8 @@ func Key(s string, keys []string) string {
 	return ""
 }
 
-// Nearest returns the element of words that key most likely is a misspelling of, or "".
+// Nearest treats key as a misspelling and returns the element of words that was most likely
+// intended. If no element is similar enough, it returns "".
 func Nearest(key string, words []string) string {
 	best, limit := "", max(1, (len(key)+3)/5)
 	for _, w := range words {

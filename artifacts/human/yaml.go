@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// YAML cleans up a YAML file as Text does for other files. It also replaces typographic quotes
-// around a whole value, a long dash before a list item, and the indentation of a file that is
-// indented only with tabs. It never changes quoted text or the content of a block scalar. Use Hint
-// to describe the characters that YAML cannot repair.
+// YAML cleans up a YAML file as Text does for other files. It also repairs three more mistakes:
+// typographic quotes around a whole value, a long dash before a list item, and tab indentation in a
+// file that is indented only with tabs. It never changes quoted text or the content of a block
+// scalar. Use Hint to describe the characters that this function cannot repair.
 func YAML(data []byte) []byte {
 	text := unwrapped(toUTF8(data))
 	if !strings.ContainsFunc(text, func(r rune) bool { return r == '\t' || r >= utf8.RuneSelf }) {
@@ -106,7 +106,8 @@ func startsBlank(s string) bool {
 	return s == "" || unicode.IsSpace(r)
 }
 
-// scan copies the rest of a line, which starts at offset start of the output.
+// scan copies s, the rest of the current line, to the output. The parameter start is the offset in
+// the output at which the line begins.
 func (m *yamlCleaner) scan(s string, start int) {
 	token, separated := m.out.Len()-start, true // the column of the current key or value
 	for s != "" {
@@ -153,8 +154,8 @@ func (m *yamlCleaner) gap(s string) (text string, n int) {
 	return spaces.Replace(text), len(text)
 }
 
-// token processes the start of the YAML key, value or indicator with which s begins. It returns the
-// text to output and the number of bytes of s that this text replaces.
+// token processes the first characters of s, which begins with a YAML key, value or indicator. It
+// returns the text to output and the number of bytes of s that this text replaces.
 func (m *yamlCleaner) token(s string, column int) (text string, n int) {
 	r, n := utf8.DecodeRuneInString(s)
 	m.wanted = false
@@ -182,9 +183,9 @@ func (m *yamlCleaner) token(s string, column int) (text string, n int) {
 	return s[:n], n
 }
 
-// quotedValue returns the text up to the closing typographic quote as a single-quoted YAML scalar,
-// and the number of bytes consumed. It returns 0 if there is no closing quote or the value
-// continues after it.
+// quotedValue converts a value in typographic quotes to a single-quoted YAML scalar. It returns the
+// scalar and the number of bytes of s that it consumed. If there is no closing quote, or the value
+// continues after the closing quote, the number is 0.
 func quotedValue(s string, open rune, inFlow bool) (string, int) {
 	closing := "“”„‟«»"
 	if !strings.ContainsRune(closing, open) {

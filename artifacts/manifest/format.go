@@ -7,8 +7,9 @@ import "strings"
 // report the requirement's name.
 const BackslashRequirement = "newer-starling.backslash"
 
-// FormatOf returns the lowest manifest format that can hold these entries. Each image thus has a
-// single manifest, which as many robots as possible can read.
+// FormatOf returns the lowest manifest format that can hold these entries. Always using the lowest
+// format gives each image exactly one manifest, and lets as many robots as possible read that
+// manifest.
 func FormatOf(entries []Entry) uint {
 	for i := range entries {
 		if strings.Contains(entries[i].Path, `\`) || strings.Contains(entries[i].Target, `\`) {

@@ -151,7 +151,7 @@ func (m *Manifest) Bytes() int64 {
 	return n
 }
 
-// Pieces groups the chunks into pieces. A piece ends with the chunk that brings it to at least
+// Pieces groups the chunks into pieces. Chunks are added to a piece until its size is at least
 // PieceBytes. The result is in stream order and covers all chunks.
 func (m *Manifest) Pieces() []Piece {
 	var out []Piece
@@ -316,10 +316,10 @@ func checkPath(p string) error {
 	return nil
 }
 
-// checkTarget checks that a link points inside the tree. A clean target has ".." only at its start,
-// where it ascends from the link's own directory, which is a real directory. The lexical check
-// therefore also holds on disk. It would not hold for "sub/../../x" if sub were a link to a
-// directory further up.
+// checkTarget checks that a link points inside the tree. The check examines only the text of the
+// target, so it requires that ".." occurs only at the start. There, each ".." leaves a real
+// directory above the link, and the result of the check also holds on disk. For a target such as
+// "sub/../../x", the result would be wrong if sub were a link to a directory further up.
 func checkTarget(from, target string) error {
 	if target == "" || len(target) > MaxPathBytes || path.IsAbs(target) || path.Clean(target) != target || strings.Contains(target, "\x00") || !utf8.ValidString(target) {
 		return errors.New("bad target")

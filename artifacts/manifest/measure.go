@@ -69,8 +69,8 @@ func (t Threshold) String() string {
 	return out
 }
 
-// Fails reports whether m has a threshold that, when breached, fails the trial period of a newly
-// started release.
+// Fails reports whether any threshold in m can fail the trial of a newly started release when the
+// threshold is breached.
 func (m *Measure) Fails() bool {
 	return slices.ContainsFunc(m.Thresholds, func(t Threshold) bool { return t.Fails })
 }
@@ -86,8 +86,9 @@ func (m *Measure) Encode() ([]byte, error) {
 	return data, err
 }
 
-// ParseMeasure parses a MeasureFile. It ignores unknown keys from later builds, so a new key that
-// robots must obey needs a new requirement. Errors wrap ErrInvalid.
+// ParseMeasure parses a MeasureFile. It ignores unknown keys, which later versions of Starling may
+// write. If robots must obey a new key, releases that use the key must therefore also declare a new
+// required feature. Errors wrap ErrInvalid.
 func ParseMeasure(data []byte) (Measure, error) {
 	if len(data) > MaxSettingsBytes {
 		return Measure{}, fmt.Errorf("%w: measure of more than %d bytes", ErrInvalid, MaxSettingsBytes)
@@ -101,8 +102,9 @@ func ParseMeasure(data []byte) (Measure, error) {
 	return m, nil
 }
 
-// Check calls bad for each invalid value, with the path of its key, such as "sources/0/every". The
-// code that reads the sources validates metric names and pick expressions.
+// Check calls the given function for each invalid value, with the path of the value's key, such as
+// "sources/0/every". It does not check metric names and the expressions that pick values from a
+// source. The code that reads the sources validates those.
 func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	every := func(at string, d time.Duration) {
 		if d != 0 && d < LeastEvery {

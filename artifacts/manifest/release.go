@@ -140,8 +140,9 @@ func DecodeRelease(data []byte) (*Release, error) {
 	return &r, nil
 }
 
-// Check returns all problems in r, each wrapping ErrInvalid. It is an error if two variants could
-// match the same robot, because the choice must not depend on their order.
+// Check returns all problems in r, each wrapping ErrInvalid. Two variants that could match the same
+// robot are a problem, because the variant that a robot selects must not depend on the order of the
+// variants.
 func (r *Release) Check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
@@ -266,13 +267,13 @@ func (v *Variant) matches(labels map[string]string) bool {
 	return true
 }
 
-// MayReplace reports whether a robot that runs old may update directly to r. The zero Ref stands
-// for a robot that runs no release.
+// MayReplace reports whether a robot that runs the release given as old may update directly to r.
+// The zero Ref stands for a robot that runs no release.
 func (r *Release) MayReplace(old Ref) bool {
 	return old.IsZero() || len(r.From) == 0 || slices.Contains(r.From, old.Version)
 }
 
-// MayFallBackTo reports whether a robot that runs r may roll back to old.
+// MayFallBackTo reports whether a robot that runs r may roll back to the release given as old.
 func (r *Release) MayFallBackTo(old Ref) bool {
 	return slices.ContainsFunc(r.Fallbacks, func(f Ref) bool { return f.Digest == old.Digest })
 }

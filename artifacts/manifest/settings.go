@@ -104,7 +104,8 @@ var (
 	accountPattern  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 )
 
-// Check calls bad for each invalid value, with the path of its key, such as "limits/memory".
+// Check calls the given function for each invalid value, with the path of the value's key, such as
+// "limits/memory".
 func (s *Settings) Check(bad func(at, format string, args ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		switch {
@@ -172,11 +173,11 @@ func (s *Settings) Confines() bool {
 }
 
 // Narrow combines the settings s of a release with a robot's own settings, and returns the
-// effective settings. Where both set a field, the robot's settings cannot grant more than those of
-// the release. The result has the lower value of each limit, and only the groups and devices that
-// both list. It has the robot's user, unless that user is root. The robot's environment variables
-// take precedence, because they describe that machine. The fields Probes and Beside always come
-// from s.
+// effective settings. If both set a field, the robot's settings cannot grant more than the
+// release's settings. The result has the lower value of each limit, and only the groups and devices
+// that both list. If the robot's settings name a user other than root, the result has that user.
+// The robot's environment variables take precedence, because they describe that machine. The fields
+// Probes and Beside always come from s.
 func (s Settings) Narrow(robot Settings) Settings {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)

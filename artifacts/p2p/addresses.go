@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Ends counts the connected members by the local IP address of their connection. Other members can
-// evidently reach this machine at these addresses. Connections whose local address is not an IP
-// address with a port are ignored.
+// Ends returns, for each local IP address, the number of members that are connected through that
+// address. The connections prove that other members can reach this machine at these addresses.
+// Connections whose local address is not an IP address with a port are ignored.
 func (h *Host) Ends() map[netip.Addr]int {
 	out := map[netip.Addr]int{}
 	seen := map[envelope.Key]bool{}
@@ -40,8 +40,9 @@ func (h *Host) From(key envelope.Key) []netip.Addr {
 	return out
 }
 
-// Sever closes the connections whose local address has been removed from this machine, as reported
-// by gone. Such connections would otherwise take a long time to fail.
+// Sever closes the connections whose local address has been removed from this machine. The given
+// function reports whether an address has been removed. Without Sever, such connections would take
+// a long time to fail.
 func (h *Host) Sever(gone func(netip.Addr) bool) {
 	for _, c := range h.allConns() {
 		if at, ok := c.localAddr(); ok && gone(at) {

@@ -111,8 +111,8 @@ func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 	}
 }
 
-// closeIfSilent closes c if it receives nothing for a whole period before ctx ends. Use it only
-// while a response is expected.
+// closeIfSilent watches c until ctx ends. If c receives nothing for a whole period, it closes c.
+// Use closeIfSilent only while a response is expected.
 func (c *conn) closeIfSilent(ctx context.Context, period time.Duration) {
 	tick := time.NewTicker(period)
 	defer tick.Stop()

@@ -75,7 +75,7 @@ func (d *direct) Close() error {
 }
 
 // CloseWithError implements network.MuxedConn. If the peer has proposed a protocol and is still
-// waiting for the response, it receives the response "busy".
+// waiting for the response, CloseWithError sends the response "busy".
 func (d *direct) CloseWithError(network.ConnErrorCode) error {
 	d.finish(busyLine)
 	d.linger()
@@ -117,8 +117,8 @@ func (d *direct) AcceptStream() (network.MuxedStream, error) {
 	return nil, errDirectDone
 }
 
-// finish closes the stream locally without blocking. linger completes the shutdown. If answer is
-// not empty, it is sent to the peer to reject the stream.
+// finish closes the stream locally without blocking. The method linger completes the shutdown
+// later. If the string given as answer is not empty, it is sent to the peer to reject the stream.
 func (d *direct) finish(answer string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,8 +133,9 @@ func (d *direct) finish(answer string) {
 	_ = d.conn.SetWriteDeadline(d.writeDeadline)
 }
 
-// linger sends a TLS close_notify, waits for the peer's, and closes the connection. Closing earlier
-// could discard data that the peer has not read yet, if the peer is still writing.
+// linger sends a TLS close_notify alert, waits for the peer's close_notify, and closes the
+// connection. If the peer is still writing, closing earlier could discard data that the peer has
+// not read yet.
 func (d *direct) linger() {
 	defer d.Close()
 	if d.IsClosed() || d.sendClose() != nil {

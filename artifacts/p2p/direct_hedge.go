@@ -17,9 +17,10 @@ const (
 	dialSlack = 100 * time.Millisecond
 )
 
-// hedgeDial is like dialOne for a direct connection. For the first direct connection to a peer, it
-// starts another attempt in parallel whenever the previous one is late. It returns the result of
-// the attempt that finishes first.
+// hedgeDial is like dialOne, but dials a direct connection with hedged attempts. If there is no
+// direct connection to the peer yet and the round-trip time is known, it starts another attempt in
+// parallel whenever the previous attempt takes too long. It returns the result of the attempt that
+// finishes first.
 func (h *Host) hedgeDial(ctx context.Context, addr string, peer envelope.Key, alpn []string) (*conn, error) {
 	link, measured := h.Link(peer)
 	if !measured || slices.ContainsFunc(h.connsTo(peer), (*conn).isDirect) {

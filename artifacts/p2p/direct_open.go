@@ -35,12 +35,14 @@ func (h *Host) OpenDirect(ctx context.Context, peer envelope.Key, protocol strin
 	return s, h.reportOpen(ctx, err, peer, protocol)
 }
 
-// OpenDirectOr opens a direct stream of the preferred protocol if the peer lists it in its
-// Config.DirectProtocols. Otherwise it behaves like OpenDirect for fallback. Stream.Protocol
-// returns the protocol that was selected.
+// OpenDirectOr opens a direct stream with one of two protocols. If the peer lists the preferred
+// protocol in its Config.DirectProtocols, the stream uses that protocol. Otherwise OpenDirectOr
+// behaves like OpenDirect with the fallback protocol. Stream.Protocol returns the protocol that was
+// selected.
 //
-// The preferred protocol is selected during the TLS handshake, which saves a round trip. A peer
-// that is busy or does not admit this host therefore closes the stream instead of failing the call.
+// The preferred protocol is selected during the TLS handshake, which saves a round trip. As a
+// result, the call can succeed even if the peer is busy or does not admit this host. The peer then
+// closes the stream.
 func (h *Host) OpenDirectOr(ctx context.Context, peer envelope.Key, preferred, fallback string) (*Stream, error) {
 	s, err := h.tryDirect(ctx, peer, fallback, []string{preferred, directALPN})
 	return s, h.reportOpen(ctx, err, peer, fallback)
@@ -92,9 +94,9 @@ func (h *Host) directsFull() bool {
 	return len(h.directs) >= h.cfg.MaxPeers
 }
 
-// admitDirect adds a direct connection to the table, or returns ErrBusy, ErrRefused or ErrClosed.
-// Each member's incoming connections are limited to a share of the table. Connections that are
-// still shutting down count towards that share.
+// admitDirect adds c to the table of direct connections, or returns ErrBusy, ErrRefused or
+// ErrClosed. The incoming connections of one member may occupy only a fixed fraction of the table.
+// Connections that are still shutting down count towards that limit.
 func (h *Host) admitDirect(c *conn) error {
 	if !c.outbound && !h.cfg.Known(c.key) {
 		if !h.strangerLimiter.Allow() {

@@ -61,8 +61,9 @@ func (s directStream) CloseWrite() error {
 	return s.direct.endWrites()
 }
 
-// acquire takes the reading or writing semaphore for the stream's user. It fails instead of waiting
-// once the stream has ended, because linger may hold the semaphore for a long time.
+// acquire takes the reading or writing semaphore on behalf of the stream's user. If the stream has
+// ended, acquire fails instead of waiting, because the method linger may hold the semaphore for a
+// long time.
 func (d *direct) acquire(token chan struct{}) error {
 	select {
 	case token <- struct{}{}: // fast path, taken for almost every record; cheaper than a blocking select

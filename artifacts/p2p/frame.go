@@ -94,10 +94,10 @@ func (h *Host) CallAt(ctx context.Context, addr string, peer envelope.Key, proto
 	return s.call(ctx, limit, func() error { return s.send(request) })
 }
 
-// Query is like Call, for idempotent requests. It sends the request together with the protocol
-// proposal, so it takes one round trip instead of two. In return, the peer may handle the request
-// more than once. The peer may also have handled it after any error except ErrRefused and
-// ErrNoAddress.
+// Query is like Call, but only for idempotent requests. It sends the request together with the
+// protocol proposal, so it takes one round trip instead of two. The drawback is that the peer may
+// handle the request more than once. If Query returns ErrRefused or ErrNoAddress, the peer has not
+// handled the request. After any other error, the peer may have handled it.
 func (h *Host) Query(ctx context.Context, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	if len(request) > smallFrame { // a long write would look like a silent connection
 		return h.Call(ctx, peer, protocol, request, limit)
@@ -133,7 +133,7 @@ func (s *Stream) send(frame []byte) error {
 	return s.CloseWrite()
 }
 
-// call sends the request with send, reads the response and closes s.
+// call sends the request by calling the given function, reads the response, and closes s.
 func (s *Stream) call(ctx context.Context, limit int, send func() error) (answer []byte, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer func() {

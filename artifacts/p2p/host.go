@@ -233,10 +233,10 @@ func (h *Host) handshake(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// reject closes the incoming connection c and logs err as the reason. It also reports the rejection
-// to Config.Refused, unless err is ErrRefused. That error does not mean that a limit was reached.
-// It also occurs when this host does not yet know that the peer is a member, and the peer then
-// falls back to a shared connection.
+// reject closes the incoming connection c and logs err as the reason. If err is not ErrRefused, it
+// also reports the rejection to Config.Refused. ErrRefused is not reported because it does not mean
+// that a limit was reached. For example, it occurs when this host does not yet know that the peer
+// is a member. The peer then falls back to a shared connection.
 func (h *Host) reject(ctx context.Context, c *conn, from string, err error) {
 	if errors.Is(err, ErrRefused) {
 		h.cfg.Log.Debug("connection refused", "peer", c.key.Short(), "addr", from, "err", err)

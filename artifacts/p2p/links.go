@@ -44,7 +44,8 @@ type linkTable struct {
 	byPeer map[envelope.Key]Link
 }
 
-// observe adds what c has measured since the last call.
+// observe updates the link statistics for the peer of c. It adds the packets that c has counted
+// since the last call, and stores the current round-trip times.
 func (t *linkTable) observe(c *conn) {
 	if c.raw.tuner == nil {
 		return

@@ -52,8 +52,9 @@ type lowWater struct {
 	quick bool      // the last high mark was reached within quickTime
 }
 
-// newLowWater determines the highest safe mark for a socket. It enables marks only for plain TCP.
-// For other protocols, including Multipath TCP, some kernels can leave the reader waiting forever.
+// newLowWater determines the highest safe receive low-water mark (SO_RCVLOWAT) for a socket. It
+// enables low-water marks only for plain TCP. For other protocols, including Multipath TCP, some
+// kernels can leave the reader waiting forever.
 func newLowWater(sys syscall.RawConn) (l lowWater) {
 	// After an error, limit stays 0 and every packet wakes the reader.
 	_ = sys.Control(func(fd uintptr) {
@@ -73,8 +74,9 @@ func newLowWater(sys syscall.RawConn) (l lowWater) {
 }
 
 // await sets the low-water mark so that the kernel wakes the reader once the given number of bytes
-// is buffered. The kernel may also wake it earlier. If again is true, the caller must retry the
-// read before it sleeps, because the kernel would not wake it for data that is already buffered.
+// is buffered. The kernel may also wake the reader earlier. If the result named again is true, the
+// caller must retry the read before sleeping, because the kernel does not wake a reader for data
+// that is already buffered.
 func (l *lowWater) await(fd, bytes int) (again bool, err error) {
 	want, is := max(1, min(bytes, l.limit)), max(1, l.mark)
 	if is > maxRecordBytes {

@@ -82,8 +82,8 @@ func (p *meteredConn) received() int64 {
 	return p.bytesRead.Load()
 }
 
-// Write implements net.Conn. While the connection is corked, buffered data is reported as written.
-// A later Write or uncork returns the error if sending it fails.
+// Write implements net.Conn. While the connection is corked, Write buffers the data and reports it
+// as written. If sending that data fails later, a later call to Write or uncork returns the error.
 func (p *meteredConn) Write(b []byte) (int, error) {
 	if p.wrote != nil {
 		p.wrote(len(b))
@@ -212,7 +212,8 @@ func (p *meteredConn) fill() error {
 }
 
 // missing returns the minimum number of bytes that must arrive before the reader can make progress.
-// It relies on crypto/tls reading only after all complete records are consumed.
+// It assumes that crypto/tls reads from the connection only after it has consumed all complete TLS
+// records.
 func (p *meteredConn) missing() int { return p.records.bytesNeeded(int(max(0, p.needed-p.taken))) }
 
 // tryFill reads the available data without blocking. done is false if there is none.

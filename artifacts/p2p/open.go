@@ -57,8 +57,9 @@ func (h *Host) reportOpen(ctx context.Context, err error, peer envelope.Key, pro
 	return fmt.Errorf("open %s to %s: %w", protocol, peer.Short(), err)
 }
 
-// tryOpen opens a stream, and retries on a new connection if an existing connection turns out to be
-// dead. If early is not nil, it is sent together with the protocol proposal; see Stream.propose.
+// tryOpen opens a stream. If an existing connection turns out to be dead, it retries on a new
+// connection. early holds optional data to send together with the protocol proposal; see
+// Stream.propose.
 func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, protocol string, early []byte) (*Stream, error) {
 	if err := h.ready(ctx, peer, protocol); err != nil {
 		return nil, err
@@ -100,8 +101,8 @@ func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) er
 	}
 }
 
-// openOn opens a stream on c. It closes c if nothing arrives for DialTimeout, but keeps waiting on
-// a link that is only slow.
+// openOn opens a stream on the connection c. If no data arrives on c for DialTimeout, openOn closes
+// c. It keeps waiting if the link is slow but still delivers data.
 func (h *Host) openOn(ctx context.Context, c *conn, protocol string, early []byte) (*Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -190,9 +191,9 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 // errDialCanceled marks a dial whose caller gave up before the outcome was known.
 var errDialCanceled = errors.New("the caller gave up")
 
-// dialPeer tries the peer's addresses in order and registers the resulting connection. direct lists
-// the ALPN names to offer for a connection without a muxer, or is nil for a multiplexed connection;
-// see security.upgrade.
+// dialPeer tries the peer's addresses in order and registers the resulting connection. If direct is
+// nil, the connection is multiplexed. Otherwise the connection has no multiplexer, and direct lists
+// the ALPN protocol names to offer; see security.upgrade.
 func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	addrs := []string{addr}
 	if addr == "" {

@@ -11,8 +11,9 @@ import (
 // errNoTLS means that the peer rejected the proposal to use TLS.
 var errNoTLS = errors.New("the peer does not support " + libp2ptls.ID)
 
-// proposeTLS selects TLS by multistream-select without waiting for the response, which saves a
-// round trip. Every released node accepts TLS, so there is nothing to fall back to.
+// proposeTLS proposes TLS to the peer with libp2p's multistream-select negotiation. It does not
+// wait for the response, which saves a round trip. Waiting is unnecessary because every released
+// version accepts TLS and there is no other protocol to fall back to.
 func proposeTLS(raw *meteredConn) (net.Conn, error) {
 	_, err := raw.Write(hello(libp2ptls.ID))
 	return &proposedTLS{meteredConn: raw}, err

@@ -56,9 +56,9 @@ type security struct {
 	accept  *multistream.MultistreamMuxer[protocol.ID]
 }
 
-// newSecurity creates the TLS identity for key. crypto/tls selects ChaCha20 by itself on processors
-// without AES instructions. Older builds may propose Noise first, and fall back to TLS when it is
-// rejected.
+// newSecurity creates the TLS identity for key. It sets no cipher preference, because crypto/tls
+// already selects ChaCha20 on processors without AES instructions. A peer with an older build may
+// propose the Noise protocol first. This host rejects Noise, and the peer then falls back to TLS.
 func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
 	if err != nil {
@@ -91,10 +91,10 @@ func nonExpiringCert() *x509.Certificate {
 	}
 }
 
-// upgrade authenticates both sides over raw and starts the muxer. want is the expected peer, or nil
-// for an incoming connection from any peer. direct lists the ALPN names to offer for a connection
-// without a muxer. If direct is nil, yamux is offered. upgrade closes raw if it fails or if ctx
-// ends first.
+// upgrade authenticates both ends of the connection raw and starts the multiplexer. want is the
+// expected key of the peer, or nil to accept any peer on an incoming connection. If direct is nil,
+// upgrade offers the yamux multiplexer. Otherwise it offers the ALPN protocol names in direct, for
+// a connection without a multiplexer. If the handshake fails or ctx ends first, upgrade closes raw.
 func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope.Key, direct []string) (network.MuxedConn, envelope.Key, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()

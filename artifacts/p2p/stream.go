@@ -42,9 +42,10 @@ func (s *Stream) Read(b []byte) (int, error) {
 	return n, s.translateError(err)
 }
 
-// Expect is a hint that the reader cannot make progress until the given number of further bytes has
-// arrived. The peer must have committed to sending them. Reads may then sleep until much of the
-// data is there, which saves costly wake-ups. The hint affects only direct streams.
+// Expect hints that the reader needs the given number of further bytes before it can make progress.
+// Call it only if the peer is certain to send those bytes. Reads may then sleep until much of the
+// data has arrived, which saves costly wake-ups. The hint affects only direct streams; see
+// Host.OpenDirect.
 func (s *Stream) Expect(bytes int) {
 	if d, ok := s.s.(directStream); ok {
 		d.expect(bytes)
@@ -58,9 +59,9 @@ func (s *Stream) Write(b []byte) (int, error) {
 }
 
 // Cork buffers writes until Uncork is called or the stream ends. The data is then sent with few
-// system calls and in full packets, but the peer can still decrypt each Write independently of the
-// next. Cork reports whether it took effect, which it does only on a direct stream that has not
-// failed.
+// system calls and in full packets. The peer can still decrypt the data of each Write without
+// waiting for the next Write. Cork reports whether it took effect. It works only on a direct stream
+// (see Host.OpenDirect) that has not failed.
 func (s *Stream) Cork() bool {
 	d, ok := s.s.(directStream)
 	return ok && d.cork(true) == nil // the next Write returns the error
@@ -164,8 +165,8 @@ func (s *Stream) preselected() string {
 	return ""
 }
 
-// propose requests protocol and waits for the peer to accept it. If early is not nil, it is sent
-// with the proposal and the stream is closed for writing.
+// propose requests protocol and waits for the peer to accept it. If early is not nil, propose sends
+// those bytes together with the request, and closes the stream for writing.
 func (s *Stream) propose(protocol string, early []byte) error {
 	if s.protocol = s.preselected(); s.protocol != "" {
 		return nil

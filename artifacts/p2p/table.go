@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// simultaneous reports whether the older connection o and the newer connection c to the same peer
-// may result from both sides dialing at the same time. If it returns false, o must be dead, because
-// a host does not dial while it has a working connection.
+// simultaneous reports whether two connections to the same peer may result from both sides dialing
+// at the same time. o is the older connection and c is the newer one. If the result is false, o is
+// known to be dead, because a host does not dial while it has a working connection.
 func simultaneous(o, c *conn) bool {
 	return o.outbound != c.outbound && c.since.Sub(o.since) < 2*c.host.cfg.DialTimeout
 }
@@ -125,9 +125,9 @@ func (h *Host) best(peer envelope.Key) (best *conn) {
 	return best
 }
 
-// reserve counts an incoming stream on c. It returns false if the peer has reached its stream
-// limit. known is true if the peer is a member of the swarm. If that has changed, reserve also
-// updates the count of connected non-members (strangers).
+// reserve counts a new incoming stream on c. It returns false if the peer has reached its stream
+// limit. The parameter known is true if the peer is a member of the swarm. If the peer's membership
+// has changed, reserve also updates the count of connected non-members (strangers).
 func (h *Host) reserve(c *conn, known bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -207,8 +207,9 @@ func (h *Host) expired(now time.Time) (old []*conn) {
 	return old
 }
 
-// formerMembers returns the connections on which a peer opened streams as a member, if that peer is
-// no longer a member. Admit is checked only when a stream opens, and streams may last for hours.
+// formerMembers returns the connections of peers that opened streams as members and are no longer
+// members. These connections must be found separately, because Config.Admit is checked only when a
+// stream opens, and a stream may last for hours.
 func (h *Host) formerMembers() []*conn {
 	return slices.DeleteFunc(h.allConns(), func(c *conn) bool { return !c.served.Load() || h.cfg.Known(c.key) })
 }

@@ -28,7 +28,8 @@ type CongestionControl struct {
 	Err  error  // why it is not the configured one; nil if it is
 }
 
-// CongestionControl describes the newest connection. It is zero before the first.
+// CongestionControl returns the TCP congestion control of the host's newest connection. It returns
+// the zero value if there has been no connection yet.
 func (h *Host) CongestionControl() CongestionControl {
 	if c := h.congestion.Load(); c != nil {
 		return *c
@@ -36,7 +37,8 @@ func (h *Host) CongestionControl() CongestionControl {
 	return CongestionControl{}
 }
 
-// CongestionControl names the algorithm of the stream's connection. It is empty if unknown.
+// CongestionControl returns the name of the TCP congestion control algorithm of the stream's
+// connection, or "" if it is unknown.
 func (s *Stream) CongestionControl() string {
 	if t := s.c.raw.tuner; t != nil {
 		return t.congestion
@@ -44,8 +46,8 @@ func (s *Stream) CongestionControl() string {
 	return ""
 }
 
-// AwaitSendable blocks until fewer than the given number of bytes wait in the socket of the
-// stream's connection for their first transmission. Errors are as for Write.
+// AwaitSendable blocks until the stream's socket holds fewer unsent bytes than the given number.
+// Bytes that were already transmitted once do not count as unsent. Errors are as for Write.
 func (s *Stream) AwaitSendable(bytes int) error {
 	if t := s.c.raw.tuner; t != nil {
 		return s.translateError(t.socket.AwaitSendable(bytes))
@@ -53,8 +55,9 @@ func (s *Stream) AwaitSendable(bytes int) error {
 	return nil
 }
 
-// wrap tunes an established connection for lossy links. Congestion control is selected after
-// connecting, because a route's algorithm overrides an earlier selection.
+// wrap tunes an established connection for lossy links. It selects the congestion control algorithm
+// only now, because an algorithm that is configured for the route would override a selection made
+// before connecting.
 func (h *Host) wrap(raw net.Conn) *meteredConn {
 	p := newMeteredConn(raw, h.cfg.Wrote)
 	socket := tcp.SocketOf(raw)

@@ -88,8 +88,8 @@ func (w *streamBudget) take(size int) bool {
 }
 
 // ReleaseMemory returns size bytes to the budget, but never more than the stream has been charged.
-// size can exceed that amount, because reservations are not charged while the peer is a member, and
-// a peer may become a member while the stream is open.
+// size can exceed the charged amount if the peer became a member while the stream was open, because
+// a member's reservations are not charged.
 func (w *streamBudget) ReleaseMemory(size int) {
 	s := w.of.budget
 	s.mu.Lock()

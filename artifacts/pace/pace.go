@@ -104,8 +104,9 @@ func (s *Shaper) SetLimits(limits Limits) {
 }
 
 // Take charges n bytes to the token buckets for class and peer, and returns how long to wait before
-// sending them. A request is passed to Take twice: as class Talk before it is sent, and as class
-// Control when it is sent. The control bucket is charged for it only once.
+// sending them. A request to another node is passed to Take twice: as class Talk before it is sent,
+// and as class Control when it is sent. The control token bucket is charged only once for such a
+// request.
 func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time.Duration) {
 	if class == Talk {
 		wait = s.control.take(now, 0)
@@ -136,9 +137,10 @@ func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time
 	return max(wait, b.take(now, n))
 }
 
-// charge deducts n bytes of Control traffic from the control token bucket, except for bytes that
-// were already deducted as class Talk. The bucket's debt is capped at the amount that takes maxDebt
-// to repay. The same cap applies to the credit for bytes that were deducted as Talk but never sent.
+// charge deducts n bytes of Control traffic from the control token bucket. It skips bytes that Take
+// has already deducted as class Talk. The bucket's debt is capped at the number of bytes that it
+// can repay in the time maxDebt. Bytes that were deducted as Talk but not sent yet remain as a
+// credit, which has the same cap.
 func (s *Shaper) charge(now time.Time, n int) {
 	most := maxDebt.Seconds() * float64(s.limits.Control)
 	paid := min(s.talkPaid, n)
@@ -182,13 +184,15 @@ func (s *Shaper) Step(n int) int {
 // Forget discards the bucket of a peer that is no longer served.
 func (s *Shaper) Forget(peer string) { delete(s.peers, peer) }
 
-// Look updates the limits from a new sample. Call it about once a second during bulk transfers.
+// Look updates the limits from l, a new sample of the node's condition. Call it about once a second
+// during bulk transfers.
 func (s *Shaper) Look(now time.Time, l Look) {
 	s.floor, s.governorLimit = l.Floor, s.governor.Step(now, s.bulk, l.Strain)
 	s.node.set(s.rate())
 }
 
-// rate returns the node's effective limit, from the configured limit and the last Look.
+// rate returns the node's effective rate limit. It depends on the configured limit and on the
+// latest sample passed to Shaper.Look.
 func (s *Shaper) rate() int64 {
 	rate := lowerLimit(s.limits.Node, s.governorLimit)
 	if s.floor {
@@ -205,7 +209,8 @@ func (s *Shaper) floorRate() int64 {
 }
 
 // Rate returns the current limit for bulk traffic in bytes per second. Zero means no limit. slowed
-// is true if the Governor is throttling, and floored is true if Look.Floor is set.
+// is true if the Governor is throttling the traffic. floored is true if the robot is conserving
+// resources; see Look.Floor.
 func (s *Shaper) Rate() (bytesPerSec int64, slowed, floored bool) {
 	return s.node.rate, s.governorLimit > 0, s.floor
 }

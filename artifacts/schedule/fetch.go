@@ -135,8 +135,8 @@ type source struct {
 	minLatency    time.Duration // shortest time from a request to its first bytes; 0 is unknown
 }
 
-// NewFetch returns a Fetch for an image of which the pieces in have are already held. sizes holds
-// the size of each piece in bytes, indexed like Manifest.Pieces.
+// NewFetch returns a Fetch for an image. The bitmap have marks the pieces that this node already
+// holds. sizes holds the size of each piece in bytes, indexed like Manifest.Pieces.
 func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 	f := &Fetch{
 		sizes: sizes, copies: make([]int, len(sizes)), have: manifest.NewBitmap(len(sizes)),
@@ -151,13 +151,13 @@ func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 	return f
 }
 
-// SetStarve sets how long the fetch must be idle before it sends a fallback request, which requests
-// a piece from a seed that has not offered it. The default is Starve. Slow links need a longer
-// time, because pieces take longer to arrive through other peers.
+// SetStarve sets how long the fetch must be idle before it sends a fallback request. A fallback
+// request is a request to a seed for a piece that the seed has not offered. The default is Starve.
+// Slow links need a longer time, because pieces take longer to arrive through other peers.
 func (f *Fetch) SetStarve(d time.Duration) { f.fallbackAfter = d }
 
-// SetSelf sets the name by which other peers know this node. After a partition heals, its members
-// use their names to divide the missing pieces.
+// SetSelf sets the name by which other peers know this node. After a network partition heals, the
+// nodes on one side use their names to divide the missing pieces among themselves.
 func (f *Fetch) SetSelf(p Peer) { f.self = p }
 
 // Done reports whether no piece is missing.
@@ -169,9 +169,9 @@ func (f *Fetch) Missing() int { return f.missing }
 // Holds reports whether this node has the piece.
 func (f *Fetch) Holds(piece int) bool { return f.have.Has(piece) }
 
-// Idle reports whether no connected peer can provide any of the missing pieces. That is assumed
-// when pieces are missing, no request is outstanding, and Next has found nothing to request for
-// twice the duration Starve.
+// Idle reports whether the connected peers appear unable to provide any of the missing pieces. It
+// is true if pieces are missing, no request is outstanding, and Next has found nothing to request
+// for twice the duration set by SetStarve.
 func (f *Fetch) Idle(now time.Time) bool {
 	return len(f.inFlight) == 0 && !f.idleSince.IsZero() && now.Sub(f.idleSince) >= 2*f.fallbackAfter
 }
@@ -209,11 +209,11 @@ func (f *Fetch) fallbackDue(now time.Time) bool {
 	return !f.idleSince.IsZero() && now.Sub(f.idleSince) >= f.fallbackDelay()
 }
 
-// fallbackDelay returns how long the fetch must be idle before it sends a fallback request, which
-// requests a piece from a seed that has not offered it. The delay is longer while other peers are
-// downloading, because they will forward what they receive. If a hundred robots on one radio
-// channel sent fallback requests together, the seed would send everything a hundred times and leave
-// no airtime for the robots to forward pieces.
+// fallbackDelay returns how long the fetch must be idle before it sends a fallback request. A
+// fallback request is a request to a seed for a piece that the seed has not offered. The delay is
+// longer while other peers are downloading, because they will forward what they receive. If a
+// hundred robots on one radio channel sent fallback requests together, the seed would send
+// everything a hundred times and leave no airtime for the robots to forward pieces.
 func (f *Fetch) fallbackDelay() time.Duration {
 	if !f.othersFetch() {
 		return f.fallbackAfter
@@ -269,9 +269,9 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 	return Ask{Peer: p, Piece: piece}
 }
 
-// canRequest reports whether one more piece may be requested from the peer s. Once manyInFlight
-// pieces are in flight in total, a busy peer normally gets no further request. Seeds are exempt
-// from that rule, because no other peer has the pieces they offer.
+// canRequest reports whether one more piece may be requested from the peer s. Once the total number
+// of pieces in flight reaches manyInFlight, a busy peer normally gets no further request. Seeds are
+// exempt from that rule, because no other peer has the pieces they offer.
 func (f *Fetch) canRequest(s *source) bool {
 	if s.pending > 0 && s.pending <= s.pipeline {
 		return true
@@ -313,8 +313,8 @@ func (f *Fetch) allowed(s *source, piece int, fallback bool) bool {
 		(s.partitionPeer || !f.deferred.Has(piece) || s.offered.Has(piece))
 }
 
-// available reports whether the peer holds the piece and is not still sending it for an abandoned
-// request.
+// available reports whether the piece can be downloaded from the peer. The peer must hold the
+// piece, and must have stopped sending it for any abandoned request.
 func (s *source) available(piece int) bool { return s.have.Has(piece) && !s.abandoned.Has(piece) }
 
 // rarest returns a random piece among those with the fewest copies. After a network partition, it
@@ -340,9 +340,9 @@ func (f *Fetch) rarest(pieces manifest.Bitmap) int {
 	return best
 }
 
-// source returns the best peer to request the piece from. In order of priority, it prefers peers
-// that are not seeds, have fewer timeouts, have not had the piece recalled, are less busy, and are
-// faster.
+// source returns the best peer to request the piece from. It applies these preferences in order: a
+// peer that is not a seed, fewer timeouts, no earlier request for this piece canceled in the peer's
+// queue, fewer pending requests, and a higher rate.
 func (f *Fetch) source(piece int, fallback bool) Peer {
 	var best Peer
 	ties := 0

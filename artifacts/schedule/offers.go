@@ -114,8 +114,8 @@ func (o *Offers) Leave(p Peer) {
 	}
 }
 
-// SetPipeline allows the given number of additional outstanding offers to a peer; see
-// Fetch.SetPipeline. They do not count towards MaxOpenOffers.
+// SetPipeline allows additional outstanding offers to a peer; see Fetch.SetPipeline. pieces is the
+// number of additional offers. These offers do not count towards MaxOpenOffers.
 func (o *Offers) SetPipeline(p Peer, pieces int) {
 	if t := o.peers[p]; t != nil && t.joined {
 		t.pipeline = min(max(pieces, 0), MaxPipeline)
@@ -202,11 +202,11 @@ func (o *Offers) withdraw(t *downloader, piece int) {
 // Next returns the offers to send now.
 func (o *Offers) Next() []Offer { return o.offer(o.due) }
 
-// Again returns the offers to send when there has been no activity for a while, although connected
-// peers still lack pieces. Peers with outstanding offers may be slow or offline, so their offers
-// stop counting towards the limits on outstanding offers. If there is still nothing new to offer,
-// Again offers pieces that other members already hold. Those members are evidently not forwarding
-// the pieces, perhaps because they are banned or unreachable.
+// Again returns the offers to send after a period without activity in which connected peers still
+// lack pieces. Peers with outstanding offers may be slow or offline, so those offers no longer
+// count towards the limits. If there is still no new piece to offer, Again offers pieces that other
+// members already hold. Those members are evidently not forwarding the pieces, perhaps because they
+// are banned or unreachable.
 func (o *Offers) Again() []Offer {
 	o.stalled = true
 	for _, t := range o.peers {
@@ -218,8 +218,9 @@ func (o *Offers) Again() []Offer {
 	return o.offer(o.lacking)
 }
 
-// open returns the number of outstanding offers, counting only peers that are making progress. A
-// peer is left out if other peers have completed maxLag or more offers since it last made progress.
+// open returns the number of outstanding offers to peers that are making progress. A peer counts as
+// stalled, and is left out, if other peers have received at least maxLag offered pieces since its
+// own last progress.
 func (o *Offers) open(maxLag int) (n int) {
 	for _, t := range o.peers {
 		if o.completed-t.lastProgress < maxLag {
@@ -237,8 +238,8 @@ func (o *Offers) Lacking() bool {
 	})
 }
 
-// offer makes offers from the set that candidates returns, until a limit is reached or no offer is
-// possible.
+// offer makes offers until a limit is reached or no offer is possible. The function candidates
+// returns the pieces that may be offered.
 func (o *Offers) offer(candidates func() manifest.Bitmap) []Offer {
 	var out []Offer
 	for o.open(staleOfferAge) < MaxOpenOffers && (o.stalled || o.open(freshOffers) < freshOffers) {
@@ -258,8 +259,9 @@ func (o *Offers) offer(candidates func() manifest.Bitmap) []Offer {
 	return out
 }
 
-// choose selects the peer with the fewest outstanding offers, and for it the piece in due that was
-// offered least often. Ties go to the piece with the fewest copies.
+// choose selects the next offer. It picks the peer with the fewest outstanding offers. From the
+// bitmap due, it then picks the piece that was offered least often. A tie between pieces goes to
+// the piece with the fewest copies.
 func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
 	if due.Count() == 0 {
 		return Offer{}, false
@@ -333,8 +335,9 @@ func (o *Offers) rarest(pieces manifest.Bitmap) int {
 // Copies returns how many members other than the seed hold the piece.
 func (o *Offers) Copies(piece int) int { return o.copies[piece] }
 
-// Safe reports whether the seed may disconnect. That requires at least one downloader, and each
-// piece to be held by SafeCopies downloaders, or by all of them if there are fewer.
+// Safe reports whether the seed may disconnect. There must be at least one downloader, and each
+// piece must be held by SafeCopies downloaders. If there are fewer downloaders than that, each
+// piece must be held by all of them.
 func (o *Offers) Safe() bool {
 	need := min(SafeCopies, len(o.order))
 	if need == 0 {

@@ -21,9 +21,10 @@ import (
 // fetch waits for twice Starve once nothing else is available. The fetch is then idle again, and
 // all connected peers become partition peers.
 
-// formPartition makes all connected peers partition peers, and ranks this node among them for each
-// piece. Different rankings keep the peers from requesting the same piece before they have received
-// each other's announcements.
+// formPartition marks all connected peers as being on this node's side of a network partition. For
+// each piece, it then ranks this node among those peers. Each node ranks highest for different
+// pieces, so the nodes avoid requesting the same piece even before they have received each other's
+// announcements.
 func (f *Fetch) formPartition() {
 	var side []Peer
 	same := true
@@ -47,9 +48,10 @@ func (f *Fetch) formPartition() {
 	}
 }
 
-// exhausted reports whether the fetch has no way left to make progress. That is the case if it is
-// idle, no seed can serve a fallback request, and it has waited the maximum time for the pieces
-// that peers on its own side of a network partition were expected to provide.
+// exhausted reports whether the fetch has no way left to make progress. Three conditions must hold.
+// The fetch is idle. No seed can serve a request for a piece that it has not offered (a fallback
+// request). The fetch has waited the maximum time for the pieces that it expected from peers on its
+// own side of a network partition.
 func (f *Fetch) exhausted(now time.Time) bool {
 	if len(f.inFlight) > 0 || !f.deferredElsewhere() {
 		f.deferredSince = time.Time{}
@@ -59,8 +61,9 @@ func (f *Fetch) exhausted(now time.Time) bool {
 	return f.Idle(now) && f.requestable(true).Count() == 0 && (f.deferredSince.IsZero() || now.Sub(f.deferredSince) >= 2*f.fallbackAfter)
 }
 
-// deferredElsewhere reports whether a peer on the other side of a network partition holds a missing
-// piece that this node is waiting to receive from its own side; see deferredPieces.
+// deferredElsewhere reports whether any piece in deferredPieces is available from a peer on the
+// other side of a network partition. This node lacks those pieces, but is waiting to receive them
+// from its own side.
 func (f *Fetch) deferredElsewhere() bool {
 	near := f.deferred.Minus(f.have)
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
@@ -89,8 +92,9 @@ func rendezvousWeight(p Peer, piece int) string {
 }
 
 // recallDuplicates avoids transferring a piece twice between the sides of a healed network
-// partition. It cancels this node's requests, unless they have started, for pieces that a
-// higher-ranked peer on the same side is also downloading from the other side.
+// partition. If a higher-ranked peer on this node's side is downloading the same piece from the
+// other side, recallDuplicates cancels this node's request for it. Requests whose data has started
+// to arrive are not canceled.
 func (f *Fetch) recallDuplicates() []Ask {
 	var out []Ask
 	if f.rank == nil {
@@ -117,8 +121,8 @@ func (f *Fetch) outranked(piece int) bool {
 	})
 }
 
-// Soon records that a peer is downloading these pieces from another partition. Has and Lacks clear
-// that state.
+// Soon records that a peer is downloading these pieces from the other side of a healed network
+// partition. A later call of Has or Lacks for a piece clears that record.
 func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	s := f.peers[p]
 	if s == nil || !s.joined || s.banned {
@@ -131,9 +135,9 @@ func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	}
 }
 
-// deferredPieces returns the pieces that this node requests only from peers on its own side of a
-// network partition. These are the pieces that such a peer holds or is downloading. A peer does not
-// count for a piece if this node has abandoned a request to it for that piece.
+// deferredPieces returns the pieces that this node requests only from its own side of a network
+// partition, because a peer on that side holds them or is downloading them. If this node has
+// abandoned a request to such a peer for a piece, that peer is ignored for that piece.
 func (f *Fetch) deferredPieces() manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, p := range f.order {

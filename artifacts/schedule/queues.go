@@ -35,9 +35,9 @@ func (f *Fetch) Begun(p Peer, piece int, now time.Time) {
 	f.inFlight[piece] = req
 }
 
-// dueAt returns the time by which the first bytes of a requested piece should arrive if the peer
-// has no queue of other uploads. If two requests to the peer are outstanding, the time for the
-// second is measured from the completion of the first.
+// dueAt returns the time by which the first bytes of a requested piece should arrive, assuming that
+// no other uploads are queued at the peer. If two requests to the peer are outstanding, the wait
+// for the second request starts when the first request completes.
 func (s *source) dueAt(req request) time.Time {
 	since := req.since
 	if s.lastPiece.After(since) {
@@ -47,7 +47,7 @@ func (s *source) dueAt(req request) time.Time {
 }
 
 // countFlowing returns how many of the requested pieces started to arrive within the last flowTime.
-// until is the time at which the oldest of them drops out of that count.
+// The second result is the time at which the oldest of these pieces stops counting.
 func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	for _, req := range f.inFlight {
 		if end := req.begun.Add(flowTime); !req.begun.IsZero() && now.Before(end) {
@@ -59,13 +59,13 @@ func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	return n, until
 }
 
-// mayQueue reports whether a new request may be sent to s, given its upload queue. A peer that has
-// a queue gets no request while at least enoughFlowing pieces are arriving. Seeds are exempt,
-// because no other peer has the pieces they offer.
+// mayQueue reports whether the upload queue of the peer s permits a new request. While the number
+// of arriving pieces is at least enoughFlowing, a peer that has a queue gets no request. Seeds are
+// exempt, because no other peer has the pieces they offer.
 func (f *Fetch) mayQueue(s *source) bool { return s.seed || !s.hasQueue || f.flowing < enoughFlowing }
 
-// recallAt returns the time at which req is canceled if the peer has not started to send the piece
-// by then. The zero time means never.
+// recallAt returns the deadline by which the peer must start to send the piece for req. After that
+// deadline, the request is canceled. The zero time means that there is no deadline.
 func (f *Fetch) recallAt(req request) time.Time {
 	s := f.peers[req.peer]
 	switch {
@@ -77,8 +77,8 @@ func (f *Fetch) recallAt(req request) time.Time {
 	return s.dueAt(req)
 }
 
-// recallQueued cancels requests that are still waiting in a peer's upload queue, if at least
-// tooManyFlowing pieces are already arriving.
+// recallQueued cancels requests that are still waiting in a peer's upload queue. It does so only if
+// the number of pieces that are already arriving is at least tooManyFlowing.
 func (f *Fetch) recallQueued(now time.Time) (out []Ask) {
 	if f.flowing < tooManyFlowing {
 		return nil

@@ -24,8 +24,9 @@ func (f *Fetch) Join(p Peer, have manifest.Bitmap, seed bool) {
 	}
 }
 
-// Leave must be called when the stream to a peer ends. Its outstanding pieces can then be requested
-// from other peers. Its strikes, rate, timeouts and partition status are kept.
+// Leave must be called when the stream to a peer ends. The pieces that were requested from that
+// peer can then be requested from other peers. The fetch remembers the peer's strikes, rate and
+// timeouts, and its side of a network partition.
 func (f *Fetch) Leave(p Peer) {
 	s := f.peers[p]
 	if s == nil {
@@ -151,8 +152,8 @@ func (f *Fetch) Lost(piece int) {
 	}
 }
 
-// Refused records that a peer will send no more of the piece. Either it does not have the piece, or
-// it has honored an Ask with Abandon or Recall.
+// Refused records that a peer will send no more of the piece. Either the peer does not have the
+// piece, or it has honored this node's cancellation (an Ask with Abandon or Recall set).
 func (f *Fetch) Refused(p Peer, piece int) {
 	req, ok := f.inFlight[piece]
 	switch {
@@ -193,7 +194,7 @@ func (f *Fetch) Rate(p Peer) float64 {
 // Out reports whether a peer is banned; see Strike.
 func (f *Fetch) Out(p Peer) bool { return f.peers[p] != nil && f.peers[p].banned }
 
-// Nowhere returns how many missing pieces no connected peer holds.
+// Nowhere returns the number of missing pieces that are not held by any connected peer.
 func (f *Fetch) Nowhere() (n int) {
 	for i, copies := range f.copies {
 		if copies == 0 && !f.have.Has(i) {

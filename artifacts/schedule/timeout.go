@@ -38,12 +38,13 @@ func (f *Fetch) timeoutAt(req request) time.Time {
 	return since.Add(min(f.stallHistory.timeout()<<min(s.stalls, 10), MaxPatience))
 }
 
-// handOver reassigns pieces from slow peers to faster, idle peers. Apart from fallback requests,
-// this is the only way to request a piece that a seed has not offered.
+// handOver reassigns pieces from slow peers to faster, idle peers. It may request a piece from a
+// seed that has not offered the piece. Otherwise only fallback requests do that; see
+// fallbackRequests.
 //
-// Requests that are only waiting in a busy peer's queue are recalled earlier. Otherwise, while the
-// last pieces spread, all nodes would queue at the few peers that had them first, and the peers
-// that have just received them would stay idle.
+// If a request is still waiting in a busy peer's queue, handOver cancels it sooner than a request
+// that has started. Without this, all nodes would queue for the last pieces at the few peers that
+// had them first, and the peers that have just received those pieces would stay idle.
 func (f *Fetch) handOver(now time.Time) []Ask {
 	var out []Ask
 	idle := f.idlePeers()
@@ -81,12 +82,15 @@ func (f *Fetch) idlePeers() (idle []*source) {
 }
 
 // takeoverPeer selects the idle peer that can soonest take over the request for an in-flight piece.
-// It also returns two deadlines, both measured from the time of the request. At recall, the idle
-// peer could have sent the piece once, and the request is canceled if it has not started. At the
-// time at, the idle peer could have sent the piece handoverFactor times, and the request is
-// reassigned even if it has started. If the idle peer is a seed, or is on the other side of a
-// network partition and the piece is expected from this side, both deadlines are equal and the wait
-// is at least MinPatience.
+// It also returns two deadlines, both measured from the time of the request.
+//
+// By the first deadline, the idle peer could have sent the piece once. The request is then canceled
+// if it has not started. By the second deadline, the idle peer could have sent the piece
+// handoverFactor times. The request is then reassigned even if it has started.
+//
+// In two cases, the deadlines are equal and the wait is at least MinPatience. One is that the idle
+// peer is a seed. The other is that the idle peer is on the other side of a network partition,
+// while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	for _, s := range idle { // never includes the peer that has the request
 		if !s.available(piece) {

@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// cloneFiles makes reflink copies of the files that have the same path and size in old, so that
-// unchanged data costs neither space nor time. It clones only files with no held chunks, and needs
-// a file system that supports it (btrfs, XFS). It returns the cloned entries, indexed like
-// Manifest.Entries, or nil if there are none.
+// cloneFiles makes reflink copies of the files that have the same path and size in the image old,
+// so that unchanged data costs neither space nor time. It skips files of which this image already
+// holds a chunk. The file system must support reflinks, as btrfs and XFS do. cloneFiles returns the
+// cloned entries, indexed like Manifest.Entries, or nil if there are none.
 //
-// Cloning marks no chunk as held. adopt verifies the chunks in place, and chunks that differ are
-// overwritten.
+// Cloning marks no chunk as held. Image.adopt later verifies the chunks in place, and chunks that
+// differ are overwritten.
 func (i *Image) cloneFiles(old *Image) manifest.Bitmap {
 	if i == old || i.readOnly {
 		return nil
@@ -50,8 +50,8 @@ func (i *Image) holdsSome(e int) bool {
 	return false
 }
 
-// adopt marks chunk n as held if it lies entirely in cloned files and matches its digest. It
-// reports whether it did.
+// adopt marks chunk n as held if the chunk lies entirely in cloned files and matches its digest. It
+// reports whether the chunk was marked.
 func (i *Image) adopt(n int, cloned manifest.Bitmap, buf []byte) bool {
 	for _, x := range i.layout.Extents(n) {
 		if !cloned.Has(x.Entry) {
@@ -65,8 +65,9 @@ func (i *Image) adopt(n int, cloned manifest.Bitmap, buf []byte) bool {
 	return true
 }
 
-// clone makes the regular file p share all blocks of the file p in from. Both files must already
-// have the same size.
+// clone makes the regular file p in t a reflink copy of the file with the same path in the source
+// tree. If p does not exist in t, clone creates it. Otherwise both files must already have the same
+// size.
 func (t *tree) clone(p string, from *tree) error {
 	if err := t.faultHook.step("clone", p); err != nil {
 		return err

@@ -68,8 +68,8 @@ type batch struct {
 
 func (i *Image) flush() error { return i.flushAs(false) }
 
-// flushAs flushes the image. If seal is set and the image is complete, it also records the seal.
-// The image counts as sealed only after the journal is written.
+// flushAs flushes the image. If seal is true and the image is complete, flushAs also records in the
+// journal that the image is sealed. The image counts as sealed only after the journal is written.
 func (i *Image) flushAs(seal bool) error {
 	i.flushing <- struct{}{}
 	defer func() { <-i.flushing }()
@@ -140,8 +140,9 @@ func (i *Image) revert(b batch) {
 	maps.Copy(i.dirty, b.dirty)
 }
 
-// syncBatch makes the data of b durable, and its directory entries if necessary. If a file was
-// removed or replaced, only the chunks in that file are dropped.
+// syncBatch makes the data of b durable. If necessary, it also syncs the directory entries. If a
+// file was removed or replaced in the meantime, syncBatch marks only the chunks in that file as
+// missing.
 func (i *Image) syncBatch(b *batch) error {
 	if b.reshaped || len(b.dirty) > maxFileSyncs {
 		if err := i.t.syncAll(); !errors.Is(err, errors.ErrUnsupported) {

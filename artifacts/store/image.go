@@ -73,8 +73,9 @@ func (i *Image) ReadChunk(n int, buf []byte) ([]byte, error) {
 	return data, err
 }
 
-// dropChunk marks a corrupt chunk as missing. If that breaks the seal, it writes the journal
-// immediately, because the seal would otherwise be trusted after a restart.
+// dropChunk marks a corrupt chunk as missing. If the image was sealed, dropChunk marks it as
+// unsealed and writes the journal immediately. Otherwise the image would count as sealed again
+// after a restart.
 func (i *Image) dropChunk(n int, cause error) {
 	i.mu.Lock()
 	dropped := i.heldChunks.drop(n)
@@ -92,9 +93,10 @@ func (i *Image) dropChunk(n int, cause error) {
 	}
 }
 
-// CopyFrom copies the missing chunks that old holds, at any position. old is typically the
-// installed image. Each chunk is verified, and chunks that are corrupt in old are skipped. CopyFrom
-// returns the number and the total size of the copied chunks, even if it fails.
+// CopyFrom copies missing chunks from the image old, which is typically the installed image. A
+// chunk may be at any position in old. Each chunk is verified, and chunks that are corrupt in old
+// are skipped. CopyFrom returns the number and the total size of the copied chunks, even if it
+// fails.
 //
 // An image may copy from itself, which fills in chunks that occur more than once. If the file
 // system supports reflinks, unchanged files share their blocks with old instead of being copied.
@@ -145,7 +147,8 @@ func (i *Image) CopyFrom(old *Image) (chunks int, bytes int64, err error) {
 	return chunks, bytes, nil
 }
 
-// readAny returns the content of the first intact chunk in equal, a list of identical chunks.
+// readAny takes the numbers of identical chunks in the image old, and returns the content of the
+// first intact one.
 func readAny(old *Image, equal []int, buf []byte) (data []byte, err error) {
 	for _, k := range equal {
 		data, err = old.ReadChunk(k, buf)

@@ -61,8 +61,8 @@ func open(cfg Config, s faultHook) (*Image, error) {
 }
 
 // attach opens an existing tree read-only. If the tree was only partly written or partly removed,
-// the absent chunks are marked as missing. Peers would ban this node for announcing pieces that it
-// cannot send.
+// attach marks the absent chunks as missing. Otherwise this node would announce pieces that it
+// cannot send, and peers would ban it.
 func (i *Image) attach() error {
 	i.holdAll()
 	if i.journal == "" {

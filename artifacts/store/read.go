@@ -70,10 +70,10 @@ func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk 
 // maxOpenFiles limits the files that one reader keeps open.
 const maxOpenFiles = 32
 
-// readAhead reads the small files at the start of the list places into buf, at most maxOpenFiles of
-// them. A small file is one that lies within a single chunk. readAhead evicts these files from the
-// page cache, and starts the disk reads for all of them before it waits for the first. It returns
-// the number of files read and their total size.
+// readAhead reads the leading extents of the given list into buf, as long as they belong to small
+// files. A small file is one that lies within a single chunk. readAhead reads at most maxOpenFiles
+// files. It evicts them from the page cache, and starts the disk reads for all of them before it
+// waits for the first. It returns the number of files read and their total size.
 func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (count int, bytes int64, err error) {
 	var opened [maxOpenFiles]int
 	defer func() {
@@ -100,7 +100,8 @@ func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (cou
 	return count, bytes, nil
 }
 
-// compare verifies parts as the chunks starting at first, and marks the corrupt ones as missing.
+// compare verifies each part against the digest of its chunk, and marks the corrupt chunks as
+// missing. parts[k] is the content of chunk first+k.
 func (i *Image) compare(first int, parts [][]byte) (err error) {
 	for k, sum := range sums.Of(parts) {
 		n, got := first+k, manifest.Digest(sum)

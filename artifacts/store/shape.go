@@ -110,9 +110,9 @@ func (i *Image) dropEntry(e int) (any bool) {
 	return any
 }
 
-// ensure makes entry e writable and gives it the type and size in the manifest. It removes any
-// conflicting entry at that path. The parent directories must already be correct. The caller holds
-// the shaping semaphore.
+// ensure makes entry e writable and gives it the type and size that the manifest specifies. It
+// removes any conflicting entry at that path. The parent directories must already be correct. The
+// caller holds the semaphore i.shaping.
 func (i *Image) ensure(t *tree, e int) error {
 	entry := &i.m.Entries[e]
 	s, err := t.stat(entry.Path)
@@ -143,8 +143,8 @@ func (i *Image) ensure(t *tree, e int) error {
 	return t.create(entry.Path, int64(entry.Bytes))
 }
 
-// reusable reports whether the existing entry at entry's path can be kept. A file with a second
-// hard link cannot, because that link may be outside the tree.
+// reusable reports whether the file system object that already exists at entry's path can be kept.
+// A file with a second hard link is never kept, because that link may be outside the tree.
 func reusable(t *tree, entry *manifest.Entry, s status) (bool, error) {
 	if s.kind != entry.Kind {
 		return false, nil
@@ -180,7 +180,7 @@ func adjust(t *tree, entry *manifest.Entry, s status) error {
 }
 
 // complete creates all entries, including symbolic links, and sets their final modes. It removes
-// entries that the manifest does not list. The caller holds the shaping semaphore.
+// entries that the manifest does not list. The caller holds the semaphore i.shaping.
 func (i *Image) complete() error {
 	t, done := i.t.withDirCache()
 	defer done()

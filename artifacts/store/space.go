@@ -51,14 +51,14 @@ func Need(m *manifest.Manifest, img *Image) int64 {
 // WithHeadroom returns the disk space required for the given number of missing bytes.
 func WithHeadroom(missing int64) int64 { return missing + missing/headroomDivisor }
 
-// Admit checks that the file system of dir has need plus reserve bytes free, and returns a
+// Admit checks that the file system of dir has at least need+reserve bytes free, and returns a
 // *SpaceError if not. Call it before a download starts. If dir does not exist, its nearest existing
 // ancestor is used.
 func Admit(dir string, need, reserve int64) error { return AdmitAfter(dir, nil, need, reserve) }
 
-// AdmitAfter is like Admit, but assumes that the directories in gone have been removed. Files that
-// share blocks with other files (see Image.CopyFrom) count in full, although removing them frees
-// less.
+// AdmitAfter is like Admit, but counts the space used by the directories listed in gone as free.
+// Files that share blocks with other files (see Image.CopyFrom) count with their full size,
+// although removing them frees less.
 func AdmitAfter(dir string, gone []string, need, reserve int64) error {
 	free, err := freeBytes(dir)
 	if err == nil {
@@ -75,7 +75,7 @@ func AdmitAfter(dir string, gone []string, need, reserve int64) error {
 	return &SpaceError{Need: need, Free: free, Reserve: reserve}
 }
 
-// freedBy returns how many bytes the file system of dir gains if the directories in gone are
+// freedBy returns how many bytes the file system of dir gains if the listed directories are
 // removed. Directories on other file systems count as zero.
 func freedBy(dir string, gone []string) (sum int64, err error) {
 	if len(gone) == 0 {
@@ -114,8 +114,8 @@ func freeBytes(dir string) (int64, error) {
 	return free, err
 }
 
-// statNearest calls stat for dir or, if dir does not exist, for its nearest existing ancestor. what
-// names the requested property in errors.
+// statNearest calls the function stat for dir. If dir does not exist, it uses the nearest existing
+// ancestor. The string what appears in error messages as the name of the requested property.
 func statNearest(dir, what string, stat func(dir string) error) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

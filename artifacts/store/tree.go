@@ -278,8 +278,8 @@ func (t *tree) put(p string, mode uint32, b []byte) error {
 	return t.writeTo(fd, p, b, 0, err)
 }
 
-// writeTo writes b at offset off of fd, the open file p, and closes fd. If err is not nil, it skips
-// the write and returns err.
+// writeTo writes b at offset off of fd, and then closes fd. p is the file's path. If the argument
+// err is not nil, writeTo skips the write and returns an error that wraps err.
 func (t *tree) writeTo(fd int, p string, b []byte, off int64, err error) error {
 	var cut error
 	if t.faultHook != nil && err == nil {

@@ -23,9 +23,9 @@ func (i *Image) WriteChunk(n int, data []byte) error {
 }
 
 // WriteRun is like WriteChunk for consecutive chunks, and is cheaper than separate calls. data is
-// the concatenated content of the chunks starting at first. WriteRun returns how many leading
-// chunks are held afterwards. A *DigestError refers to the chunk after those. After a disk error,
-// even the leading chunks may be missing.
+// the concatenated content of the chunks, starting with chunk number first. WriteRun returns how
+// many chunks at the start of the run are held afterwards. A *DigestError refers to the next chunk
+// after these. After a disk error, even the chunks at the start may be missing.
 func (i *Image) WriteRun(first int, data []byte) (held int, err error) {
 	return i.write(first, split(i.m, first, data), data)
 }
@@ -40,7 +40,7 @@ func split(m *manifest.Manifest, first int, data []byte) (parts [][]byte) {
 	return append(parts, data)
 }
 
-// write writes parts as the chunks starting at first. data is the concatenation of parts.
+// write writes parts[k] as chunk first+k. data is the concatenation of all parts.
 func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err error) {
 	if err := i.acquire(); err != nil {
 		return 0, err
@@ -75,9 +75,9 @@ func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err err
 	return right, wrong
 }
 
-// journalIsStale reports whether the journal lists a chunk from first to end-1 that is no longer
-// held. The journal must be updated before such a chunk is rewritten. Otherwise a power failure
-// could leave a partly written chunk that the journal lists as held.
+// journalIsStale reports whether any of the chunks first to end-1 is listed in the journal although
+// it is no longer held. The journal must be updated before such a chunk is rewritten. Otherwise a
+// power failure could leave a partly written chunk that the journal lists as held.
 func (i *Image) journalIsStale(first, end int) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -89,8 +89,8 @@ func (i *Image) journalIsStale(first, end int) bool {
 	return false
 }
 
-// verify checks parts against the chunks starting at first. It returns the number of leading parts
-// that match, and an error for the first that does not.
+// verify checks that parts[k] matches chunk first+k. It returns the number of leading parts that
+// match, and an error for the first mismatch.
 func (i *Image) verify(first int, parts [][]byte) (right int, err error) {
 	for k, got := range sums.Of(parts) {
 		want := i.m.Chunks[first+k]

@@ -17,8 +17,8 @@ import (
 	"slices"
 )
 
-// Of returns the SHA-256 digest of each part. Sixteen parts per call are enough to keep all lanes
-// busy.
+// Of returns the SHA-256 digest of each part. It hashes several parts in parallel where the
+// processor allows that. Sixteen parts per call are enough for full speed.
 func Of(parts [][]byte) [][sha256.Size]byte {
 	if len(kernels) > 0 && len(parts) >= kernels[0].minLanes {
 		return kernels[0].of(parts)
@@ -52,8 +52,8 @@ var initialState = [8]uint32{
 	0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
 }
 
-// of returns the digest of each part. It starts with the longest parts, so that the lanes finish at
-// about the same time.
+// of returns the digest of each part. It starts with the longest parts, so that the lanes, which
+// hash different parts in parallel, finish at about the same time.
 func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
 	lanes := make([]lane, len(parts))
 	for i, p := range parts {
@@ -83,8 +83,9 @@ func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
 	return out
 }
 
-// resume returns a standard library hash that continues from state, after the given number of bytes
-// in whole blocks. It relies on the format of the hash's MarshalBinary.
+// resume returns a standard library hash that continues from the intermediate SHA-256 state. bytes
+// is the amount of input that was already hashed, and must be a whole number of blocks. resume
+// relies on the format of the hash's MarshalBinary.
 func resume(state [8]uint32, bytes int) hash.Hash {
 	var b [4 + sha256.Size + sha256.BlockSize + 8]byte
 	copy(b[:], "sha\x03")

@@ -13,12 +13,15 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Init creates version 1 of all TUF metadata. The root and targets metadata need signatures from
-// ownerThreshold of the owner keys. Any single operator key can sign for the snapshot role, the
-// timestamp role and every delegated role. The exception is clearing a halt (the emergency stop for
-// updates), which needs two operator keys if there are at least two. If signers provides fewer
-// owner signatures than the threshold, the result is a draft. The root digest of a draft keeps
-// changing until CoSign has added the missing signatures. now is the signing time.
+// Init creates version 1 of all TUF metadata, with now as the signing time.
+//
+// The root and targets metadata need signatures from ownerThreshold of the owner keys. Any single
+// operator key can sign for the snapshot role, the timestamp role and every delegated role. The
+// exception is clearing a halt (the emergency stop for updates), which needs two operator keys if
+// there are at least two.
+//
+// If signers provides fewer owner signatures than the threshold, the result is a draft. The root
+// digest of a draft keeps changing until CoSign has added the missing signatures.
 func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, signers Signers, now time.Time) (*Bundle, error) {
 	at := wholeSecond(now)
 	root := metadata.Root(at.Add(ownerLifetime))
@@ -36,11 +39,11 @@ func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, sig
 	return p.signAndFinish(signers, at)
 }
 
-// Publish adds releases to the targets of b and creates the next targets, snapshot and timestamp.
-// It needs at least one owner key. With fewer owner keys than the threshold, or without an operator
-// key, the result is a draft. Releases that are already listed with the same bytes are skipped. If
-// all are skipped, the result equals b. Errors are ErrTaken, ErrSigner, and those of
-// manifest.Release.Check and Open.
+// Publish adds releases to b, and creates the next version of the targets, snapshot and timestamp
+// metadata. signers must contain at least one owner key. If it has fewer owner keys than the
+// threshold, or no operator key, the result is a draft. Releases that are already listed with the
+// same bytes are skipped. If all are skipped, the result equals b. Errors are ErrTaken, ErrSigner,
+// and those of manifest.Release.Check and Open.
 func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -116,10 +119,11 @@ func Renew(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	return p.finished()
 }
 
-// CoSign adds missing owner signatures to the draft b, using the keys in signers. Once the owner
-// signatures are complete, an operator key in signers completes the bundle. Without one, it remains
-// a draft for Renew. CoSign returns ErrSigner if the keys cannot add any missing signature. A
-// person should first check the draft with Review.
+// CoSign adds missing owner signatures to the draft b, using the keys in signers. If the owner
+// signatures are then complete and signers contains an operator key, CoSign also completes the
+// bundle. If only the operator key is missing, the result is a draft that Renew can complete.
+// CoSign returns ErrSigner if the keys cannot add any missing signature. A person should first
+// check the draft with Review.
 func CoSign(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	p, err := parseBundle(b, true)
 	if err != nil {
@@ -176,8 +180,8 @@ func (p *parts) finished() (*Bundle, error) {
 	return b, nil
 }
 
-// reopen verifies and parses b as the base of a change, so that the signers never sign content that
-// an attacker has inserted.
+// reopen verifies and parses b before a change is applied to it. The verification ensures that the
+// signers never sign content that an attacker has inserted into b.
 func reopen(b *Bundle) (*Set, *parts, error) {
 	if len(b.Roots) == 0 {
 		return nil, nil, fmt.Errorf("%w: no root", ErrMalformed)
@@ -207,10 +211,10 @@ func listing(r *manifest.Release) Listed {
 	return Listed{Ref: r.Ref(), Component: r.Component, Bytes: int64(len(r.Encode()))}
 }
 
-// checkVacant reports whether l is a new release that can be added to known. It returns false and
-// no error if known already contains exactly this release. The error wraps ErrTaken if the version
-// of l is already published with different content, or if the counter of l is not above that of
-// every known release of its component.
+// checkVacant reports whether l is a new release that can be added to the list of known releases.
+// If the list already contains exactly this release, it returns false and no error. The error wraps
+// ErrTaken in two cases: the version of l is already published with different content, or a known
+// release of the same component has an equal or higher counter.
 func checkVacant(known []Listed, l Listed) (bool, error) {
 	var newest Listed
 	for _, k := range known {
@@ -257,7 +261,8 @@ func pinOf(data []byte, version int64) *metadata.MetaFiles {
 	return &metadata.MetaFiles{Version: version, Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": d[:]}}
 }
 
-// stamp returns the custom signed field that records the signing time.
+// stamp returns the custom metadata field that records the signing time. The signatures cover this
+// field.
 func stamp(at time.Time) map[string]any {
 	return map[string]any{signedAtField: at.Format(time.RFC3339)}
 }

@@ -39,8 +39,8 @@ func Draft(b *Bundle, c Change, now time.Time) (*Bundle, error) {
 	return p.bundle()
 }
 
-// change applies c to p, the parsed form of set. It creates the next targets, and a new root if the
-// root's keys change.
+// change applies c to p, which must be the parsed bundle of the given Set. It creates the next
+// version of the targets metadata. If the root's keys change, it also creates a new root.
 func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if err := c.check(); err != nil {
 		return err
@@ -118,9 +118,9 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	return c, v.Needs, nil
 }
 
-// Finish completes a draft that enough owners have signed. It needs an operator key that is valid
-// in the draft. base may have been renewed since the draft was created. Errors are those of
-// ChangeOf and Renew.
+// Finish completes a draft that enough owners have signed. signers must contain an operator key
+// that the draft lists. base is the metadata that the draft changes, and may have been renewed
+// since the draft was created. Errors are those of ChangeOf and Renew.
 func Finish(base *Set, draft *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	if _, _, err := ChangeOf(base, draft); err != nil {
 		return nil, err

@@ -55,9 +55,10 @@ func secret(priv ed25519.PrivateKey, role string) []byte {
 }
 
 // SealKey returns the key file for priv with the given role. An owner, operator or spare key needs
-// a passphrase (ErrPassphrase). A builder key may have one. A robot key must not have one, because
-// robots start unattended (ErrInvalid). The caller must write an unencrypted file with mode 0600.
-// Encryption takes a few tenths of a second and 64 MiB of memory, which even small boards have.
+// a passphrase, or else the error wraps ErrPassphrase. For a builder key, the passphrase is
+// optional. A robot key must not have a passphrase, because robots start unattended; otherwise the
+// error wraps ErrInvalid. The caller must write an unencrypted file with mode 0600. Encryption
+// takes a few tenths of a second and 64 MiB of memory, which even small boards have.
 func SealKey(priv ed25519.PrivateKey, role string, passphrase []byte) ([]byte, error) {
 	if len(priv) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("%w: a private key of %d bytes", ErrInvalid, len(priv))
@@ -119,8 +120,8 @@ func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	return priv, f.Role, nil
 }
 
-// PublicOf returns the public key and role in a key file, without a passphrase. Only OpenKey
-// verifies them against the private key.
+// PublicOf returns the public key and role in a key file, and needs no passphrase. It does not
+// check that they match the private key. Only OpenKey does that.
 func PublicOf(data []byte) (envelope.Key, string, error) {
 	f, err := readKeyFile(data)
 	if err != nil {

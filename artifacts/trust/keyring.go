@@ -47,7 +47,8 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	return all
 }
 
-// Replace replaces the key old with key in every role, and copies the holder's name.
+// Replace replaces the old key with the new key in every role. The new key gets the holder's name
+// of the old key.
 func (k *Keyring) Replace(old, key envelope.Key) {
 	all := [][]envelope.Key{k.Owner.Keys, k.Operator}
 	for _, role := range k.Delegated() {

@@ -155,10 +155,11 @@ func (v *verifier) updateSnapshot(data []byte, trusted bool) error {
 }
 
 // targets verifies the targets metadata. It checks the signatures first, so that a draft that still
-// lacks signatures fails with ErrUnsigned. TUF detects a rollback of the targets only through the
-// snapshot, which the operator keys sign. So that rotating those keys does not allow a rollback,
-// this step also compares the version with that of the stored targets, as long as the owner keys
-// are unchanged.
+// lacks signatures fails with ErrUnsigned.
+//
+// If the owner keys are unchanged, it also compares the version with that of the stored targets.
+// TUF itself detects a rollback of the targets only through the snapshot, which the operator keys
+// sign. Without the extra comparison, rotating the operator keys would therefore allow a rollback.
 func (v *verifier) targets() error {
 	signed := func(t *targetsMeta) error {
 		return call(metadata.TARGETS, func() error { return v.tm.Root.VerifyDelegate(metadata.TARGETS, t) })

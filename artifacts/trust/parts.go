@@ -209,9 +209,9 @@ func stamps[T metadata.Roles](m *metadata.Metadata[T]) (map[string]any, time.Tim
 	panic("trust: a kind of metadata that TUF does not have")
 }
 
-// signedAt returns the signing time that m records, or zero if it has none. It rejects a signing
-// time after m's own expiry as malformed. Nodes treat signing times as a lower bound for the
-// current time, so such a value could only serve to push their time forward.
+// signedAt returns the signing time that m records, or zero if it has none. A signing time after
+// m's own expiry is rejected as malformed. Nodes treat signing times as a lower bound for the
+// current time, so such a value would wrongly move their time forward.
 func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 	fields, expires := stamps(m)
 	v, ok := fields[signedAtField]

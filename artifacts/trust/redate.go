@@ -7,12 +7,12 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 )
 
-// Redate re-signs the parts of b whose signing time is after now. Such a time comes from a wrong
-// clock, and matters because a swarm treats the latest signing time as a lower bound for the
-// current time. Redate needs the owner keys and an operator key. If owner signatures are missing,
-// it produces a draft in the same way as Publish. If no part is dated in the future, the result
-// equals b. The caller must ensure that now is correct: nothing can verify it, and robots rely on
-// it.
+// Redate re-signs the parts of b whose signing time is later than the argument now. Such a time
+// comes from a wrong clock. It is harmful because a swarm treats the latest signing time as a lower
+// bound for the current time. Redate needs the owner keys and an operator key. If owner signatures
+// are missing, it produces a draft in the same way as Publish. If no part is dated in the future,
+// the result equals b. The caller must pass the correct time, because nothing can verify that time
+// and robots rely on it.
 func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {

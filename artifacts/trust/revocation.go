@@ -10,10 +10,13 @@ import (
 )
 
 // TakenOut reports when the keys that signed e were revoked. The caller must already know that e's
-// signatures are no longer valid. If a former operator signed e, TakenOut returns the version and
-// signing time of the root that removed that operator. This result does not change when the
-// metadata is renewed. The root chain holds no history of other signers' keys, so for those
-// TakenOut returns the newest root's version and the signing time of the targets.
+// signatures are no longer valid.
+//
+// If a former operator signed e, TakenOut returns the version and signing time of the root that
+// removed that operator. This result does not change when the metadata is renewed.
+//
+// For any other signer, the root chain does not show when the key was removed. TakenOut then
+// returns the version of the newest root and the signing time of the targets.
 func (s *Set) TakenOut(e *envelope.Envelope) (root uint64, at time.Time) {
 	p, err := parseBundle(s.bundle, false)
 	if err != nil { // unreachable: the bundle has been parsed before

@@ -18,8 +18,8 @@ import (
 // roleNames lists the delegated roles, in their order in the targets.
 var roleNames = [...]string{"plan", "roster", "genesis", "report", "estop", "estop-clear"}
 
-// roleField returns the field of r that holds the role called name, nil for a role
-// this build does not know.
+// roleField returns the field of r that holds the named role. It returns nil if this build does not
+// know the role.
 func roleField(r *order.Roles, name string) *envelope.Keys {
 	switch name {
 	case "plan":
@@ -53,7 +53,7 @@ func publicKey(k *metadata.Key) (envelope.Key, error) {
 	return envelope.Key(raw), nil
 }
 
-// tufKey is the inverse of publicKey, with the key's id.
+// tufKey converts k to a TUF key, and also returns its TUF key ID. It is the inverse of publicKey.
 func tufKey(k envelope.Key) (*metadata.Key, string, error) {
 	key, err := metadata.KeyFromPublicKey(ed25519.PublicKey(k[:]))
 	if err != nil {
@@ -63,9 +63,9 @@ func tufKey(k envelope.Key) (*metadata.Key, string, error) {
 	return key, id, err
 }
 
-// holders looks up ids in keys, and returns a map from each public key to the key ID that its
-// signatures carry. If a public key has two IDs, only the first is kept, so that the key counts
-// once.
+// holders looks up each of the given key IDs in the map keys. It returns a map from each public key
+// found to its key ID, which is the ID that the key's signatures carry. If a public key has two
+// IDs, only the first is kept, so that the key counts once.
 func holders(keys map[string]*metadata.Key, ids []string) (map[envelope.Key]string, error) {
 	if len(ids) > MaxKeys {
 		return nil, fmt.Errorf("%d keys, the limit is %d", len(ids), MaxKeys)

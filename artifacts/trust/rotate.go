@@ -23,11 +23,13 @@ type RootChange struct {
 	Operator []envelope.Key
 }
 
-// RotateRoot appends a root with new keys, or only a new expiry, to the chain of b. It then
-// re-signs the targets, snapshot and timestamp. Both the old and the new owners must sign the root,
-// and CoSign can add missing signatures later. Old roots stay in the chain, so that a robot that
-// was offline can follow it. Rotating the operator keys also makes robots forget the versions that
-// the old keys signed, which recovers from a fast-forward attack with a stolen key.
+// RotateRoot appends a new root to the root chain of b. The new root has new keys, or only a new
+// expiry. RotateRoot then re-signs the targets, snapshot and timestamp. Both the old and the new
+// owners must sign the root, and CoSign can add missing signatures later. Old roots stay in the
+// chain, so that a robot that was offline can verify each rotation.
+//
+// Rotating the operator keys also makes robots forget the version numbers that the old keys signed.
+// This recovers from a fast-forward attack, in which a stolen key signs very high version numbers.
 func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -99,9 +101,9 @@ func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator 
 	return nil
 }
 
-// replaceOperator replaces the old operator keys with the new ones in all roles. A role that only
-// operators held gets the threshold that Init would set. Other roles keep their threshold, capped
-// at their number of keys.
+// replaceOperator replaces the old operator keys with the new operator keys in all roles. If a role
+// had only operator keys, it gets the threshold that Init would set. Other roles keep their
+// threshold, capped at their number of keys.
 func replaceOperator(roles order.Roles, old, operator []envelope.Key) order.Roles {
 	for _, name := range roleNames {
 		k := roleField(&roles, name)

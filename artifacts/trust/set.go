@@ -153,9 +153,9 @@ func (s *Set) Expires() time.Time { return s.expires }
 // OwnerExpires returns the earliest expiry of the parts that only owners can renew.
 func (s *Set) OwnerExpires() time.Time { return s.ownerExpires }
 
-// Expired reports whether any part has expired. It uses the latest of at, SignedAt and the floor
-// given to Open as the current time. Expiry is only a reminder to renew, and never causes a
-// rejection.
+// Expired reports whether any part of the metadata has expired. As the current time, it uses the
+// latest of three values: its argument, SignedAt, and the floor passed to Open. Expiry is only a
+// reminder to renew, and never causes a rejection.
 func (s *Set) Expired(at time.Time) bool {
 	return later(later(at, s.floor), s.signedAt).After(s.expires)
 }

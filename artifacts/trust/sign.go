@@ -29,9 +29,10 @@ const (
 	operatorLifetime = 30 * 24 * time.Hour
 )
 
-// sign signs m with each of keys whose public key is in held, which maps the role's public keys to
-// their key IDs. It returns the number of new signatures. It sorts the signatures by key ID, so
-// that the encoding does not depend on the signing order.
+// sign signs m with each of the given private keys that belongs to the role. The map held defines
+// the role: it maps the role's public keys to their key IDs. sign returns the number of new
+// signatures. It sorts the signatures by key ID, so that the encoding does not depend on the
+// signing order.
 func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string, keys []ed25519.PrivateKey) (int, error) {
 	msg, err := payload(m)
 	if err != nil {
@@ -58,7 +59,8 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 	return n, nil
 }
 
-// signedBy returns the sorted keys in held that have validly signed m.
+// signedBy returns those of a role's keys that have validly signed m, in sorted order. The map held
+// maps the role's public keys to their key IDs.
 func signedBy[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string) ([]envelope.Key, error) {
 	msg, err := payload(m)
 	if err != nil {
@@ -99,8 +101,9 @@ func need[T metadata.Roles](document string, m *metadata.Metadata[T], root *root
 	return Need{Document: document, Keys: keys, Signed: signed}, err
 }
 
-// needs returns the owner signatures that the newest root and the targets require. A root must be
-// signed both by the owners that the previous root lists and by the owners that it lists itself.
+// needs returns the owner signatures that the newest root and the targets require. A new root needs
+// signatures from two groups: the owners listed in the previous root, and the owners listed in the
+// new root.
 func (p *parts) needs() ([]Need, error) {
 	root, n := p.root(), len(p.roots)
 	name := fmt.Sprintf("root %d", n)

@@ -17,8 +17,9 @@ const (
 	maxLength = 1 << 20 // for coordinates, in metres
 )
 
-// Check validates the struct at v. It calls bad for each value that violates its tags or fails its
-// own Check method, with a path that Document.At accepts.
+// Check validates the struct that v points to. For each value that violates its struct tags or
+// fails its own Check method, it calls the function bad. The path passed to bad is in the form that
+// Document.At accepts.
 func Check(v any, bad func(path, message string)) {
 	check(reflect.ValueOf(v).Elem(), "", "", bad)
 }

@@ -42,8 +42,9 @@ func deepCopy(to, from reflect.Value) {
 	}
 }
 
-// Each calls do with the path and address of each value of type T in the struct at v, in field
-// order. do may modify the value. Maps are not visited.
+// Each calls the given function for each value of type T in the struct that v points to, in field
+// order. The function receives the value's path and address, and may modify the value. Maps are not
+// visited.
 func Each[T any](v any, do func(path string, value *T)) {
 	each(reflect.ValueOf(v).Elem(), "", reflect.TypeFor[T](), func(path string, v reflect.Value) {
 		do(path, v.Addr().Interface().(*T))

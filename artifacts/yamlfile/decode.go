@@ -39,7 +39,8 @@ func (d *decoder) bad(n *node, format string, args ...any) {
 	d.errs = append(d.errs, d.doc.problem(n.line, n.col, format, args...))
 }
 
-// want records an error that n is the wrong kind of value. what describes the expected kind.
+// want records an error because n is the wrong kind of value. The string argument describes the
+// expected kind.
 func (d *decoder) want(n *node, what string) {
 	hint := ""
 	switch {
@@ -100,8 +101,9 @@ func (d *decoder) decode(n *node, v reflect.Value, f field) {
 }
 
 // expandToggle expands the short forms of a section that can be switched on and off. key is the
-// section's on/off key, from its toggle tag. A scalar such as false becomes the mapping {key:
-// false}, and a mapping that gives key no value gets key: true.
+// name of the section's on/off key, as given by the struct tag "toggle". A scalar such as false
+// becomes the mapping {key: false}. A mapping without a value for that key gets the entry "key:
+// true".
 func expandToggle(n *node, key string) *node {
 	on := &node{kind: plain, text: "true", line: n.line, col: n.col}
 	if n.isScalar() {
@@ -175,8 +177,8 @@ func (d *decoder) unknown(key *node, known []string) {
 	d.bad(key, "unknown field %.60q; %s", key.text, hint)
 }
 
-// list decodes the list n into the slice v. If one is true, it also accepts a single value in place
-// of a list.
+// list decodes the list n into the slice v. If the last argument is true, a single value is also
+// accepted in place of a list.
 func (d *decoder) list(n *node, v reflect.Value, one bool) {
 	items := n.items
 	if n.kind != list {

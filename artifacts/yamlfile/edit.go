@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Set returns data with the key at path set to value, which is YAML on one line. Comments and
-// layout stay. Set fails unless the result differs from data in that key alone.
+// Set edits the YAML file in data: it sets the key at path to value, and returns the result. value
+// must be YAML on one line. Comments and layout are preserved. If the edit would change anything
+// other than that key, Set fails.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	if len(path) == 0 {
 		return nil, errors.New("no key was named")
@@ -89,8 +90,8 @@ func (doc *Document) replaceValue(e entry, value string) {
 	doc.lines[e.value.line-1] = before + rest
 }
 
-// insert adds text as a new entry of the mapping that is parent's value. It chooses a position that
-// does not separate a comment from the line it describes.
+// insert adds text as a new entry to the mapping parent.value. It chooses a position that does not
+// separate a comment from the line that the comment describes.
 func (doc *Document) insert(parent entry, text string) {
 	m := parent.value
 	if m.flow {

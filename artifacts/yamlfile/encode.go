@@ -108,7 +108,8 @@ func encodeScalar(v reflect.Value) *node {
 	return n
 }
 
-// FormatDuration is human.FormatDuration, but writes whole days as in 14d.
+// FormatDuration is like human.FormatDuration, but writes a whole number of days with the unit d,
+// as in "14d".
 func FormatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d != 0 && d%day == 0 && d.Abs() < 100_000*day {

@@ -9,8 +9,8 @@ type Pair struct {
 	Values []string
 }
 
-// Pairs reads a file whose values are text or lists of text, in order. If a value has another
-// form, it returns all keys together with the error.
+// Pairs parses a YAML mapping whose values are scalars or lists of scalars, and returns its entries
+// in file order. If a value has another form, Pairs returns an error, but still returns all keys.
 func Pairs(file string, data []byte) ([]Pair, error) {
 	doc, err := parse(file, data, Strict)
 	if err != nil {
@@ -37,9 +37,9 @@ func Pairs(file string, data []byte) ([]Pair, error) {
 	return pairs, Join(d.errs)
 }
 
-// Scalars calls do for each scalar field of the struct at v, except those inside lists and maps. do
-// receives the field's path and a function set, which parses text by the same rules as a value in a
-// file and stores the result in the field.
+// Scalars calls the given function for each scalar field of the struct that v points to, except
+// fields inside lists and maps. The function receives the field's path and a setter. The setter
+// parses text by the same rules as a value in a file, and stores the result in the field.
 func Scalars(v any, do func(path string, set func(text string) error)) {
 	scalars(reflect.ValueOf(v).Elem(), "", do)
 }

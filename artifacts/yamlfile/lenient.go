@@ -62,8 +62,8 @@ func (p *parser) repairLeniently(e *yaml.LoadError) bool {
 	return true
 }
 
-// indent indents the given line further than the line above it, if the line above ends in one of
-// the characters in endings. It reports whether it changed the line.
+// indent makes the given line more deeply indented than the line above. It acts only if the line
+// above ends in one of the characters in endings. It reports whether the line was changed.
 func (p *parser) indent(line int, endings string) bool {
 	above, own := string(p.rest(line-1, 1)), string(p.rest(line, 1))
 	missing := len(above) - len(strings.TrimLeft(above, " -")) + 1 - (len(own) - len(strings.TrimLeft(own, " ")))
@@ -126,6 +126,6 @@ func (d *decoder) relax(n *node, t reflect.Type, f field) *node {
 	return &relaxed
 }
 
-// Changed returns a warning for each unquoted value that Legacy mode read differently from how it
-// is written, such as a number with a leading zero that it read as octal.
+// Changed returns a warning for each unquoted value whose meaning in Legacy mode differs from its
+// text. An example is a number with a leading zero, which Legacy mode reads as octal.
 func (doc *Document) Changed() []string { return doc.changed }

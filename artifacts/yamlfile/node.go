@@ -59,7 +59,7 @@ func (n *node) get(key string) *node {
 	return nil
 }
 
-// describe names n in an error.
+// describe returns a description of n for use in error messages.
 func (n *node) describe() string {
 	if n.isScalar() {
 		return fmt.Sprintf("%.60q", n.text)
@@ -119,8 +119,8 @@ func (b *builder) build(y *yaml.Node, depth int) (*node, error) {
 }
 
 // admit returns an error if y exceeds the limits on nesting depth, number of values or total size.
-// Unless the builder is lenient, it also rejects unquoted text that starts with "!" or "&" and that
-// YAML would silently drop as a tag or an anchor.
+// Unless the builder is lenient, admit also rejects unquoted text that YAML would silently drop.
+// That happens when YAML reads a leading "!" as a tag or a leading "&" as an anchor.
 func (b *builder) admit(y *yaml.Node, depth int) error {
 	b.values, b.bytes = b.values+1, b.bytes+len(y.Value)
 	limit := maxValues
@@ -221,7 +221,7 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 }
 
 // loneKey returns the error message for a key that has no colon in a flow mapping, such as b in {a:
-// 1, b}. first reports whether it is the mapping's first key.
+// 1, b}. The parameter first is true if the key is the mapping's first key.
 func loneKey(key string, first bool) string {
 	switch {
 	case first || strings.Contains(key, ":"):

@@ -65,7 +65,8 @@ func (doc *Document) problem(line, col int, format string, args ...any) *Problem
 	return p
 }
 
-// At returns a Problem at the value at path, or at its nearest ancestor that the document contains.
+// At returns a Problem with the source position of the value that path names. If the document does
+// not contain that value, At uses the position of its nearest ancestor.
 func (doc *Document) At(path, message string) *Problem {
 	if doc == nil || doc.root == nil {
 		return &Problem{File: "scenario", Path: path, Message: message}

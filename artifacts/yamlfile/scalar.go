@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// form describes the scalars of type t in an error.
+// form returns a description of the values that type t accepts, such as "true or false", for use in
+// error messages.
 func form(t reflect.Type) string {
 	switch {
 	case t == durationType:

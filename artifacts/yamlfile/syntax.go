@@ -71,7 +71,8 @@ func parse(file string, data []byte, mode Mode) (*Document, error) {
 	return doc, err
 }
 
-// checkLength bounds the memory that parsing needs.
+// checkLength rejects text that has too many lines or bytes. This bounds the memory that parsing
+// needs.
 func (doc *Document) checkLength(text string, mode Mode) error {
 	limit, lines, content := MaxLines, 0, 0
 	if mode != Strict {
@@ -139,8 +140,9 @@ func (p *parser) unmask(s string) string {
 	}, s)
 }
 
-// maskSpecial masks the characters that the library refuses or treats as line breaks. Invalid
-// UTF-8 is harmless in a comment, so the builder refuses it only in keys and values.
+// maskSpecial substitutes placeholders for the characters that the YAML library rejects or treats
+// as line breaks. Invalid UTF-8 is not an error here, because it is harmless in a comment. The
+// builder later rejects it in keys and values.
 func (p *parser) maskSpecial() error {
 	for i, line := range p.lines {
 		for j, r := range line {
@@ -181,8 +183,9 @@ func (p *parser) load() (root *yaml.Node, err error) {
 	}
 }
 
-// afterDocument reports whether a "---" or "..." line separates root from the text that caused
-// err. Wrong indentation also ends a document, and the text after it must not be ignored.
+// afterDocument reports whether a "---" or "..." line separates the document root from the text
+// that caused err. The check is needed because wrong indentation also ends a document, and the text
+// after wrong indentation must not be ignored.
 func (p *parser) afterDocument(root *yaml.Node, err error) bool {
 	var e *yaml.LoadError
 	if !errors.As(err, &e) {
@@ -200,7 +203,8 @@ const secondDocument = `a second document: remove the "---" or "..." line so tha
 
 func isEmpty(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value == "" }
 
-// rest returns a line from a column on. Both count from 1.
+// rest returns the text of the given line, from column col to its end. Lines and columns count from
+// 1.
 func (p *parser) rest(line, col int) []rune {
 	if line < 1 || line > len(p.lines) || col < 1 || col > len(p.lines[line-1]) {
 		return nil
@@ -208,14 +212,15 @@ func (p *parser) rest(line, col int) []rune {
 	return p.lines[line-1][col-1:]
 }
 
-// replace puts text in the place of n characters.
+// replace replaces n characters with text, starting at the given line and column.
 func (p *parser) replace(line, col, n int, text string) {
 	p.lines[line-1] = slices.Replace(p.lines[line-1], col-1, col-1+n, []rune(text)...)
 }
 
 var surrogatePair = regexp.MustCompile(`^\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})`)
 
-// repair changes the text after a call of load, and reports whether to call load again.
+// repair takes the results of p.load, and rewrites source text that the YAML library rejected or
+// misread. It reports whether it changed the text, in which case the caller must call p.load again.
 func (p *parser) repair(root *yaml.Node, err error) bool {
 	var e *yaml.LoadError
 	if !errors.As(err, &e) {

@@ -35,8 +35,8 @@ func (w *writer) block(n *node, indent int) {
 	}
 }
 
-// value writes n as the value after "key:". at is the current column. The value stays on the same
-// line if it fits into the remaining width.
+// value writes n as the value after "key:". The parameter at is the current column. The value stays
+// on the same line if it fits into the remaining width.
 func (w *writer) value(n *node, indent, at int) {
 	line := oneLine(n, bareBlock)
 	switch {
@@ -65,7 +65,7 @@ func (w *writer) value(n *node, indent, at int) {
 
 func (w *writer) pad(n int) { w.b.WriteString(strings.Repeat(" ", n)) }
 
-// oneLine formats n on one line. If n is a scalar that matches bare, it needs no quotes.
+// oneLine formats n on one line. The pattern bare matches the scalars that need no quotes.
 func oneLine(n *node, bare *regexp.Regexp) string {
 	var parts []string
 	switch n.kind {

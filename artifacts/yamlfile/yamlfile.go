@@ -146,8 +146,9 @@ func isMapping(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !isText(t) && !isNumbers(t)
 }
 
-// Fill sets every zero field of the struct at v to its default, including nested structs but not
-// nil pointers. It is for values built in Go code, because Decode applies the defaults itself.
+// Fill sets every zero field of the struct that v points to to its default. It descends into nested
+// structs, but leaves nil pointers unchanged. Use it for values built in Go code. Decode applies
+// the defaults itself.
 func Fill(v any) { fill(reflect.ValueOf(v).Elem()) }
 
 func fill(v reflect.Value) {

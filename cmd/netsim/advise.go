@@ -16,7 +16,7 @@ import (
 // confirm that its effect on the result is not due to chance.
 const moreSeeds = 2
 
-// advise runs the alternatives to s and adds their results to the report r.
+// advise simulates alternative versions of the scenario s, and adds their results to the report r.
 func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, messages io.Writer) error {
 	all := netsim.Alternatives(s.Scenario, r)
 	if len(all) == 0 {
@@ -52,7 +52,8 @@ func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, message
 	return nil
 }
 
-// confirm reruns s with another seed, together with the alternatives that changed the result in r.
+// confirm checks whether the differences in the report r are due to chance. It uses another seed to
+// rerun the scenario s and each alternative that changed the result.
 func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []netsim.Alternative, seed uint64, messages io.Writer) error {
 	var differ []int
 	runs := []source{s}

@@ -175,7 +175,8 @@ type times struct {
 // demoCanaries is the number of canaries in the demo's plan.
 const demoCanaries = 2
 
-// measure computes the milestones from the robots' phase changes.
+// measure computes the times of a rollout's milestones from the robots' phase changes, in seconds
+// since the first download started.
 func measure(all []phase) (t times) {
 	slices.SortStableFunc(all, func(a, b phase) int { return cmp.Compare(a.Seconds, b.Seconds) })
 	first := map[string]map[string]bool{} // phases already seen, by phase and robot

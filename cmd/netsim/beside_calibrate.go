@@ -100,8 +100,9 @@ func milestonesOf(run []phase) (at [numMilestones]float64, whole bool) {
 	return at, whole
 }
 
-// partsOf compares real and simulated runs. starts holds additional real samples of the first
-// interval.
+// partsOf compares the real and the simulated runs in each interval between milestones. starts
+// holds additional real measurements of the first interval, which ends when the first download
+// starts.
 func partsOf(actual, simulated [][numMilestones]float64, starts []float64) (all []part) {
 	for _, s := range intervals {
 		took := func(runs [][numMilestones]float64, more []float64) (times []float64) {
@@ -206,9 +207,9 @@ func isPhase(name string) bool {
 const moreRuns = 24
 
 // calibrateScenario compares the last rollout of a scenario with the real runs in the file at path.
-// It runs one simulation for each real run, and one for each additional start delay in
-// measured.Starts, up to moreRuns. Many runs are needed because packet loss randomly delays the
-// start of both real and simulated rollouts.
+// It runs one simulation for each real run. It also runs one for each start delay in
+// measured.Starts, but at most moreRuns of these. Many runs are needed because packet loss randomly
+// delays the start of both real and simulated rollouts.
 func calibrateScenario(ctx context.Context, name, path string, seed uint64, messages io.Writer) (*calibration, error) {
 	actual, m, err := readMeasured(path)
 	if err != nil {
@@ -246,7 +247,8 @@ func calibrateScenario(ctx context.Context, name, path string, seed uint64, mess
 	return f, err
 }
 
-// lastRollout returns the phase changes of the last rollout, with times relative to its command.
+// lastRollout returns the phase changes of the last rollout. Times are relative to the command that
+// started the rollout.
 func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
 	if len(r.Rollouts) == 0 {
 		return nil

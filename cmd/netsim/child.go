@@ -89,8 +89,8 @@ func childCommand() *cobra.Command {
 	return cmd
 }
 
-// inBubble runs s and exits the process. Write errors on out are ignored until the report is
-// written.
+// inBubble runs s in a synctest bubble and exits the process. It ignores errors from writing
+// progress to out, but fails if it cannot write the final report.
 func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done func() error) {
 	o.Beat = func(b netsim.Beat) { _ = out.Encode(childMessage{Beat: &b}) }
 	exact.InBubble(exact.Bubble{Seed: o.Seed, Start: netsim.Start}, func(ctx context.Context) int {
@@ -110,8 +110,8 @@ func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done fu
 	})
 }
 
-// readExpect returns the expectations from the parent's file, or those of s if the file does not
-// exist.
+// readExpect returns the expectations from the file that the parent process wrote. If that file
+// does not exist, it returns the expectations of s.
 func readExpect(s *scenario.Scenario) (*scenario.Expect, error) {
 	text, err := os.ReadFile(expectFile)
 	if err == nil {

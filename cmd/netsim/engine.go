@@ -163,8 +163,8 @@ func (f *crashError) Error() string {
 // shownStderr limits the lines of a crashed run's standard error that are printed.
 const shownStderr = 60
 
-// stderrExcerpt returns the first lines of the run's standard error, each preceded by a newline. It
-// returns "" if Error already includes all of it.
+// stderrExcerpt returns the first lines of the run's standard error, each preceded by a newline. If
+// there is only one line, it returns "", because the Error method already includes that line.
 func (f *crashError) stderrExcerpt() string {
 	lines := strings.Split(strings.TrimSpace(f.stderr), "\n")
 	if len(lines) == 1 {

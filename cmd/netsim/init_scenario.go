@@ -61,7 +61,7 @@ func (l *liveSwarm) scenario() ([]byte, error) {
 var noLetter = regexp.MustCompile(`[^a-z0-9._]+`)
 
 // sanitizeName converts text to a name that is valid in a scenario. If the result does not start
-// with a letter, the string in the parameter otherwise is added as a prefix.
+// with a letter, sanitizeName prefixes it with the second argument.
 func sanitizeName(text, otherwise string) string {
 	w := strings.TrimLeft(noLetter.ReplaceAllString(strings.ToLower(text), "_"), "._")
 	if w == "" || w[0] < 'a' {

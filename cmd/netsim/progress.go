@@ -163,7 +163,8 @@ func (p *progress) sweepStatus(text string) {
 	}
 }
 
-// warn prints why runs will not replay exactly, if loose is not nil.
+// warn prints a warning that runs will not replay exactly. The error loose gives the reason; if it
+// is nil, warn prints nothing.
 func (p *progress) warn(loose error) {
 	if loose != nil && !p.quiet {
 		fmt.Fprintf(p.out, "runs are not exact: %v\n", loose)

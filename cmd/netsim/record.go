@@ -146,8 +146,8 @@ func (r *recording) complete(g *snapshot) *viewmodel.Responses {
 	return l
 }
 
-// restoreEmpty replaces nil slices and maps, which gob produces for empty ones, so that they are
-// not encoded as null in JSON.
+// restoreEmpty replaces nil slices and maps in v with empty ones. gob decodes empty slices and maps
+// as nil, which JSON would then encode as null.
 func restoreEmpty(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -177,9 +177,9 @@ func restoreEmpty(v reflect.Value) {
 	}
 }
 
-// end closes the recording and prints how to view it. verdict is the result of the run, and end
-// normally returns it unchanged. If the recording is incomplete, end returns an error that reports
-// this.
+// end closes the recording and prints how to view it. verdict is the result of the run. If the
+// recording is complete, end returns verdict unchanged. Otherwise the returned error reports that
+// the recording is incomplete.
 func (r *recording) end(messages io.Writer, verdict error) error {
 	path := r.file.Name()
 	if err := errors.Join(r.err, r.recorder.Close(), r.file.Close()); err != nil {

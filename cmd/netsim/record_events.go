@@ -73,10 +73,11 @@ func describeFault(note string) (text, only string) {
 	return text + " of " + strings.Join(names, ", "), only
 }
 
-// step adds details to a note about a step in the scenario's story. note is the step's YAML key,
-// and by is the operator who performed it. step finds that operator's next such step and appends
-// its release or reason. Other notes, such as those for the commands of a race, already contain
-// these details and are returned unchanged.
+// step adds details to a note about a step in the scenario's story. The argument note is the step's
+// YAML key, and the argument by names the operator who performed the step. The method finds that
+// operator's next step with this key, and appends the step's release or reason to the note. Other
+// notes, such as those for the commands of a race, already contain these details and are returned
+// unchanged.
 func (t *noteConverter) step(by, note string) string {
 	t.failed = ""
 	i := slices.IndexFunc(t.story, func(s scenario.Step) bool {

@@ -88,8 +88,8 @@ func newObserver(s *scenario.Scenario, out io.Writer) *observer {
 	return o
 }
 
-// attach hooks o into a run. It returns a wrapper of done that sends the final snapshot and
-// includes o's error.
+// attach installs the observer in a run. It returns a wrapper around the function done. The wrapper
+// also sends the final snapshot, and adds any error of the observer to the result.
 func (o *observer) attach(run *netsim.Options, done func() error) func() error {
 	said := run.Said
 	run.Watch, run.Said = o.watch, func(n netsim.Note) {
@@ -137,7 +137,7 @@ func (o *observer) watch(all []netsim.Watched) {
 }
 
 // choose returns the node to query for the state of the swarm: an operator's node if one is
-// running, or else a voter. Among voters, it prefers the one that it chose last time.
+// running, or else a voter. Among voters, it prefers the previously chosen voter.
 func (o *observer) choose(all []netsim.Watched) (voter *node.Node) {
 	for _, m := range all {
 		if m.Node == nil {
@@ -199,9 +199,9 @@ func querySwarm(n *node.Node, all []netsim.Watched) *viewmodel.Responses {
 	return l
 }
 
-// queryMembers adds the local views of the members that are changing or have not been queried in
-// this round, least recently queried first. It reports whether another snapshot is needed in half a
-// second.
+// queryMembers adds the local views of some members to l. It queries the members that are changing
+// or have not been queried since the time given as round. The least recently queried members go
+// first. It reports whether another snapshot is needed in half a second.
 func (o *observer) queryMembers(l *viewmodel.Responses, all []netsim.Watched, round time.Time) (more bool) {
 	now := time.Now()
 	due := slices.DeleteFunc(slices.Clone(all), func(m netsim.Watched) bool {

@@ -49,9 +49,10 @@ type adoptionCurve []curvePoint
 
 type curvePoint struct{ seconds, share float64 }
 
-// adoptionCurveOf returns the curve of a release. Time is measured from the start of the rollout.
-// If the rollout waits for reports, it is measured from their arrival, because a rehearsal does not
-// model how long people take to submit them. ok is false if the rollout never got that far.
+// adoptionCurveOf returns the share of robots that run a release over time. Time is normally
+// measured from the start of the rollout. If waits is true, the rollout waits for signed test
+// reports, and time is measured from their arrival, because a rehearsal does not model how long
+// people take to submit them. ok is false if the rollout never reached that starting point.
 func adoptionCurveOf(r *netsim.Report, release string, waits bool) (a adoptionCurve, ok bool) {
 	i := slices.IndexFunc(r.Rollouts, func(x netsim.RolloutResult) bool { return x.Release == release })
 	if i < 0 {

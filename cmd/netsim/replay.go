@@ -60,8 +60,8 @@ type replayResult struct {
 	Differ   []string `json:"differ"` // where each other run diverges from the first
 }
 
-// replay runs s repeatedly with one seed. For each run whose digest differs from the first, it
-// compares the traces.
+// replay runs s repeatedly with one seed. If the digest of a run differs from that of the first
+// run, replay compares the traces of the two runs.
 func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, asJSON bool) error {
 	dir, remove, err := tempDir()
 	if err != nil {

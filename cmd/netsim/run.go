@@ -102,9 +102,9 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 	return cmd
 }
 
-// series runs s with consecutive seeds, starting at o.seed. A crash counts as a failed run if there
-// are several runs, and is an error if there is only one. command is the command line that replays
-// a run, without the --seed flag.
+// series runs s with consecutive seeds, starting at o.seed. With several runs, a crash counts as a
+// failed run. With a single run, a crash is returned as an error. command is the command line that
+// replays a run, without the --seed flag.
 func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p *progress, command string) ([]*netsim.Report, error) {
 	p.warn(e.inexact)
 	defer p.end()

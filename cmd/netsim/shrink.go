@@ -82,9 +82,9 @@ type shrinker struct {
 	tried int
 }
 
-// shrink repeatedly replaces the scenario with the first smaller one that still fails. If ctx ends,
-// it returns the smallest failing scenario so far together with the error. The scenario is nil if
-// no failing one is known.
+// shrink repeatedly replaces the scenario with the first smaller scenario that still fails. If ctx
+// ends, shrink returns the smallest failing scenario so far, together with the context's error. If
+// no failing scenario is known, the returned scenario is nil.
 func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	s := h.from.Replay(h.seed)
 	began := time.Now()
@@ -113,8 +113,9 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	}
 }
 
-// step runs the candidates in parallel batches and returns the first, in candidate order, that
-// fails in the same way. It returns nil if there is none or ctx has ended.
+// step runs smaller variations of s in parallel batches. It returns the first of these candidates,
+// in list order, that fails in the same way as the original scenario. It returns nil if no
+// candidate does, or if ctx has ended.
 func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Scenario {
 	var batch []*scenario.Scenario
 	try := func() *scenario.Scenario {
@@ -156,10 +157,10 @@ func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Sce
 	return try()
 }
 
-// classify runs s and returns the kind of its failure, or "" if it passes. The kind is one of
-// these: the first violated invariant; an unmet expectation, together with how the scenario's story
-// ended; or the crash message. unmet is true if expectations failed but no invariant was violated.
-// err is set if s could not be run at all.
+// classify runs s and returns the kind of its failure, or "" if the run passes. The kind is the
+// first violated invariant, or an unmet expectation, or the crash message. For an unmet
+// expectation, the kind also includes how the scenario's story ended. The result unmet is true if
+// expectations failed but no invariant was violated. err is set if s could not be run at all.
 func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind string, unmet bool, err error) {
 	var budget time.Duration // the first run has no limit
 	if h.once > 0 {

@@ -123,8 +123,9 @@ type sweep struct {
 	runs     int
 }
 
-// run runs every scenario with each seed in turn. If it ends early, it returns the cause of ctx or
-// the error that prevents runs on this host.
+// run runs every scenario with each seed in turn. If ctx ends, run returns the context's cause. If
+// a problem on this host, such as a full disk, prevents a run, the sweep stops and returns that
+// error.
 func (w *sweep) run(ctx context.Context, list []source, first uint64, seeds int) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -67,8 +67,9 @@ func (w *sweep) end(out io.Writer, list []source) error {
 	return sum.table(out)
 }
 
-// table prints the summary as a text table. For each scenario it shows the 95 % Clopper-Pearson
-// upper bound on the probability that a run fails, which is about 3/n if none of n runs failed.
+// table prints the summary as a text table. For each scenario it shows an upper bound on the
+// probability that a run fails (Clopper-Pearson, 95 %). If none of n runs failed, the bound is
+// about 3/n.
 func (s *sweepSummary) table(out io.Writer) error {
 	if _, err := fmt.Fprintf(out, "%-22s %6s %6s %15s %11s %8s\n", "scenario", "runs", "wrong", "at most (95 %)", "first seed", "speed"); err != nil {
 		return err

@@ -102,8 +102,8 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	return hintConfigFlag(file, runDaemon(file, *startedBy, env, stderr))
 }
 
-// hintConfigFlag changes the hint of a configuration error to suggest --config, if no file was
-// named.
+// hintConfigFlag changes the hint of a configuration error to suggest --config. It does so only if
+// the user named no configuration file.
 func hintConfigFlag(file string, err error) error {
 	if file != "" || !errors.Is(err, config.ErrConfig) {
 		return err
@@ -112,9 +112,9 @@ func hintConfigFlag(file string, err error) error {
 	return &api.Problem{Schema: p.Schema, Code: p.Code, Reason: p.Reason, Next: "name the configuration: starlingd --config /etc/starling/robot.yaml; the service has it already: starling status"}
 }
 
-// checkConfig implements --check, which validates a configuration file. If selfUpdate is true, it
-// is more lenient and accepts every file with which the daemon can start. If show is true, it
-// prints the settings to stdout, and everything else to stderr.
+// checkConfig implements --check, which validates a configuration file. If selfUpdate is true, the
+// check is more lenient and accepts every file with which the daemon can start. If show is true,
+// the settings are printed to stdout and all other output goes to stderr.
 func checkConfig(file string, env []string, selfUpdate, show bool, stdout, stderr io.Writer) error {
 	check := config.Check
 	if selfUpdate {

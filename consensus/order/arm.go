@@ -69,7 +69,8 @@ func OpenArmed(data []byte, swarm string, robot envelope.Key) (*Armed, *envelope
 	return &a, e, nil
 }
 
-// OpenAck verifies and parses voter v's response to the request with digest armed.
+// OpenAck verifies and parses voter v's response to an Armed request. The argument armed is the
+// digest of that request.
 func OpenAck(data []byte, swarm string, v Voter, armed manifest.Digest) (*Ack, error) {
 	e, err := envelope.Decode(data, envelope.Ack)
 	if err != nil {

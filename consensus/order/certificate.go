@@ -78,7 +78,7 @@ func NewCertificate(s Statement, sigs []envelope.Signature) *Certificate {
 	return &Certificate{Format: CertificateFormat, Statement: s, Signatures: sigs}
 }
 
-// By reports whether a quorum of e has signed the certificate.
+// By reports whether a quorum of the voters in e has signed the certificate.
 func (c *Certificate) By(e *Electorate) bool {
 	good := map[envelope.Key]bool{}
 	for _, s := range c.Signatures {

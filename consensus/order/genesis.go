@@ -65,7 +65,8 @@ func (g *Genesis) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Genesis, GenesisFormat, envelope.SwarmScope(g.Order.Swarm), g)
 }
 
-// OpenGenesis verifies and parses a genesis of swarm signed by keys.
+// OpenGenesis parses a genesis, and verifies that it belongs to the given swarm and is signed by
+// the given keys.
 func OpenGenesis(data []byte, swarm string, keys envelope.Keys) (*Genesis, *envelope.Envelope, error) {
 	e, err := envelope.Decode(data, envelope.Genesis)
 	if err != nil {

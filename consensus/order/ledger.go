@@ -37,8 +37,8 @@ func (l *Ledger) Chain() []Proven { return l.chain }
 // Genesis returns the start of the ledger's generation.
 func (l *Ledger) Genesis() *Genesis { return l.genesis }
 
-// GenesisDigest returns the digest of the genesis envelope. It is the Parent of the first
-// electorate's orders.
+// GenesisDigest returns the digest of the genesis envelope. Orders of the generation's first voter
+// set have this digest as their Parent.
 func (l *Ledger) GenesisDigest() manifest.Digest { return l.digest }
 
 // electorateAfter returns the voters after the first n changes, and the Parent that their orders
@@ -109,9 +109,9 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 	return false, nil
 }
 
-// uncertified returns the error for an order that the current voters did not certify. The error is
-// ErrFork if the previous voters certified the order, because those voters have then certified two
-// different voter changes.
+// uncertified returns the error for an order that the current voters did not certify. If the
+// previous voters certified the order, the error is ErrFork, because those voters have then
+// certified two different voter changes.
 func (l *Ledger) uncertified(p Proven) error {
 	o, n := p.Order, len(l.chain)
 	if e, _ := l.electorateAfter(n); n > 0 && o.Electorate.Version == e.Version {

@@ -86,7 +86,7 @@ func (s *State) step() (wait string) {
 }
 
 // updateDeferred recomputes Rollout.Deferred, the robots that were in a batch but could not switch.
-// Robots of the open batch are included only once no robot of that batch is waiting or switching.
+// While any robot of the open batch is waiting or switching, the robots of that batch are left out.
 func (s *State) updateDeferred() {
 	r := s.Rollout
 	s.releaseRecalled()
@@ -96,9 +96,9 @@ func (s *State) updateDeferred() {
 	}
 }
 
-// nextBatch selects the next batch to open. If no batch can open, why is the reason for waiting, or
-// "" if the stage needs no more batches. closed reports whether nextBatch closed the batch of
-// another rollout to let this rollout go next.
+// nextBatch selects the next batch to open. If no batch can open yet, the result why gives the
+// reason for waiting. If the stage needs no more batches, why is "". The result closed is true if
+// nextBatch closed the batch of another rollout to let this rollout go next.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
 	if r.Stage == order.Soak || s.Time > r.Plan.Expires {
@@ -153,9 +153,10 @@ func (s *State) openBatch(batch member.Set) {
 	}
 }
 
-// passStage ends the current stage if it has passed, and otherwise returns the reason for waiting.
-// A sim or hil stage passes with a signed report, and any other stage when its gate is met. The
-// rollout then enters the next stage, unless the plan requires a hold.
+// passStage ends the current stage if the stage has passed, and otherwise returns the reason for
+// waiting. A simulation or hardware-in-the-loop stage passes with a signed report. Any other stage
+// passes when its gate is met. The rollout then enters the next stage, unless the plan requires a
+// hold.
 func (s *State) passStage() (wait string) {
 	r := s.Rollout
 	onPass := Advance

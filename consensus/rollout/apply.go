@@ -12,8 +12,8 @@ import (
 const maxTime = 253402300799
 
 // ApplyLog decodes a log entry and applies it. An entry that cannot be decoded is rejected and
-// advances only Index. An entry whose format is too new for the swarm's feature level is rejected
-// in the same way by every build, so that the replicas stay identical.
+// advances only Index. If an entry's format is too new for the swarm's feature level, every build
+// of Starling rejects the entry in that same way, so that the replicas stay identical.
 func (s *State) ApplyLog(index uint64, data []byte) error {
 	d, err := DecodeDecision(data)
 	if err == nil {
@@ -76,10 +76,9 @@ func (s *State) Apply(index uint64, d *Decision) error {
 }
 
 // stamp updates Time and Clock from the leader's timestamp t. If t is later than Time, Time becomes
-// t. Time also becomes t if t is earlier by more than the allowed clock skew. In that case an
+// t. If t is earlier by more than the allowed clock skew, Time also becomes t. In that case an
 // earlier leader's clock was wrong, and without the correction no honest voter could sign again.
-// Clock, which measures robot deadlines, never decreases, and grows by at most MaxGapSeconds per
-// call.
+// Clock measures robot deadlines. It never decreases, and grows by at most MaxGapSeconds per call.
 func (s *State) stamp(t int64) {
 	switch {
 	case t > s.Time:
@@ -149,9 +148,9 @@ func (s *State) orderContent() manifest.Digest {
 	return o.Digest()
 }
 
-// updateOrderIndex gives the order a new index if its content differs from the order of the
-// previous state, before. It also assigns a new index for a checkpoint, and if the previous order's
-// time is in the future, because no voter would sign that order.
+// updateOrderIndex gives the order a new index in three cases: the order's content has changed, the
+// decision is a checkpoint, or the previous order's time is in the future. In the last case, no
+// voter would sign the previous order. The argument before is the state before the decision.
 func (s *State) updateOrderIndex(before *State, k Kind) {
 	if k != KindCheckpoint && s.OrderTime <= s.Time && s.orderContent() == before.orderContent() {
 		return
@@ -166,8 +165,8 @@ func (s *State) updateOrderIndex(before *State, k Kind) {
 }
 
 // checkOrderSize returns ErrFull unless the order stays within order.MaxBytes for every possible
-// outcome of the rollout. Checking in advance ensures that a decision that records a failure is
-// never rejected for making the order too large.
+// outcome of the rollout. The size is checked in advance so that a later decision can always record
+// a failure without making the order too large.
 func (s *State) checkOrderSize() error {
 	o := s.Order()
 	o.Quarantine = make([]manifest.Digest, order.MaxQuarantine)

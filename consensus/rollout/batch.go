@@ -60,8 +60,8 @@ func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Elector
 	return normalize(batch)
 }
 
-// floorsAllow reports whether the availability floors let robot i switch while the robots in away
-// are unavailable.
+// floorsAllow reports whether the availability floors let robot i switch. The set away holds the
+// robots that are already unavailable.
 func (r *Rollout) floorsAllow(away member.Set, i int) bool {
 	for f, covered := range r.Extract.Floors {
 		if covered.Has(i) && covered.Count()-intersect(away, covered).Count() <= int(r.Plan.Floors[f].MinAvailable) {

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Bound returns the highest failure rate, in per mille rounded up, that is consistent with failed
-// failures among n robots. It is the one-sided 95 % Clopper-Pearson bound: 0 failures among 5
-// robots give 451, and n = 0 gives 1000.
-//
-// The result is for display only, so floating-point differences between machines do not matter.
+// Bound returns the highest failure rate that is consistent with the given number of failures among
+// n robots. The rate is in per mille, rounded up. It is the one-sided 95 % Clopper-Pearson bound: 0
+// failures among 5 robots give 451, and n = 0 gives 1000. The result is for display only, so
+// floating-point differences between machines do not matter.
 func Bound(failed, n int) int {
 	if n <= 0 || failed >= n || failed < 0 {
 		return 1000
@@ -35,9 +34,10 @@ func rate(failed, n int) float64 {
 const intervals = 1_000_000
 
 // detectableMTBF returns the longest mean time between failures (MTBF) of one robot that a soak
-// detects with 95 % probability. The argument failed is the number of failures tolerated, so
-// detection requires more failures than that. watched is the sum of the soak times of all robots.
-// For failed = 0 the result is a third of watched (the statistical rule of three).
+// detects with 95 % probability. The argument failed is the number of failures that are tolerated,
+// so detection requires at least one more. The argument watched is the sum of the soak times of all
+// robots. If no failure is tolerated, the result is a third of that sum (the statistical rule of
+// three).
 func detectableMTBF(failed int, watched time.Duration) time.Duration {
 	return time.Duration(float64(watched) / (rate(failed, intervals) * intervals))
 }

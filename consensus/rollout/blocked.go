@@ -46,7 +46,8 @@ type Kept struct {
 }
 
 // keep records in State.Kept that some robots continue to run r's release although it did not
-// become the active release. This happens if r targeted only some robots, was replaced, or expired.
+// become the active release. This happens if rollout r targeted only some robots, was replaced, or
+// expired.
 func (s *State) keep(r *Rollout) {
 	if s.Level < ChoiceLevel || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
 		return
@@ -61,8 +62,9 @@ func (s *State) dropKept(c *order.Component) {
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= c.Active.Counter })
 }
 
-// blockKept blocks the kept releases of a component, which returns their robots to the active
-// release. Unless all is set, it spares the releases of completed partial rollouts.
+// blockKept blocks a component's releases that are listed in State.Kept, so that their robots
+// return to the active release. If the argument all is false, it does not block the releases of
+// completed rollouts that targeted only some robots.
 func (s *State) blockKept(component string, all bool) {
 	for _, k := range slices.Clone(s.Kept) {
 		if k.Component == component && (all || !k.Meant) {

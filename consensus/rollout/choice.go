@@ -55,7 +55,7 @@ func (p *Plan) minFormat() uint {
 	return PlanFormat
 }
 
-// check calls bad for each inconsistency in c.
+// check reports each inconsistency in c by calling the function bad.
 func (c *Choice) check(bad func(string, ...any)) {
 	if c.IsZero() {
 		return

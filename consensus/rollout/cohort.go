@@ -20,10 +20,10 @@ type candidate struct {
 	rank    manifest.Digest
 }
 
-// cohorts divides the robots for which the release has a variant into the canaries and one set per
-// wave. Hardware-in-the-loop test benches are returned separately in bench. Apart from the plan's
-// Choice, the assignment is pseudorandom: robots are sorted by the SHA-256 of the plan digest, the
-// seed and the robot's key.
+// cohorts divides the robots into the canaries and one set per wave. It includes only robots for
+// which the release has a variant. Hardware-in-the-loop test benches are returned separately in
+// bench. Apart from the plan's Choice, the assignment is pseudorandom: robots are sorted by the
+// SHA-256 of the plan digest, the seed and the robot's key.
 func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (sets []member.Set, bench member.Set) {
 	var field []candidate
 	var together member.Set
@@ -118,7 +118,8 @@ type quota struct {
 }
 
 // quotas distributes the canaries over the variants by the largest remainder method. Each variant
-// gets at least one, even if that exceeds the total. The result is sorted by variant name.
+// gets at least one canary, even if the sum then exceeds the planned number of canaries. The result
+// is sorted by variant name.
 func quotas(p *Plan, field []candidate) []quota {
 	if p.CanaryMin == 0 && p.CanaryPermille == 0 || len(field) == 0 {
 		return nil

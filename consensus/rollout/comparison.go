@@ -76,9 +76,10 @@ func (c *Comparison) answered() (out member.Set) {
 	return normalize(out)
 }
 
-// unanswered returns the robots whose metric samples are still expected. It omits robots of the
-// trial group, which run the new release, if they have failed, shut down, or been skipped or
-// excused. If that would leave the trial group empty, none of its robots are omitted.
+// unanswered returns the robots whose metric samples are still expected. The trial group consists
+// of the compared robots that run the new release. A robot of that group is omitted if it has
+// failed or shut down, or if the operator has skipped or excused it. If this rule would leave the
+// trial group empty, no robot of the group is omitted.
 func (r *Rollout) unanswered() member.Set {
 	c := r.Comparison
 	trial := minus(c.Trial, union(r.Skipped, r.Excused))
@@ -94,8 +95,8 @@ func (r *Rollout) unanswered() member.Set {
 }
 
 // compare starts or evaluates the metric comparison of a stage that has met all other conditions of
-// its gate. passed reports whether the stage may end. If it may not, wait is the reason for
-// waiting, or "" if compare has just started or evaluated the comparison.
+// its gate. The result passed is true if the stage may end. Otherwise wait is the reason for
+// waiting. If this call has just started or evaluated the comparison, wait is "".
 func (s *State) compare(g gate) (wait string, passed bool) {
 	r := s.Rollout
 	switch c := r.Comparison; {
@@ -172,8 +173,9 @@ func (r *Rollout) kinds(set member.Set) (out []member.Set) {
 	return out
 }
 
-// pickCompared selects at most MaxCompared robots from set. It takes one robot at a time from each
-// kind (variant and model), in the pseudorandom order that the plan defines.
+// pickCompared selects at most MaxCompared robots from set. It groups the robots by variant and
+// model, and takes one robot from each group in turn, in the pseudorandom order that the plan
+// defines.
 func (r *Rollout) pickCompared(set member.Set) member.Set {
 	type drawn struct {
 		robot member.Index

@@ -37,7 +37,8 @@ func (s *State) openRollouts() []*Rollout {
 	return slices.DeleteFunc(s.unfinishedRollouts(), (*Rollout).draining)
 }
 
-// draining reports whether r was replaced and remains only to track robots that were switching.
+// draining reports whether r was replaced by another rollout and stays in the state only to track
+// robots that were still switching.
 func (r *Rollout) draining() bool { return r.Held == ByNext }
 
 // switchingFor returns the robots that are switching for s.Rollout or for a rollout it replaced.
@@ -80,8 +81,9 @@ func (s *State) forEachRollout(f func()) {
 	turn(shown)
 }
 
-// display makes r the rollout that orders show. If the previous one has ended it is dropped; its
-// result is already recorded in Components.
+// display makes r the rollout that appears in orders, which is s.Rollout. If the previously shown
+// rollout has ended, display drops it from the state, because its result is already recorded in
+// Components.
 func (s *State) display(r *Rollout) {
 	if r == s.Rollout {
 		return
@@ -144,9 +146,9 @@ func (s *State) isNew(r *Rollout) bool {
 	return age >= 0 && age < showSeconds
 }
 
-// chooseDisplayed selects the rollout that orders show. It prefers one that has just ended or
-// started, then the one whose robots may switch, then the newest. It reports whether the selection
-// changed.
+// chooseDisplayed selects the rollout that appears in orders, and reports whether the selection
+// changed. The first choice is a rollout that has just ended or started. The second is the rollout
+// whose robots may switch, and the last is the newest rollout.
 func (s *State) chooseDisplayed() bool {
 	was := s.Rollout
 	var best *Rollout
@@ -187,8 +189,9 @@ func (s *State) hasTurn() bool { return s.Rollout.Status != order.Held && len(s.
 
 // takeTurn decides whether s.Rollout may open a batch while other rollouts are in progress. If
 // s.Rollout must wait for another rollout, wait is the reason. Otherwise wait is "", and takeTurn
-// closes the open batches of the other rollouts, whose robots have not started to switch. closed
-// reports whether any robot was recalled from such a batch.
+// closes the open batches of the other rollouts. No robot in those batches is known to have started
+// its switch. The result closed is true if a closed batch still had waiting robots; see
+// recallBatch.
 func (s *State) takeTurn() (wait string, closed bool) {
 	mine := s.Rollout
 	for _, r := range s.unfinishedRollouts() {
@@ -226,8 +229,8 @@ func (s *State) recallBatch() {
 	r.Recalled, r.Open, r.BatchAt = union(r.Recalled, s.robotsWith(r.Open, waiting)), nil, s.Clock
 }
 
-// releaseRecalled makes recalled robots eligible for a new batch after recallSeconds, except robots
-// that have started to switch.
+// releaseRecalled lets the robots of a batch that was closed early (see recallBatch) join a new
+// batch, once recallSeconds have passed. Robots that have started to switch are not released.
 func (s *State) releaseRecalled() {
 	r := s.Rollout
 	if len(r.Recalled) == 0 || s.Clock-r.BatchAt < recallSeconds {
@@ -248,8 +251,9 @@ func (s *State) unfinishedOf(component string) *Rollout {
 	return nil
 }
 
-// isDowngrade reports whether p installs an older release. A downgrade cannot run concurrently:
-// while orders show another rollout, robots keep only releases newer than the active one.
+// isDowngrade reports whether p installs an older release. A downgrade cannot run concurrently with
+// another rollout. While orders show the other rollout, a robot would keep the installed release
+// only if it were newer than the active release.
 func (p *Plan) isDowngrade() bool { return p.Release.Counter <= p.From.Counter }
 
 // mayStartConcurrently returns an error if an unfinished rollout prevents p from starting.

@@ -136,8 +136,9 @@ func (c *Controller) changed(now time.Time, s *State) {
 	clear(c.proposedAt)
 }
 
-// clock returns the timestamp for a proposal. It is the swarm's time if that is ahead within the
-// allowed clock skew, and the local time otherwise.
+// clock returns the timestamp for a proposal. If the swarm's time is ahead of the local time by no
+// more than the allowed clock skew, clock returns the swarm's time. Otherwise it returns the local
+// time.
 func (c *Controller) clock(now time.Time) int64 {
 	local, swarm := now.Unix(), c.baseTime+int64(now.Sub(c.baseAt)/time.Second)
 	if swarm > local+MaxAheadSeconds {
@@ -172,8 +173,9 @@ func (s *State) batches() uint64 {
 	return n
 }
 
-// observe proposes a decision that writes the relevant health reports to the log. To batch them, it
-// waits until the first report has been pending for BatchDelay or MaxObserved reports are pending.
+// observe proposes a decision that writes the relevant health reports to the log. To combine
+// several reports in one decision, it waits until the first report has been pending for BatchDelay,
+// or until MaxObserved reports are pending.
 func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}
@@ -199,10 +201,10 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	return c.propose(now, Decision{Kind: KindObserve, Observe: worth}), true
 }
 
-// advance proposes a decision that advances the rollouts, if applying it to a copy of the state
-// shows that a transition is due. It also proposes a decision if the log has been idle for pulse()
-// while a robot's deadline is running, so that State.Clock keeps advancing. Pending health reports
-// are proposed first, and can delay the advance by up to PollInterval.
+// advance proposes a decision that advances the rollouts if a transition is due. To find out, it
+// applies the decision to a copy of the state. If the log has been idle for pulse() while a robot's
+// deadline is running, advance also proposes a decision, so that State.Clock keeps advancing.
+// Pending health reports are proposed first, and can delay the advance by up to PollInterval.
 func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	soon := now.Sub(c.lastAdvance) < PollInterval
 	if !c.live() || !c.noneProposed(now, KindAdvance) || (soon && (!changed || !c.since.IsZero())) {
@@ -223,12 +225,14 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	return c.propose(now, d), true
 }
 
-// premature reports whether next, the state after an advance, ends a stage too early: no robot of
-// the stage has committed the release, and at least one is still on trial. Apply allows this if
-// robots shut down during their trial and have since returned, because the gate waits only for such
-// robots while they are offline. A leader is always free to delay a decision, so the Controller
-// waits for the trial to end. It waits for at most StallSeconds, because the program on trial may
-// have been stopped manually.
+// premature reports whether an advance would end a stage too early. The argument next is the state
+// after that advance. It is too early if no robot of the stage has committed the release and at
+// least one robot is still on trial.
+//
+// Apply allows such an advance if robots shut down during their trial and have since returned,
+// because the gate waits for those robots only while they are offline. A leader is always free to
+// delay a decision, so the Controller waits for the trial to end. The wait is limited to
+// StallSeconds, because the program on trial may have been stopped manually.
 func (s *State) premature(next *State) bool {
 	for _, r := range s.unfinishedRollouts() {
 		for _, n := range append(next.unfinishedRollouts(), next.Rollout) {

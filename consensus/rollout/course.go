@@ -36,7 +36,8 @@ type CourseMetric struct {
 	Holds   bool
 }
 
-// CourseOf returns the course of a running or ended rollout, or nil if it is not in the state.
+// CourseOf returns the stages and metrics of a running or ended rollout. If the rollout is not in
+// the state, it returns nil.
 func (s *State) CourseOf(id uint64) *Course {
 	for _, r := range append(slices.Clip(s.Beside), s.Rollout) {
 		if r != nil && r.ID == id {

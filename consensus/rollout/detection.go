@@ -9,8 +9,8 @@ import (
 )
 
 // detectionNotes describes the faults that the most important gates detect with 95 % probability.
-// It covers the canary gate, the final soak, and the second-to-last wave if that is much more
-// sensitive than the canaries.
+// It covers the canary gate and the final soak. If the second-to-last wave detects much rarer
+// faults than the canaries, that wave is covered too.
 func (p *Preview) detectionNotes() []string {
 	var out []string
 	found := 1000 // lowest failure rate mentioned so far, in per mille
@@ -32,9 +32,9 @@ func (p *Preview) detectionNotes() []string {
 }
 
 // detectionNote returns a sentence such as "canary: 1 robot watched for 20h shows faults that hit
-// 95 % of robots, or a robot every 6h40m; rarer ones can pass". The argument who is the text for
-// the share of affected robots, here "95 % of robots". It may be empty if the stage has a soak
-// time.
+// 95 % of robots, or a robot every 6h40m; rarer ones can pass". The argument is the text for the
+// share of affected robots, here "95 % of robots". If the stage has a soak time, the argument may
+// be empty.
 func (st *StagePreview) detectionNote(who string) string {
 	n := st.Robots.Count()
 	robots, show := fmt.Sprintf("%d robots", n), "show"

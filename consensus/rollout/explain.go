@@ -109,7 +109,7 @@ func (s *State) ExplainState() []string {
 var robotWord = regexp.MustCompile(`\brobot (\d{1,4})\b`)
 
 // Named prepares a message of this package for display. It replaces indexes such as "robot 3" with
-// robot names, and the log's fixed wording with user-facing terms.
+// robot names. It also replaces the fixed wording of the replicated log with user-facing terms.
 func Named(sentence string, r *member.Roster) string {
 	return robotWord.ReplaceAllStringFunc(displayReason(sentence), func(word string) string {
 		i, err := strconv.Atoi(robotWord.FindStringSubmatch(word)[1])

@@ -13,13 +13,13 @@ import (
 // maxLabelBytes bounds a label's value in a stratum, as in a roster.
 const maxLabelBytes = 64
 
-// NewExtract builds the extract of roster r for plan and release rel. ref identifies the roster,
-// and trust is the digest of the trust metadata that lists rel. Both must match the newest order,
-// or the start is rejected.
+// NewExtract builds the extract of roster r for the given plan and the release rel. ref identifies
+// the roster, and trust is the digest of the trust metadata that lists rel. Both must match the
+// newest order, or the start of the rollout is rejected.
 //
-// If the labels produce more than MaxStrata kinds of robots, role, site and model are dropped in
-// that order. Errors wrap ErrImpossible: either no robot has a variant, or there are still too many
-// kinds.
+// Robots are grouped by variant, model, site and role. While there are more than MaxStrata groups,
+// NewExtract ignores first the role, then the site, then the model. Errors wrap ErrImpossible:
+// either no robot has a variant, or there are still too many groups.
 func NewExtract(plan *Plan, rel *manifest.Release, r *member.Roster, ref order.RosterRef, trust manifest.Digest) (Extract, error) {
 	x := Extract{Roster: ref, Trust: trust, Floors: make([]member.Set, len(plan.Floors))}
 	robots := r.Robots()
@@ -101,8 +101,8 @@ func (x *Extract) only(set member.Set) Extract {
 	return out
 }
 
-// check returns the first problem that makes x unusable for the plan. Apply has no roster, so
-// voters separately check that x matches it.
+// check returns the first problem that makes x unusable for the plan. Apply has no access to the
+// roster, so each voter checks separately that x matches the roster.
 func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 	if x.Roster != s.Roster {
 		return fmt.Errorf("%w: the extract is of roster %d, current is %d; start anew", ErrStale, x.Roster.Epoch, s.Roster.Epoch)

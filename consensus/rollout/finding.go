@@ -131,8 +131,9 @@ func now(m measured) int64    { return int64(*m.Now) }
 func before(m measured) int64 { return int64(*m.Before) }
 func change(m measured) int64 { return now(m) - before(m) }
 
-// evaluateMetric evaluates one metric on one kind of robot. If some trial robots have no value, the
-// verdict is Lacking unless the remaining robots already show Worse.
+// evaluateMetric evaluates one metric for robots of the same variant and model. The trial robots
+// are those that run the new release. If some of them have no value, the verdict is Lacking, unless
+// the remaining robots already give the verdict Worse.
 func evaluateMetric(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	control = without(control, noneNow)
 	var f Finding
@@ -157,9 +158,9 @@ func robotsOf(all []measured) (out []member.Index) {
 
 // compareGroups compares a metric between the trial robots, which run the new release, and the
 // control robots. Every robot must have a current value. If all trial robots and at least half of
-// the controls also have a baseline value, it compares each robot's change from its baseline
-// instead of the current values. That is more sensitive, because a metric varies more between
-// robots than over time on one robot.
+// the controls also have a baseline value, compareGroups uses each robot's change from its baseline
+// instead of the current value. Changes give a more sensitive test, because a metric varies more
+// between robots than over time on one robot.
 func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	known, knownControl := without(trial, noneBefore), without(control, noneBefore)
 	paired := len(known) == len(trial) && 2*len(knownControl) >= len(control)
@@ -199,10 +200,11 @@ func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Findi
 	return f
 }
 
-// byControls reports whether the trial values x are worse than the control values y, where higher
-// values are worse. The difference of the medians is measured in thousandths of base. x is worse if
-// that difference reaches limit and the median of x exceeds every value in y. x is also worse if
-// the difference reaches limit/significantDivisor and is statistically significant at level alpha.
+// byControls reports whether the values x of the robots on the new release are worse than the
+// values y of the control robots. Higher values are worse. The difference of the medians is
+// measured in thousandths of base. If that difference reaches limit and the median of x exceeds
+// every value in y, x is worse. If the difference reaches limit/significantDivisor and is
+// statistically significant at level alpha, x is also worse.
 func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance) bool {
 	p := stats.RankSum(x, y)
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(x)-stats.Median(y), base), p.OneIn()
@@ -211,11 +213,11 @@ func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance
 	return gross || (f.WorsePermille*significantDivisor >= limit && p.AtMost(alpha.Cases, alpha.Of))
 }
 
-// byHistory compares robots with their own baseline when there are no control robots. It reports
-// whether the median of changes, in thousandths of base, reaches limit and at least three quarters
-// of the robots got worse. Higher changes are worse. Unlike in byControls, a smaller but
-// statistically significant change does not count, because without controls its cause could be
-// weather or workload.
+// byHistory reports whether robots got worse compared with their own baseline. It is used when
+// there are no control robots. Higher changes are worse. The result is true if the median change,
+// in thousandths of base, reaches limit and at least three quarters of the robots got worse. Unlike
+// in byControls, a smaller but statistically significant change does not count, because without
+// controls its cause could be weather or workload.
 func (f *Finding) byHistory(changes []int64, base, limit int64, alpha stats.Chance) bool {
 	up, moved := countFunc(changes, func(c int64) bool { return c > 0 }), countFunc(changes, func(c int64) bool { return c != 0 })
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(changes), base), stats.Sign(up, moved).OneIn()

@@ -56,8 +56,9 @@ func (r *Rollout) gates() []gate {
 	return out
 }
 
-// enforceGates holds or rolls back a running or held rollout if a gate has failed, and reports
-// whether it did. Apply calls it for each observe and advance.
+// enforceGates checks the gates of a running or held rollout. If a gate has failed, enforceGates
+// holds the rollout or rolls it back, and reports whether it did so. Apply calls it for each
+// observe decision and each advance decision.
 func (s *State) enforceGates() bool {
 	r := s.Rollout
 	if r.checkInProgress() != nil {
@@ -84,10 +85,10 @@ func (s *State) enforceGates() bool {
 	return false
 }
 
-// mayRevert reports whether there is enough evidence to roll back automatically. While only the
-// robots of the current stage and the test benches have been updated, one failed or lost robot is
-// enough. After that, two robots must have signed failure reports, so that a single robot cannot
-// roll back the swarm.
+// mayRevert reports whether there is enough evidence to roll back automatically. If only the robots
+// of the current stage and the test benches have been updated, one failed or lost robot is enough.
+// If robots of an earlier stage have been updated too, two robots must have signed failure reports,
+// so that a single robot cannot roll back the swarm.
 func (s *State) mayRevert() bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
@@ -100,12 +101,13 @@ func (s *State) mayRevert() bool {
 // passBlocker returns the reason why gate g cannot pass yet, or "" if it can.
 //
 // Failures up to the gate's limit are tolerated. A robot that committed the release and then
-// stopped reporting cannot make a gate fail, but here it counts against that limit.
+// stopped reporting also counts against that limit. Such a robot can keep the gate from passing,
+// but cannot make it fail.
 //
-// The gate normally does not wait for robots that have shut down. There are two exceptions. It
-// waits for robots that shut down after their commit if all committed robots did so. It waits for
-// robots that shut down during their trial if no robot has committed, because a release that shuts
-// robots down cleanly cannot be distinguished from the end of a work shift.
+// The gate normally does not wait for robots that have shut down. There are two exceptions. If all
+// robots that committed have since shut down, the gate waits for them. If no robot has committed,
+// the gate waits for robots that shut down during their trial, because a release that shuts robots
+// down cleanly cannot be distinguished from the end of a work shift.
 func (s *State) passBlocker(g gate) string {
 	r := s.Rollout
 	bad := minus(s.robotsWith(g.cohort, failed, lost), r.Excused)
@@ -155,8 +157,9 @@ func (s *State) exposure(robots member.Set) uint64 {
 	return sum
 }
 
-// unprovenVariant returns a variant that robots in cohort use but that no robot in soaked has run,
-// or "" if there is none. It ignores variants whose robots the operator has all excused.
+// unprovenVariant returns a variant that is used in the cohort but by none of the robots in the set
+// soaked. It returns "" if there is no such variant. If the operator has excused all robots of a
+// variant, that variant is ignored.
 func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 	for v, st := range r.Extract.Table {
 		var of member.Set
@@ -172,9 +175,10 @@ func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 	return ""
 }
 
-// lacksEvidence reports whether the current stage needs more robots to run the release, so that its
-// deferred robots should be retried. That is the case if the total healthy time is below the gate's
-// ExposureSeconds or, in the canary stage, if no robot of some variant has committed.
+// lacksEvidence reports whether the current stage needs more robots to run the release. If so, the
+// stage's deferred robots should be retried. A stage needs more robots if their total healthy time
+// is below the gate's ExposureSeconds. The canary stage also needs more if there is a variant of
+// which no robot has committed.
 func (s *State) lacksEvidence() bool {
 	r := s.Rollout
 	g := r.gateOf(r.Stage, r.Wave)

@@ -21,7 +21,8 @@ type source struct {
 
 func newInbox() inbox { return inbox{newest: map[source]Reported{}, failed: map[source]Reported{}} }
 
-// add keeps a report unless a newer one is known.
+// add stores a health report, unless a newer report from the same robot about the same component is
+// known.
 func (b *inbox) add(e Reported) {
 	k := source{e.Health.Robot, e.Health.Component}
 	if old, found := b.newest[k]; found && e.Health.Sequence <= old.Health.Sequence {
@@ -69,8 +70,8 @@ func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) 
 	return e, found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed)
 }
 
-// mayMatter reports whether a new report from robot i could make selectReports return any reports
-// at time t, given that it returned none before.
+// mayMatter reports whether a new report from robot i could give selectReports something to return
+// at time t. It assumes that selectReports returned nothing before that report arrived.
 func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 	for _, r := range s.unfinishedRollouts() {
 		if !r.Opened.Has(int(i)) {
@@ -84,9 +85,9 @@ func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 	return false
 }
 
-// outdated reports whether h says that the robot deferred the update during an earlier batch,
-// although it is now in the open batch again. The robot has not seen the new batch yet, and logging
-// its old deferral would exclude it from that batch too.
+// outdated reports whether h is a deferral from an earlier batch, sent by a robot that is now in
+// the open batch again. The robot has not seen the new batch yet. Logging the old deferral would
+// exclude the robot from the new batch too.
 func (b *inbox) outdated(s *State, h *member.Health) bool {
 	return h.Result == member.Deferred && h.Phase < member.Armed && !h.Leaving && s.Rollout.Open.Has(int(h.Robot)) &&
 		h.Generation == s.Generation && h.Order < b.opened

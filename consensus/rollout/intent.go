@@ -46,8 +46,8 @@ func (s *State) counter(k envelope.Key) (int, bool) {
 	return slices.BinarySearchFunc(s.Counters, k, func(c order.Counter, k envelope.Key) int { return bytes.Compare(c.Key[:], k[:]) })
 }
 
-// recordCounter records that keys have used a counter value. A full table drops keys that are not
-// in the plan role, since their intents are rejected anyway.
+// recordCounter records that the given keys have used a counter value. If the table of counters is
+// full, it drops the keys that may not sign plans, because their intents are rejected anyway.
 func (s *State) recordCounter(keys []envelope.Key, value uint64) error {
 	for _, k := range keys {
 		at, found := s.counter(k)
@@ -102,8 +102,8 @@ func (s *State) intent(data []byte) error {
 }
 
 // selectRollout sets s.Rollout to the rollout that the intent names. A concurrent rollout is
-// dropped from the state when it ends, and cannot be selected afterwards. To roll back its release,
-// an intent must name the latest rollout and the release to roll back to.
+// dropped from the state when it ends, and cannot be selected afterwards. To roll back the release
+// of a dropped rollout, an intent must name the latest rollout and the release to return to.
 func (s *State) selectRollout(in *Intent) error {
 	for _, r := range s.openRollouts() {
 		if r.ID == in.Rollout {
@@ -136,8 +136,9 @@ func (r *Rollout) checkInProgress() error {
 	return nil
 }
 
-// pause holds the rollout for the operator. An existing hold by a gate, report, stall or metric is
-// kept, because its reason is more informative.
+// pause holds the rollout at the operator's request. If the rollout is already held because of a
+// gate, a report, a stall or a metric, that hold stays, because its reason is more useful to the
+// operator.
 func (s *State) pause(in *Intent) error {
 	r := s.Rollout
 	if err := r.checkInProgress(); err != nil {

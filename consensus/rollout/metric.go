@@ -78,7 +78,7 @@ func (p *Plan) Watch(metrics []Watch) {
 	p.Format = p.minFormat()
 }
 
-// checkMetrics calls bad for each problem in p.Metrics.
+// checkMetrics reports each problem in p.Metrics by calling the function bad.
 func (p *Plan) checkMetrics(bad func(string, ...any)) {
 	if len(p.Metrics) > MaxWatched {
 		bad("%d metrics are watched, the limit is %d", len(p.Metrics), MaxWatched)

@@ -13,10 +13,10 @@ import (
 // errNotOurs marks a report that does not apply to this rollout.
 var errNotOurs = errors.New("not about this rollout")
 
-// observe merges signed health reports into the records. One bad signature rejects the whole
-// decision, because an honest leader verifies every report. Old or unrelated reports are skipped;
-// if all are skipped, the error is ErrOldNews. A failure beyond a gate's limit stops the rollout
-// immediately, without an advance.
+// observe merges signed health reports into the robots' records. One bad signature rejects the
+// whole decision, because an honest leader verifies every report. Old or unrelated reports are
+// skipped; if all are skipped, the error is ErrOldNews. If the failures exceed a gate's limit, the
+// rollout stops immediately, without waiting for an advance decision.
 func (s *State) observe(reports [][]byte) error {
 	if !s.live() {
 		return fmt.Errorf("%w: nothing is rolling out", ErrNoRollout)
@@ -58,8 +58,9 @@ func (s *State) robotKey(i member.Index) (k envelope.Key) {
 	return k
 }
 
-// concerns returns nil if h comes from a robot that has been in a batch, was made after the rollout
-// started, and is newer than the robot's record.
+// concerns returns nil if report h is relevant to s.Rollout. The report must come from a robot that
+// has been in a batch. It must also have been made after the rollout started, and be newer than the
+// robot's record.
 func (s *State) concerns(h *member.Health) error {
 	r := s.Rollout
 	if h.Component != r.Plan.Component || !r.Opened.Has(int(h.Robot)) {
@@ -91,9 +92,10 @@ func (s *State) lacks(h *member.Health) bool {
 	return st == lost || (fails && st != failed)
 }
 
-// fillsGap reports whether s contains evidence that was missing from the state older; see Lacks. A
-// voter that holds this evidence never signs the order of older. If logging the evidence did not
-// change the order, a checkpoint is needed to produce a new order that the voter can sign.
+// fillsGap reports whether s contains evidence that was missing from the earlier state given as
+// older; see Lacks. A voter that holds this evidence never signs the order of the earlier state. If
+// logging the evidence did not change the order, a checkpoint is needed to produce a new order that
+// the voter can sign.
 func (s *State) fillsGap(older *State) bool {
 	now := s.unfinishedRollouts()
 	for _, was := range older.unfinishedRollouts() {

@@ -232,7 +232,8 @@ func (p *Plan) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Plan, p.Format, envelope.SwarmScope(p.Swarm), p)
 }
 
-// OpenPlan verifies and parses a plan of swarm signed by keys.
+// OpenPlan parses a plan, and verifies that it belongs to the given swarm and is signed by the
+// given keys.
 func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.Envelope, error) {
 	var p Plan
 	e, err := open(data, envelope.Plan, swarm, keys, WatchedPlanFormat, &p)

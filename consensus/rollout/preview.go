@@ -41,9 +41,9 @@ type Preview struct {
 	Warnings []string
 }
 
-// NewPreview predicts how plan would run on the robots of x with voters e. It returns ErrImpossible
-// together with the preview if a stage can never be satisfied: a floor lets no robot switch, or the
-// plan expires before its last batch can open.
+// NewPreview predicts how the plan would run on the robots of x with the voters e. If a stage can
+// never be satisfied, it returns ErrImpossible together with the preview. That happens if an
+// availability floor lets no robot switch, or if the plan expires before its last batch can open.
 func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	if err := errors.Join(plan.Check(), x.wellFormed()); err != nil {
 		return nil, err
@@ -103,8 +103,8 @@ func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 	p.Earliest = now
 }
 
-// earliestPass returns the earliest time, not before now, at which g's soak time and exposure are
-// met. at holds each robot's commit time.
+// earliestPass returns the earliest time at which g's soak time and exposure are met. The result is
+// never earlier than the argument now. The map at holds each robot's commit time.
 func earliestPass(now time.Duration, g gate, at map[member.Index]time.Duration) time.Duration {
 	var sum time.Duration
 	robots := members(g.cohort)

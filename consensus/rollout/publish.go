@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// publish replaces the roster or the trust metadata if the operator's expected values are current.
+// publish replaces the roster or the trust metadata. The operator's request names the digests that
+// it expects to replace, and is rejected if they are not the current digests.
 func (s *State) publish(data []byte) error {
 	var p Publish
 	if _, err := open(data, envelope.Publish, s.Swarm, s.Roles.Plan, PublishFormat, &p); err != nil {
@@ -64,8 +65,8 @@ func (s *State) mayPublish(p *Publish) error {
 
 func bytesEqual(a, b any) bool { return slices.Equal(canonical.Encode(a), canonical.Encode(b)) }
 
-// raiseLevel raises the feature level by one. reports must hold a health report from every voter
-// that announces support for the level.
+// raiseLevel raises the feature level by one. reports must hold a health report from every voter,
+// and each report must announce support for the new level.
 func (s *State) raiseLevel(level uint, reports [][]byte) error {
 	if level != s.Level+1 {
 		return fmt.Errorf("%w: level %d after %d", ErrDecision, level, s.Level)

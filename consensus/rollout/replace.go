@@ -15,10 +15,10 @@ func (s *State) replaced(p *Plan) *Rollout {
 	return nil
 }
 
-// from returns the component state that p starts from; p.From must equal its Active release.
-// Normally this is the component's current state. If p replaces a rollout that has reached all its
-// robots, p may instead start from that rollout's release. Both are accepted because the operator
-// may have made the plan from a slightly outdated order.
+// from returns the component state that p starts from. p.From must equal the Active release of the
+// result. Normally the result is the component's current state. If p replaces a rollout that has
+// reached all its robots, p may instead start from that rollout's release. Both starting points are
+// accepted because the operator may have made the plan from a slightly outdated order.
 func (s *State) from(p *Plan) (active order.Component) {
 	if c := s.component(p.Component); c != nil {
 		active = *c
@@ -35,8 +35,9 @@ func (r *Rollout) reachedAll() bool {
 }
 
 // supersede ends the old rollout that plan p replaces. If p starts from the old rollout's release,
-// that release becomes active. Otherwise the robots that run that release keep it until their next
-// batch. The old rollout stays in State.Beside as long as any of its robots are switching.
+// that release becomes active. Otherwise, robots on that release continue to run it until they are
+// in a batch again. The old rollout stays in State.Beside as long as any of its robots are
+// switching.
 func (s *State) supersede(p *Plan) {
 	r := s.replaced(p)
 	if r == nil {

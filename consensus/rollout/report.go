@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Seal puts r into an unsigned envelope for every swarm of the trust root.
+// Seal puts r into an unsigned envelope whose scope covers all swarms that share the trust root.
 func (r *Report) Seal(trustScope string) *envelope.Envelope {
 	return envelope.New(envelope.Report, ReportFormat, trustScope, r)
 }

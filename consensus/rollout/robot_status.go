@@ -19,8 +19,9 @@ const (
 	lost                         // silent since it armed, or never finished its trial
 )
 
-// statusOf returns the status of robot i. Missing reports count against a robot only after it has
-// requested its switch (armed), and never if it has announced a shutdown.
+// statusOf returns the status of robot i. Missing reports count against a robot only after the
+// robot has requested its switch (armed). They never count against a robot that has announced a
+// shutdown.
 func (s *State) statusOf(i member.Index) robotStatus {
 	r := s.Rollout
 	at, found := r.record(i)
@@ -60,8 +61,8 @@ func (s *State) statusOf(i member.Index) robotStatus {
 // absentSeconds is how long a batch waits for a robot that was offline when the plan was made.
 const absentSeconds = 300
 
-// SecondsWaitedFor returns how long a batch waits for robot i if it reports nothing about the
-// release.
+// SecondsWaitedFor returns how long a batch waits for robot i if the robot reports nothing about
+// the release.
 func (p *Plan) SecondsWaitedFor(i member.Index) uint32 {
 	if p.Choice.Last.Has(int(i)) {
 		return min(absentSeconds, p.InstallDeadlineSeconds)

@@ -33,10 +33,10 @@ func (s *State) rollback(in *Intent) error {
 	return nil
 }
 
-// rollbackActive replaces a component's active release with the previous release or with a fallback
-// that the active release lists. If the intent names no target release, it applies to the last
-// rollout. If it names a target, it applies to the component to which the target belongs, because
-// the last rollout may have failed or may be for another component.
+// rollbackActive replaces a component's active release with the previous release, or with a
+// fallback that the active release lists. If the intent names no target release, the component is
+// that of the last rollout. If the intent names a target, the component is the one to which the
+// target belongs, because the last rollout may have failed or may be for another component.
 func (s *State) rollbackActive(in *Intent, why string) error {
 	r, to := s.Rollout, in.To
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {
@@ -84,8 +84,8 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	return nil
 }
 
-// componentListing returns the component that has to as its active, previous or fallback release,
-// or nil. A release belongs to only one component.
+// componentListing returns the component that has the given release as its active, previous or
+// fallback release, or nil. A release belongs to only one component.
 func (s *State) componentListing(to manifest.Ref) *order.Component {
 	if to.IsZero() {
 		return nil

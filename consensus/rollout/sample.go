@@ -69,8 +69,8 @@ func (s *State) question(r *Rollout) Question {
 	return Question{Generation: s.Generation, Rollout: r.ID, Plan: r.PlanDigest, Stage: c.Stage, Wave: c.Wave, Seconds: c.Seconds}
 }
 
-// CheckSample returns an error unless sealed is robot's own sample and a comparison is waiting for
-// it.
+// CheckSample returns an error unless the envelope sealed holds a sample from the given robot, and
+// a comparison is waiting for that sample.
 func (s *State) CheckSample(robot member.Index, sealed []byte) error {
 	_, m, err := s.openSample(sealed)
 	if err == nil && m.Robot != robot {

@@ -20,7 +20,7 @@ func normalize(b member.Set) member.Set {
 	return slices.Clip(b)
 }
 
-// isNormalized reports whether b is in the form of normalize.
+// isNormalized reports whether b is in the canonical form that normalize returns.
 func isNormalized(b member.Set) bool {
 	return len(b) == 0 || (b[len(b)-1] != 0 && len(b) <= maxSetBytes)
 }

@@ -41,8 +41,8 @@ func (s *State) skip(set member.Set) error {
 	return nil
 }
 
-// replaceCanaries promotes one robot of the same variant from a later wave for each robot in gone,
-// where possible. It prefers non-voters.
+// replaceCanaries replaces each canary in the set gone with a robot of the same variant from a
+// later wave, if there is such a robot. It prefers non-voters.
 func (r *Rollout) replaceCanaries(gone member.Set, e *order.Electorate) {
 	for _, i := range members(gone) {
 		best, from := -1, 0

@@ -16,8 +16,8 @@ func (p *Plan) StallSeconds() int64 {
 }
 
 // stalled returns the reason to hold a stage that has stalled, or "". A stage has stalled if its
-// gate cannot pass and no robot has made progress towards the gate for StallSeconds. It has not
-// stalled if it is waiting only for time to pass, for a batch, or for a robot that announced a
+// gate cannot pass and no robot has made progress towards the gate for StallSeconds. A stage has
+// not stalled while it waits only for time to pass, for a batch, or for a robot that announced a
 // shutdown and can be expected to return.
 //
 // Without this check, a stage whose only canary is unreachable or sends false reports would stay

@@ -108,7 +108,8 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 	return nil
 }
 
-// mayDowngrade checks that the encoded active release lists the plan's older release as a fallback.
+// mayDowngrade checks that the active release lists the plan's older release as a fallback. The
+// argument from is the encoded active release.
 func mayDowngrade(p *Plan, from []byte) error {
 	if len(from) == 0 {
 		return fmt.Errorf("%w: %s is not newer than %s (counter %d, %d); to go back, send the active release along", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)

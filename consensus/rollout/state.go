@@ -196,7 +196,7 @@ type Fallbacks struct {
 }
 
 // NewState returns the initial state of a generation. digest identifies the genesis envelope, and
-// trustRoot the swarm's first TUF root.
+// trustRoot identifies the swarm's first TUF root.
 func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 	o := &g.Order
 	return &State{

@@ -50,17 +50,18 @@ type Target struct {
 	Reason  string // explanation for users
 }
 
-// TargetOf returns the target of member me for a component. running is the release in its committed
-// slot, or zero. Each robot computes its own target from a verified order. A freeze is not part of
-// orders and overrides the result.
+// TargetOf returns the target for one component of the robot with index me. The argument running is
+// the release in the robot's committed slot, or zero. Each robot computes its own target from a
+// verified order. A freeze is not part of orders and overrides the result.
 //
 // A robot always leaves a blocked release. It may switch to a rollout's release only while it is in
 // the open batch and the rollout is running. A robot that missed a rollout catches up with the
 // active release, except while the component is rolling back.
 //
-// From ChoiceLevel on, a robot keeps a release that is newer than the active one. Orders may be
-// showing another component's rollout, or its rollout may have been replaced or partial. That rule
-// needs the release counter, so use TargetFor for it.
+// At feature level ChoiceLevel and above, a robot keeps a release that is newer than the active
+// release. A robot can have such a release while orders show another component's rollout, or if the
+// release's rollout was replaced or targeted only some robots. This rule needs the release counter,
+// so only TargetFor applies it.
 func TargetOf(o *order.Order, me member.Index, component string, running manifest.Digest) Target {
 	return TargetFor(o, me, component, manifest.Ref{Digest: running})
 }
@@ -107,10 +108,10 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 	return Target{Cause: CatchingUp, Release: c.Active, May: MayArm, Reason: "missed what the swarm runs"}
 }
 
-// Turn returns the target that the running rollout sets for robot me, regardless of the release
-// that the robot runs. It reports false unless the robot is in the open batch. Turn is for a robot
-// that cannot roll back because the rollback target has failed on it, so that only another release
-// can help.
+// Turn returns the target that the running rollout sets for the robot with index me, regardless of
+// the release that the robot runs. It reports false unless the robot is in the open batch. Turn is
+// for a robot that cannot roll back, because the rollback target has failed on that robot. Only
+// another release can help such a robot.
 func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 	r := o.Rollout
 	if r == nil || r.Component != component || r.Status != order.Running || !r.Open.Has(int(me)) {

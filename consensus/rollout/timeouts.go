@@ -17,9 +17,10 @@ type Lapsed struct {
 }
 
 // applyTimeouts applies the transitions that depend only on Time. It closes the open batch of an
-// expired plan, and shortens a lease that is longer than the plan allows. A leader therefore gains
-// nothing from a false timestamp once an order has the correct time. Only s.Rollout is checked.
-// Other rollouts have no open batch, and they expire when they next appear in an order.
+// expired plan, and shortens an operator lease that is longer than the plan allows. As soon as an
+// order has the correct time again, a leader has therefore gained nothing from an earlier false
+// timestamp. Only s.Rollout is checked. Other rollouts have no open batch, and they expire when
+// they next appear in an order.
 func (s *State) applyTimeouts() {
 	r := s.Rollout
 	if r == nil || r.checkInProgress() != nil {
@@ -34,8 +35,8 @@ func (s *State) applyTimeouts() {
 
 // undoTimeouts restores a rollout that a timeout ended or held, if Time has since moved back to
 // before the timeout. Time decreases only if an earlier leader's clock was too far ahead. No voter
-// can have signed an order with that wrong time, because such a voter would reject the next order
-// as older.
+// can have signed an order with that wrong time. A voter that had done so would reject the next
+// order, because that order has an earlier time.
 func (s *State) undoTimeouts() {
 	r := s.Rollout
 	if r == nil || r.Lapsed == nil || s.Time >= r.Lapsed.At {
@@ -53,7 +54,7 @@ func (s *State) undoTimeouts() {
 }
 
 // expired reports whether the plan has expired before every robot was in a batch. A rollout in its
-// final soak continues.
+// final soak stage does not expire.
 func (s *State) expired() bool {
 	r := s.Rollout
 	return s.Time > r.Plan.Expires && r.Stage < order.Soak && !subset(r.all(), r.Opened)

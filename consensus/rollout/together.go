@@ -9,8 +9,9 @@ import (
 // armed, the log records it and they switch. Until then none of them counts as switching, whatever
 // it reports.
 
-// together returns the candidates that switch simultaneously, or nil while other candidates remain.
-// It includes at most one voter. Further voters follow one at a time to preserve the quorum.
+// together returns the candidates that the plan requires to switch simultaneously
+// (Choice.Together). While any candidate is outside that group, it returns nil. The result includes
+// at most one voter. The group's other voters switch later, one at a time, to preserve the quorum.
 func (r *Rollout) together(candidates member.Set, e *order.Electorate) member.Set {
 	var out member.Set
 	voter := false
@@ -31,8 +32,9 @@ func (r *Rollout) gathers() bool {
 	return !r.Gathered && len(r.Plan.Choice.Together) > 0 && intersect(r.Open, r.Plan.Choice.Together).Count() > 1
 }
 
-// gather allows the robots of a batch that must switch together to start switching, once all of
-// them are ready or the install deadline has passed. It reports whether it allowed the switch.
+// gather handles a batch whose robots must switch together. Once all of them are ready or the
+// install deadline has passed, gather allows them to start switching. It reports whether it allowed
+// the switch.
 func (s *State) gather() bool {
 	r := s.Rollout
 	if !r.gathers() || len(s.unready()) > 0 && s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) {
@@ -69,9 +71,10 @@ func (s *State) unready() member.Set {
 	return normalize(out)
 }
 
-// Awaits returns the other robots that must be ready before robot i may switch, if its batch must
-// switch together. gathers is true while the batch is waiting, that is, until the log records that
-// its robots may switch. open is false if robot i is not in the rollout's open batch.
+// Awaits returns the other robots that must be ready before robot i may switch. There are such
+// robots only in a batch that must switch together. The result gathers is true while that batch is
+// waiting, that is, until the log records that its robots may switch. The result open is false if
+// robot i is not in the rollout's open batch.
 func (s *State) Awaits(rollout uint64, i member.Index) (others member.Set, gathers, open bool) {
 	for _, r := range s.openRollouts() {
 		if r.ID != rollout || !r.Open.Has(int(i)) {

@@ -91,7 +91,7 @@ func (c *Conditions) UnmarshalJSON(data []byte) error {
 // IsZero reports whether t limits nothing. A zero Transfer is omitted from the plan's encoding.
 func (t Transfer) IsZero() bool { return t == Transfer{} }
 
-// check calls bad for each invalid value in t.
+// check reports each invalid value in t by calling the function bad.
 func (t *Transfer) check(bad func(string, ...any)) {
 	for _, r := range []struct {
 		name string

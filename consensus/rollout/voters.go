@@ -39,8 +39,9 @@ func (c *SetVoters) Endorse(s *State, priv ed25519.PrivateKey) {
 	c.insert(sig)
 }
 
-// TakeEndorsement verifies and adds another voter's endorsement. It returns ErrElectorate for an
-// invalid one, which would make Apply reject the whole change.
+// TakeEndorsement verifies and adds another voter's endorsement. If the endorsement is invalid, it
+// returns ErrElectorate, because a single invalid endorsement would make Apply reject the whole
+// change.
 func (c *SetVoters) TakeEndorsement(s *State, sig envelope.Signature) error {
 	if err := c.verifyEndorsement(s, c.signed(s), sig); err != nil {
 		return err
@@ -58,8 +59,8 @@ func (c *SetVoters) insert(sig envelope.Signature) {
 	}
 }
 
-// Endorsable returns the error with which s would reject the change even if all voters endorsed it,
-// or nil. It does not modify s.
+// Endorsable checks whether s would accept the change if all voters endorsed it. It returns the
+// reason for rejection, or nil, and does not modify s.
 func (c *SetVoters) Endorsable(s *State) error { return s.Clone().changeVoters(c) }
 
 // signed returns the bytes that an endorsement signs: the change and the state it was checked

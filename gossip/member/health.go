@@ -187,8 +187,9 @@ func NewTable() *Table {
 	return &Table{newest: map[row]Report{}, failed: map[row]Report{}, components: map[Index]int{}}
 }
 
-// Merge stores a verified report and reports whether it was new. It ignores old sequence numbers
-// and components beyond MaxComponents. It retains sealed.
+// Merge stores a verified report and reports whether it was new. It ignores old sequence numbers,
+// and a robot's components beyond the first MaxComponents. The table keeps the slice sealed without
+// copying it.
 func (t *Table) Merge(h *Health, sealed []byte) bool {
 	k := row{h.Robot, h.Component}
 	old, known := t.newest[k]

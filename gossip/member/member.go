@@ -119,7 +119,8 @@ func (r *Roster) Check() error {
 	return nil
 }
 
-// OpenRoster verifies and parses a roster of swarm signed by keys.
+// OpenRoster parses a roster, and verifies that it belongs to the given swarm and is signed by the
+// given keys.
 func OpenRoster(data []byte, swarm string, keys envelope.Keys) (*Roster, *envelope.Envelope, error) {
 	e, err := envelope.Decode(data, envelope.Roster)
 	if err != nil {

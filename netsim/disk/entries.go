@@ -35,7 +35,8 @@ type directory struct {
 	changes int
 }
 
-// directory returns the directory that contains p, and increments its count of changes.
+// directory returns the directory that contains p, and increments that directory's count of
+// changes.
 func (d *Disk) directory(p dirEntry) *directory {
 	st, e := stat(p.dir)
 	if e != 0 {
@@ -114,7 +115,8 @@ func (d *Disk) deleteTrash(c *change) {
 	}
 }
 
-// createEntry creates a directory entry on a disk by running call, and accounts for its space.
+// createEntry creates a directory entry on a disk by running the given function, and accounts for
+// the entry's space.
 func (s *Set) createEntry(dir int, path string, call func(dirEntry) syscall.Errno) (int, syscall.Errno, bool) {
 	where, d := s.resolveEntry(dir, path)
 	if d == nil {
@@ -229,7 +231,7 @@ func (s *Set) rename(dir int, path string, newDir int, newPath string, flags int
 	return handled(0)
 }
 
-// saveReplaced links the file that a rename is about to replace into trashDir.
+// saveReplaced preserves the file that a rename is about to replace, by linking it into trashDir.
 func (s *Set) saveReplaced(p dirEntry, st *unix.Stat_t, exists bool) (trashName string, e syscall.Errno) {
 	if !s.forgets || !exists {
 		return "", 0

@@ -20,8 +20,8 @@ type dirEntry struct {
 
 func (p dirEntry) close() { closeFD(p.dir) }
 
-// resolveEntry returns the dirEntry for path and the disk that holds it. The entry is open only if
-// the disk is not nil.
+// resolveEntry returns the dirEntry for path and the disk that holds it. If the disk is not nil,
+// the dirEntry holds an open descriptor of the parent directory. Otherwise no descriptor is open.
 func (s *Set) resolveEntry(dir int, path string) (dirEntry, *Disk) {
 	path = strings.TrimRight(path, "/")
 	up, base := filepath.Split(path)
@@ -99,8 +99,8 @@ func (s *Set) diskAt(dir int, path string) *Disk {
 	return s.diskOf(fd)
 }
 
-// trackReader tracks a read-only descriptor if it refers to a directory, which can be synced
-// through it.
+// trackReader tracks a read-only descriptor if it refers to a directory, because a directory can be
+// synced through such a descriptor.
 func (s *Set) trackReader(fd, flags int) {
 	s.setHandle(fd, nil)
 	if flags&unix.O_PATH != 0 {

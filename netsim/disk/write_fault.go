@@ -23,8 +23,9 @@ type writeFault struct {
 	lost int
 }
 
-// Lie makes the disk silently corrupt the fraction rate of all later writes. kind is Torn, Lost or
-// Flipped. The affected writes depend only on seed and on the write's sequence number.
+// Lie makes the disk silently corrupt a fraction of all later writes; rate is that fraction. kind
+// is Torn, Lost or Flipped. Whether a write is corrupted depends only on seed and on the write's
+// sequence number.
 func (d *Disk) Lie(kind string, rate float64, seed uint64) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()

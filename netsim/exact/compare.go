@@ -37,9 +37,9 @@ func (d Difference) String() string {
 	return b.String()
 }
 
-// Compare reads two traces written by Writer and returns their first difference, with up to context
-// events before and after it. It returns nil if they are equal. It keeps only the context in
-// memory.
+// Compare reads two traces written by Writer and returns their first difference, or nil if they are
+// equal. The argument context is the maximum number of events to include before and after the
+// difference. Compare keeps only those events in memory.
 func Compare(a, b io.Reader, context int) (*Difference, error) {
 	ra, rb := bufio.NewReader(a), bufio.NewReader(b)
 	var before []string
@@ -79,7 +79,8 @@ func event(r *bufio.Reader) (line string, more bool, err error) {
 	return strings.TrimSuffix(line, "\n"), err == nil, err
 }
 
-// follow returns first and up to context events after it.
+// follow returns the line given as first, followed by the next events from r. The argument context
+// is the maximum number of following events.
 func follow(r *bufio.Reader, first string, more bool, context int) ([]string, error) {
 	var lines []string
 	for more && len(lines) <= context {

@@ -20,8 +20,8 @@ type toolchain struct {
 	version string // such as go1.26.8
 }
 
-// findToolchain returns the toolchain that builds in dir. A go.mod file may select another
-// toolchain than the first in PATH.
+// findToolchain returns the Go toolchain that the go command uses in dir. A go.mod file may select
+// a toolchain other than the first one in PATH.
 func findToolchain(ctx context.Context, dir string) (toolchain, error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOVERSION")
 	cmd.Dir = dir
@@ -44,12 +44,12 @@ func (t toolchain) key(ps []Patch) string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// Overlay writes patched copies of Go's sources for the toolchain that builds in dir, where "" is
-// the current directory. It returns the path of the file for "go build -overlay". The copies are
-// cached in the user's cache directory.
+// Overlay writes patched copies of Go's sources for the toolchain that the go command uses in dir.
+// An empty dir means the current directory. Overlay returns the path of the file for "go build
+// -overlay". The copies are cached in the user's cache directory.
 //
-// applied lists every patch. If a patch does not apply, its Err is set, file is empty, and err is
-// an UnfitError.
+// The result applied lists every patch. If a patch does not apply, its Err is set, the returned
+// path is empty, and err is an UnfitError.
 func Overlay(dir string) (file string, applied []Patch, err error) {
 	// "go env" returns at once, so there is no need to cancel it.
 	t, err := findToolchain(context.Background(), dir)
@@ -113,8 +113,9 @@ func edit(src fs.FS, ps []Patch) (map[string][]byte, []Patch, error) {
 	return edited, applied, unfit
 }
 
-// writeOnce writes data to the file name unless the file already contains it. Concurrent processes
-// may call it, because each renames a complete file with the same contents into place.
+// writeOnce writes data to the named file, unless the file already contains that data. Concurrent
+// processes may call writeOnce, because each renames a complete file with the same contents into
+// place.
 func writeOnce(name string, data []byte) error {
 	if old, err := os.ReadFile(name); err == nil && string(old) == string(data) {
 		return nil

@@ -68,8 +68,8 @@ func Seed() (uint64, error) {
 // environment.
 func Pinned() bool { return len(Loose()) == 0 }
 
-// Loose describes each source of nondeterminism in this process in one sentence. It is empty in a
-// program built by Build and started with Env.
+// Loose returns one sentence for each source of nondeterminism in this process. In a program built
+// by Build and started with Env, the list is empty.
 func Loose() []string {
 	var loose []string
 	if rtPins != allPins {

@@ -55,9 +55,9 @@ func (e *UnfitError) Unwrap() []error {
 	return []error{ErrUnfit, e.Err}
 }
 
-// Need stops a test that requires a deterministic build if that build failed. why is the error in
-// Built.Why, and Need does nothing if it is nil. Need skips the test if the patches were made for
-// another Go version, and fails it for any other error.
+// Need stops a test that requires a deterministic build if that build failed. The argument why is
+// the error in Built.Why. If it is nil, Need does nothing. If the build's patches were made for
+// another Go version, Need skips the test. Any other error fails the test.
 func Need(t testing.TB, why error) {
 	t.Helper()
 	var unfit *UnfitError

@@ -52,8 +52,8 @@ func (h *watchdog) watch(b Bubble) {
 	}
 }
 
-// growStack grows the caller's stack in advance. Growing it later, at a real time, would shift the
-// simulation's pages.
+// growStack grows the caller's stack in advance. If the stack grew later, at a moment that depends
+// on real time, it would shift the addresses of the simulation's memory pages.
 //
 //go:noinline
 func growStack() byte {
@@ -61,7 +61,7 @@ func growStack() byte {
 	return frame[len(os.Args)]
 }
 
-// dump writes why and the stacks of all goroutines to standard error.
+// dump writes the message why and the stacks of all goroutines to standard error.
 func dump(why string) {
 	buf := make([]byte, 64<<20) // 300 nodes have about 20,000 goroutines of 1-2 KiB each
 	fmt.Fprintf(os.Stderr, "exact: %s\n\n%s\n", why, buf[:runtime.Stack(buf, true)])

@@ -27,8 +27,9 @@ func (a *activeFault) drawKey(p *path) uint64 {
 	return mix(a.key ^ p.affected<<48)
 }
 
-// Apply injects a fault into the network and returns a function that removes it. Calling lift more
-// than once has no effect. Apply returns an error if the fault is invalid or names an unknown host.
+// Apply injects a fault into the network and returns the function lift, which removes the fault.
+// Further calls of lift have no effect. Apply returns an error if the fault is invalid or names an
+// unknown host.
 func (n *Net) Apply(f Fault) (lift func(), err error) {
 	if f == nil {
 		return nil, fmt.Errorf("fabric: no fault")

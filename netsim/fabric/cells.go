@@ -22,8 +22,8 @@ func (s *server) serve(now, work time.Duration) time.Duration {
 }
 
 // servePriority queues high-priority work ahead of all normal work and returns its completion time.
-// As a simplification, normal work that is already queued keeps its completion time. Priority work
-// is small, and it delays only the work that is queued later.
+// As a simplification, it delays only work that is queued later, and normal work that is already
+// queued keeps its completion time. The error is small, because there is little priority work.
 func (s *server) servePriority(now, work time.Duration) time.Duration {
 	s.first = max(s.first, now) + work
 	return min(s.first, s.serve(now, work))

@@ -145,9 +145,9 @@ type dial struct {
 	err       error
 }
 
-// Dial opens a stream to "host:port", where host is a name or an IP address. It takes one round
-// trip, also when the connection is refused because no socket is listening. If the remote host does
-// not respond, Dial blocks until ctx ends or 127 s have passed.
+// Dial opens a stream to "host:port", where host is a name or an IP address. Connecting takes one
+// round trip, and so does a refusal when no socket is listening. If the remote host does not
+// respond, Dial blocks until ctx ends or 127 s have passed.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return h.dialAs(ctx, addr, false)
 }

@@ -39,7 +39,8 @@ var sizeClasses = [4]int{256, 2 << 10, 16 << 10, maxSegment}
 // maxPooledBytes limits the total size of the free buffers in each size class.
 const maxPooledBytes = 16 << 20
 
-// get returns an empty buffer with a capacity of at least size, which is at most maxSegment.
+// get returns an empty buffer with a capacity of at least size bytes. size must not exceed
+// maxSegment.
 func (b *buffers) get(size int) []byte {
 	for i, c := range sizeClasses {
 		if size > c {

@@ -211,7 +211,7 @@ func newPorts() ports {
 	return ports{packets: map[uint16]*packetConn{}, streams: map[uint16]*listener{}, used: map[uint16]int{}, next: firstFree}
 }
 
-// pick returns the next ephemeral port for which taken reports false.
+// pick returns the next free ephemeral port. The function taken reports whether a port is in use.
 func (p *ports) pick(taken func(uint16) bool) (uint16, error) {
 	for range lastFree - firstFree + 1 {
 		port := p.next

@@ -19,7 +19,7 @@ const (
 	segmentDraws
 )
 
-// link returns the link from h to the given host, which may be h itself.
+// link returns the link from h to the given host. The destination may be h itself.
 func (h *Host) link(to *Host) *link {
 	for len(h.links) <= to.index {
 		h.links = append(h.links, nil)
@@ -85,8 +85,9 @@ type serviceTimes struct {
 }
 
 // serve queues a transmission on every link and radio channel of p, and returns its completion
-// times. packets and bytes give the size of the transmission. Shared channels also carry acks
-// acknowledgements for it. Urgent traffic has priority on channels that support traffic classes.
+// times. The arguments packets and bytes give the size of the transmission, and acks is the number
+// of its acknowledgements, which also occupy shared channels. Urgent traffic has priority on
+// channels that support traffic classes.
 func (p *path) serve(now time.Duration, packets, bytes, acks int, urgent bool) serviceTimes {
 	s := serviceTimes{now, now, now}
 	for i := range p.steps {

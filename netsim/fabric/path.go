@@ -92,7 +92,8 @@ func (l *link) currentPath(currentPath time.Duration) *path {
 	return l.path
 }
 
-// findPath computes the path of l, including its servers and their costs.
+// findPath computes the path of l, including the links and radio channels (servers) that it
+// occupies and their transmission costs.
 func (n *Net) findPath(l *link, now time.Duration) *path {
 	hops, until := n.route(l.from, l.to, now)
 	p := n.basePath(l.from, l.to, hops)
@@ -106,7 +107,8 @@ func (n *Net) findPath(l *link, now time.Duration) *path {
 	return p
 }
 
-// basePath computes the path from a to b over the given hops, without its servers.
+// basePath computes the path from a to b over the given hops. It does not add the links and radio
+// channels (servers) that the path occupies.
 func (n *Net) basePath(a, b *Host, hops []*Host) *path {
 	p := &path{ok: true, mtu: math.MaxUint16, hops: hops}
 	switch {
@@ -132,8 +134,9 @@ func (p *path) refuse(why Kind) *path {
 	return p
 }
 
-// overlay applies fault f to each hop of p that the fault selects. If f selects none of the hops
-// but does select the endpoints, from and to, it is applied once to the whole path.
+// overlay applies fault f to each hop of p that the fault selects. The arguments from and to are
+// the host indexes of the path's endpoints. If f selects no hop but does select this pair of
+// endpoints, overlay applies f once to the whole path.
 func (p *path) overlay(f *activeFault, from, to int) {
 	hit := false
 	p.affected = 0
@@ -158,7 +161,8 @@ func signal(a, b *Host) (lost float64, ok bool) {
 	return distanceLoss(d, a.radio.Range), a.radio.Name == b.radio.Name && d < a.radio.Range
 }
 
-// addHop adds the latency, jitter, loss and MTU of the hop from a to b to p.
+// addHop extends p by the hop between hosts a and b. It adds that hop's latency, jitter, loss and
+// MTU.
 func (p *path) addHop(a, b *Host) {
 	far, ok := signal(a, b)
 	switch {
@@ -183,8 +187,8 @@ func (p *path) addHop(a, b *Host) {
 	p.mtu = min(p.mtu, from.MTU, to.MTU)
 }
 
-// addSteps adds the servers that the hop from a to b occupies. Their cost per byte is multiplied by
-// slow.
+// addSteps adds to p the links and radio channels (servers) that the hop from a to b occupies.
+// Their cost per byte is multiplied by the factor slow.
 func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	from, to := radios(a, b)
 	up := costOf(from.Rate/slow, from.Overhead)
@@ -210,7 +214,8 @@ func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	}
 }
 
-// radios returns the radios at both ends of the hop from a to b, after Config.Tune.
+// radios returns the radios at both ends of the hop from a to b, with the changes of Config.Tune
+// applied.
 func radios(a, b *Host) (from, to *Radio) {
 	tune := a.net.cfg.Tune
 	if tune == nil {
@@ -225,7 +230,8 @@ func costOf(bitsPerSecond float64, overhead time.Duration) cost {
 	return cost{overhead, 8e9 / bitsPerSecond}
 }
 
-// step appends s to p. If p already uses the server, the costs are added instead.
+// step appends s to p. If p already has a step for the same server, the costs of s are added to
+// that step instead.
 func (p *path) step(s step) {
 	for i := range p.steps {
 		if have := &p.steps[i]; have.server == s.server {

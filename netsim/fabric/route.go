@@ -55,8 +55,8 @@ func (n *Net) staticRoute(a, b *Host) []*Host {
 	return []*Host{a, b}
 }
 
-// direct reports whether a single hop is the best route from a to b, because its loss is below the
-// penalty of a second hop.
+// direct reports whether a single hop is the best route from a to b. That is the case if the hop is
+// usable and its loss rate does not exceed the routing penalty for a second hop.
 func (n *Net) direct(a, b *Host) bool {
 	lost, ok := signal(a, b)
 	return a == b || ok && lost <= hopPenalty && !n.blocked(a, b)
@@ -139,8 +139,9 @@ func (n *Net) blocked(a, b *Host) bool {
 }
 
 // Reach reports whether packets from the host with index a currently reach the host with index b.
-// Both must have power, and there must be a route without a partition, a clog or total loss. Reach
-// ignores Config.RouteLag. It reports false for an index that does not exist.
+// Both hosts must have power, and there must be a route without a partition, total loss or a clog
+// (a fault that suspends traffic). Reach ignores Config.RouteLag. It reports false for an index
+// that does not exist.
 func (n *Net) Reach(a, b int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -180,9 +181,10 @@ func (n *Net) deliveryRate(a, b *Host, hops []*Host) float64 {
 	return 1 - p.meanLoss()
 }
 
-// Islands returns the connected components of the network: the groups of hosts that reach each
-// other in both directions, directly or through other hosts, even if the routing mode would not
-// relay. Hosts without power are omitted. Groups and their members are ordered by index.
+// Islands returns the connected components of the network. Each is a group of hosts that reach each
+// other in both directions, directly or through other hosts. A path through other hosts counts even
+// if the routing mode does not relay traffic. Hosts without power are omitted. Groups and their
+// members are ordered by index.
 func (n *Net) Islands() [][]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()

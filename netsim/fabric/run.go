@@ -131,8 +131,8 @@ func (n *Net) awaitAlarm(a *alarm) bool {
 	return true
 }
 
-// Run processes events until ctx ends, and returns nil. It must be called only once. Afterwards all
-// sockets fail, which unblocks the goroutines that wait on them.
+// Run processes events until ctx ends, and returns nil. It must be called only once. When Run ends,
+// all sockets fail, which unblocks the goroutines that wait on them.
 func (n *Net) Run(ctx context.Context) error {
 	if ctx.Err() == nil {
 		n.mu.Lock()

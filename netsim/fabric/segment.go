@@ -105,8 +105,8 @@ func (h *halfStream) next() *segment {
 	return nil
 }
 
-// trySend adds h to its host's send queue if h has a segment to send that fits into the congestion
-// window and the receive window.
+// trySend adds h to its host's send queue if h can send. That requires a waiting segment that fits
+// into both the congestion window and the receive window.
 func (h *halfStream) trySend(now time.Duration) {
 	if h.queued || h.clogged || h.backingOff || h.busy || h.from.err != nil {
 		return
@@ -204,10 +204,11 @@ func (h *halfStream) send(now time.Duration) {
 	h.trySend(now)
 }
 
-// scheduleArrival schedules the delivery of s at the time due, plus wait for recovering lost
-// packets. If the previous segment was lost and is waiting for its retransmission timeout (see
-// tailLoss), the acknowledgement of s reveals that loss, and the previous segment is delivered
-// earlier. unnoticed is true if s itself is such a tail loss.
+// scheduleArrival schedules the delivery of s at the time due+wait, where wait is the delay for
+// recovering lost packets. The argument unnoticed is true if s is a tail loss, which must wait for
+// its retransmission timeout (see tailLoss). If the previous segment is a tail loss, the
+// acknowledgement of s can reveal that loss before the timeout. The previous segment is then
+// delivered earlier.
 func (h *halfStream) scheduleArrival(s *segment, due, wait, rtt time.Duration, unnoticed bool) {
 	n := h.from.host.net
 	if t := h.tail; t != nil && t.s != nil && wait == 0 && due+rtt < h.last {
@@ -301,8 +302,9 @@ func (h *halfStream) recovery(p, q *path, packets int) (wait time.Duration, rese
 	return wait, resent, unnoticed
 }
 
-// furtherLoss returns the loss probability of each remaining packet in a segment that has lost one.
-// It is chosen so that the expected losses of all segments match the link's loss rate.
+// furtherLoss applies to a segment that has already lost one packet, and returns the loss
+// probability of each of its remaining packets. The probability is chosen so that the expected loss
+// over all segments matches the link's loss rate.
 func furtherLoss(loss float64, packets int) float64 {
 	n := float64(packets)
 	return (n*loss/(1-math.Pow(1-loss, n)) - 1) / (n - 1)
@@ -339,7 +341,8 @@ func (r *retryTimer) run(_ *Net, now time.Duration) {
 	h.trySend(now)
 }
 
-// run handles the arrival of the segment, and on the second call that of its acknowledgement.
+// run is called twice for a segment. The first call handles the arrival of the segment, and the
+// second handles the arrival of its acknowledgement.
 func (s *segment) run(_ *Net, now time.Duration) {
 	h := s.stream
 	if s.acked {

@@ -27,9 +27,9 @@ type conn struct {
 	err           error // why the connection ended: reset, timed out, crashed, or fully closed
 }
 
-// rejects reports whether c cannot accept the arriving segment s, which must then be answered with
-// a reset. If s is the first segment of the stream, rejects also adds c to the listener's accept
-// queue, and reports true if that fails.
+// rejects reports whether c cannot accept the arriving segment s. The caller must then respond with
+// a reset. For the first segment of a stream, rejects also adds c to the listener's accept queue,
+// and reports true if c cannot be added.
 func (c *conn) rejects(s *segment) bool {
 	switch {
 	case c.boot != c.host.boot || !c.host.running:

@@ -1,9 +1,9 @@
 package fabric
 
-// Weakest finds the lossiest link that is needed to keep a group of connected hosts together. from
-// is the index of any host in the group. near and far name the ends of the link, with near on the
-// same side as that host. loss is the loss rate in the link's worse direction, or 0 if no needed
-// link loses packets.
+// Weakest finds the lossiest link that is needed to keep a group of connected hosts together. The
+// argument from is the index of any host in the group. The results near and far name the ends of
+// the link, and near is on the same side of the link as the given host. The result loss is the loss
+// rate in the link's worse direction. It is 0 if no needed link loses packets.
 func (n *Net) Weakest(from int) (near, far string, loss float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

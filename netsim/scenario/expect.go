@@ -52,10 +52,10 @@ type Invariant struct {
 
 // Invariants returns all invariants, in the order in which reports show them.
 //
-// Two properties are not checked. The first is that an interlock stays closed while a robot
-// switches, because simulated programs have no interlock. The second is the memory and goroutine
-// use per node, because all nodes of a run share one heap. A report contains the totals for the run
-// instead.
+// Two properties are not checked. The simulator does not check that an interlock stays closed while
+// a robot switches, because simulated programs have no interlock. It also does not check the memory
+// and goroutine use per node, because all nodes of a run share one heap. A report contains the
+// total memory and goroutine use of the run instead.
 func Invariants() []Invariant {
 	return []Invariant{
 		{"one-leader", "at most one leader in a term, and one command at an index", false},

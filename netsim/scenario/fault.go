@@ -98,8 +98,9 @@ var faultActions = func() (list []action) {
 	return list
 }()
 
-// Action returns the YAML key of the fault's action and a pointer to its value, or the slice for
-// Race. The key is empty unless exactly one action is set.
+// Action returns the YAML key of the fault's action and a pointer to the action's value. For Race,
+// it returns the slice itself instead of a pointer. The key is empty unless exactly one action is
+// set.
 func (f *Fault) Action() (key string, value any) {
 	return soleAction(f, "at", "from", "every", "jitter", "times", "when", "for", "pick", "spread", "draw")
 }
@@ -114,8 +115,9 @@ func (f *Fault) action() (action, bool) {
 	return faultActions[i], true
 }
 
-// soleAction returns the YAML key and the value of the only non-zero field of the struct at v,
-// ignoring the keys in except. The key is empty unless there is exactly one.
+// soleAction returns the YAML key and the value of the only non-zero field of the struct that v
+// points to. Fields whose keys are listed in the argument except are ignored. The key is empty
+// unless exactly one other field is non-zero.
 func soleAction(v any, except ...string) (key string, value any) {
 	for _, name := range setKeys(v, except...) {
 		if key != "" {
@@ -129,8 +131,8 @@ func soleAction(v any, except ...string) (key string, value any) {
 	return key, fieldByKey(v, key).Interface()
 }
 
-// setKeys returns the YAML keys of the non-zero fields of the struct at v, ignoring the keys in
-// except.
+// setKeys returns the YAML keys of the non-zero fields of the struct that v points to. It omits the
+// keys listed in the argument except.
 func setKeys(v any, except ...string) (keys []string) {
 	s := reflect.ValueOf(v).Elem()
 	for i := range s.NumField() {

@@ -123,7 +123,8 @@ func (p *Pick) UnmarshalText(text []byte) error {
 	return p.parseTerms(string(text), words)
 }
 
-// parseTerms parses the words after the amount.
+// parseTerms parses the terms of a pick, which are the words after its amount (such as "3" or
+// "25%").
 func (p *Pick) parseTerms(text string, words []string) error {
 	to := &p.Of
 	for i, w := range words {
@@ -219,9 +220,10 @@ func (p Pick) String() string {
 // MarshalText returns the same text as String.
 func (p Pick) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// Choose returns the names of the machines that p selects, without duplicates. who must return the
-// machines that match a term, in a deterministic order. draw seeds the random sample. The names are
-// in term order, or in sampling order if p has an amount.
+// Choose returns the names of the machines that p selects, without duplicates. The function given
+// as who must return the machines that match a term, in a deterministic order. If p has an amount,
+// Choose takes a random sample that is seeded by draw, and returns the names in the order sampled.
+// Otherwise the names follow the order of the terms.
 func (p Pick) Choose(draw uint64, who func(Term) []string) []string {
 	var list []string
 	seen := map[string]bool{}

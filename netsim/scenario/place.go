@@ -44,7 +44,7 @@ func fraction(i, n int) float64 { return float64(i) / float64(max(1, n-1)) }
 
 func between(a, b, at float64) float64 { return a + (b-a)*at }
 
-// interpolate returns the point at the fraction at of the distance from a to b.
+// interpolate returns the point that lies the given fraction of the way from a to b.
 func interpolate(a, b Point, at float64) Point {
 	return Point{between(a.X, b.X, at), between(a.Y, b.Y, at), between(a.Z, b.Z, at)}
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // planDefaults fills in the durations that the scenario file omits from its rollout plans, using
-// the defaults of the starling command. written reports whether the file sets the key at a path.
+// the defaults of the starling command. The function given as written reports whether the file sets
+// the key at a path.
 func (s *Scenario) planDefaults(written func(path string) bool) {
 	for i, step := range s.Story {
 		if p := step.Ship; p != nil && p.Brief {
@@ -21,9 +22,9 @@ func (s *Scenario) planDefaults(written func(path string) bool) {
 }
 
 // withCommandLineDefaults returns p with the starling command's defaults for the deadlines and soak
-// times that the file omits. The default deadlines are applied only if the simulated run is long
-// enough for them, and the same holds separately for the default soak times. A test in package
-// netsim compares these values with rollout.DefaultPlan.
+// times that the file omits. The deadlines and the soak times are two separate groups. A group's
+// defaults are applied only if the simulated run is long enough for them. A test in package netsim
+// compares these values with rollout.DefaultPlan.
 func (s *Scenario) withCommandLineDefaults(p Ship, written func(key string) bool) Ship {
 	q := p
 	or := func(key string, have, usual time.Duration) time.Duration {

@@ -136,7 +136,7 @@ func Parse(name string, data []byte) (*Scenario, error) {
 }
 
 // Print returns the canonical YAML form of s, without default values or comments. If s is valid,
-// Parse returns an equal scenario for it.
+// parsing the output yields a scenario equal to s.
 func (s *Scenario) Print() []byte { return strict.Encode(s.withBriefFlags()) }
 
 // Defaults sets the zero fields of a scenario built in Go to their defaults, as Parse does for

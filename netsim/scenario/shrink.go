@@ -39,12 +39,12 @@ func (m Measure) Compare(o Measure) int {
 		cmp.Compare(m.Machines, o.Machines), cmp.Compare(m.Duration, o.Duration), cmp.Compare(m.Magnitude, o.Magnitude), cmp.Compare(m.Text, o.Text))
 }
 
-// Smaller yields reduced versions of s, with the largest reductions first. It removes halves,
-// quarters and finally single faults (ddmin: Zeller and Hildebrandt, 2002), and then reduces steps,
-// releases, robots, time, sizes and optional settings.
+// Smaller yields reduced versions of s, with the largest reductions first. It first removes half of
+// the faults, then quarters, and finally single faults (ddmin: Zeller and Hildebrandt, 2002). It
+// then reduces steps, releases, robots, time, sizes and optional settings.
 //
-// s must be valid. Each result is valid and has a smaller Measure than s, so repeatedly choosing
-// the first result that still fails terminates.
+// s must be valid. Each result is valid and has a smaller Measure than s. A loop that keeps
+// choosing the first result that still fails is therefore certain to end.
 func (s *Scenario) Smaller() iter.Seq[*Scenario] {
 	return s.smaller(s.fewerFaults, s.fewerSteps, s.fewerMachines, s.shorter, s.halvedMagnitudes, s.simpler)
 }
@@ -153,7 +153,8 @@ func (s *Scenario) fewerMachines(try func(func(*Scenario))) {
 	}
 }
 
-// shorter tries ending the run earlier, without the steps and faults after the new end.
+// shorter tries ending the run earlier. It removes the steps and faults that come after the new
+// end.
 func (s *Scenario) shorter(try func(func(*Scenario))) {
 	for _, d := range []time.Duration{s.Duration / 2, s.Duration * 3 / 4, s.Duration * 9 / 10} {
 		if d = d.Round(time.Second); d < time.Second {

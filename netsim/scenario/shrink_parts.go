@@ -67,8 +67,8 @@ type magnitude struct {
 
 func (m *magnitude) count() { *m.total += m.value }
 
-// magnitudes calls do for each size, share, amount, duration and count in the releases, the story
-// and the faults. Start times are excluded. Durations are in milliseconds.
+// magnitudes calls the given function for each size, share, amount, duration and count in the
+// releases, the story and the faults. Start times are excluded. Durations are in milliseconds.
 func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
 	share := func(_ string, v *Share) {
 		do(&magnitude{int64(*v), func(n int64) { *v = Share(n) / 1000 * 1000 }, int64(Percent), total})
@@ -111,7 +111,7 @@ func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
 	}
 }
 
-// halvedMagnitudes tries halving each magnitude.
+// halvedMagnitudes tries halving each value that the method magnitudes visits.
 func (s *Scenario) halvedMagnitudes(try func(func(*Scenario))) {
 	var unused int64
 	n := 0

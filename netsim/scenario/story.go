@@ -176,7 +176,7 @@ func (w *Word) UnmarshalText(text []byte) error {
 	return w.Check()
 }
 
-// Check returns an error if the verb is unknown or the release is missing.
+// Check returns an error if the command name is unknown or the release is missing.
 func (w Word) Check() error {
 	if !slices.Contains(raceVerbs, w.Verb) {
 		return fmt.Errorf("no verb %q in a race; there is %s", w.Verb, strings.Join(raceVerbs, ", "))

@@ -91,7 +91,8 @@ type expander struct {
 	rng      *rand.Rand
 }
 
-// starts returns the occurrences of f, grouped by start.
+// starts returns the occurrences of f. A repeating fault starts several times, and the occurrences
+// that belong to one start are adjacent in the result.
 func (x *expander) starts(f Fault) (list []Fault) {
 	if f.When != nil {
 		return x.expandStart(f)
@@ -117,8 +118,8 @@ func (x *expander) starts(f Fault) (list []Fault) {
 	return list
 }
 
-// startingAt returns a copy of f that starts at t. If f is a kind of fault that lasts for a time
-// and For is unset, the copy lasts until the run ends.
+// startingAt returns a copy of f that starts at t. If f is a kind of fault that has a duration and
+// f.For is unset, the copy lasts until the run ends.
 func (x *expander) startingAt(f Fault, t time.Duration) Fault {
 	if a, _ := f.action(); a.does == Lasting && f.For == 0 {
 		f.For = x.s.Duration - t
@@ -139,8 +140,8 @@ func delayed(f Fault, d, lasts time.Duration) Fault {
 	return f
 }
 
-// expandStart resolves the random choices of one start of f, as far as they are known before the
-// run.
+// expandStart resolves the random choices for one start of f. It leaves unresolved the choices that
+// depend on run-time state.
 func (x *expander) expandStart(f Fault) []Fault {
 	f = *strict.Clone(&f)
 	if f.Partition != nil && len(f.Partition.Shares) > 0 {
@@ -212,7 +213,8 @@ func (x *expander) split(shares []Share) (groups []Pick) {
 	return groups
 }
 
-// spread returns one fault per machine, in random order. The last starts f.Spread after the first.
+// spread returns one fault per machine, in random order. f.Spread is the time between the start of
+// the first fault and the start of the last.
 func (x *expander) spread(f Fault, names []string) (list []Fault) {
 	x.rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	over := f.Spread
@@ -225,7 +227,8 @@ func (x *expander) spread(f Fault, names []string) (list []Fault) {
 	return list
 }
 
-// swizzle returns one clog per machine. The clogs start one by one and end in a different order.
+// swizzle returns one "clog" fault per machine, which suspends that machine's traffic. The clogs
+// start one by one and end in a different order.
 func (x *expander) swizzle(f Fault, names []string) (list []Fault) {
 	gap, release := f.Swizzle.Gap, x.rng.Perm(len(names))
 	f.Swizzle, f.Clog = nil, &Clog{Ends{Direction: "both"}}

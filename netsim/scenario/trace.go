@@ -34,8 +34,9 @@ const (
 type Trace map[string][]Knot
 
 // ParseTrace reads a CSV file of positions, as described under "Mobility traces" in netsim's
-// README. Without a header, the columns are t,id,x,y and optionally z: seconds, a robot's name,
-// and metres. name identifies the file in errors.
+// README. If the file has no header, the columns are t,id,x,y and optionally z. t is in seconds, id
+// is a robot's name, and the coordinates are in metres. The argument name identifies the file in
+// errors.
 func ParseTrace(name string, r io.Reader) (Trace, error) {
 	var set traceSet
 	trace, err := set.read(name, r)
@@ -166,8 +167,8 @@ func trimCells(row []string) []string {
 	return row[:end]
 }
 
-// project converts longitude, latitude and altitude to metres east of, north of and above the
-// origin, with an equirectangular projection.
+// project converts longitude, latitude and altitude to a position in metres relative to the origin,
+// with an equirectangular projection. The axes point east, north and up.
 func (s *traceSet) project(p Point) (Point, error) {
 	if math.Abs(p.Y) > 90 || math.Abs(p.X) > 360 {
 		return p, fmt.Errorf("latitude %g or longitude %g is out of range: use degrees", p.Y, p.X)

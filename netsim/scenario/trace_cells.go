@@ -88,7 +88,7 @@ func (c *traceCells) waypoint(row []string, line int) (id string, k Knot, err er
 	return l.id.in(row), Knot{k.At, Point{p[0], p[1], p[2]}}, nil
 }
 
-// in returns the column's cell, or "" if the row has none.
+// in returns the cell of row in column c, or "" if the row has no such cell.
 func (c traceColumn) in(row []string) string {
 	if c.number == 0 || c.number > len(row) {
 		return ""
@@ -117,7 +117,8 @@ func (c *traceCells) number(text string) (float64, error) {
 	return f, nil
 }
 
-// time returns the time since the start of the run, or since 1970 for a timestamp.
+// time parses a time cell. If the cell is a timestamp, it returns the time since 1970. Otherwise it
+// returns the time since the start of the run.
 func (c *traceCells) time(text string) (time.Duration, error) {
 	if strings.Contains(text, ":") {
 		c.stamped = true
@@ -161,9 +162,9 @@ func parseTimestamp(text string) (time.Duration, error) {
 	return t.Sub(time.Unix(0, 0)), err
 }
 
-// hasSerialDates reports whether the times in a trace look like spreadsheet dates, which count
-// days, instead of seconds. That is assumed if, read as such dates, they lie between the years 2009
-// and 2064 and span less than a week.
+// hasSerialDates reports whether the times in a trace look like spreadsheet dates, which count days
+// rather than seconds. It interprets the times as such dates, and reports true if they lie between
+// the years 2009 and 2064 and span less than a week.
 func hasSerialDates(trace Trace) bool {
 	first, last := math.Inf(1), 0.0
 	for _, track := range trace {

@@ -151,7 +151,8 @@ func parseTraceHeader(row []string, delimiter rune) (*traceLayout, error) {
 	return l, errors.Join(errs...)
 }
 
-// findTraceColumn finds the column called names[0], or else the one with any of the other names.
+// findTraceColumn finds the column called names[0] in a header row. If there is none, it finds the
+// column that has any of the other names.
 func findTraceColumn(row, names []string, scales map[string]float64) (c traceColumn, _ error) {
 	for _, accepted := range [][]string{names[:1], names[1:]} {
 		for i, cell := range row {

@@ -87,8 +87,8 @@ func (c *checker) text(path, s string, limit int) {
 	}
 }
 
-// sizes checks the lengths of the lists before other checks run nested loops over them. It reports
-// whether they are acceptable.
+// sizes checks the lengths of the scenario's lists, and reports whether they are acceptable. It
+// runs first because other checks run nested loops over those lists.
 func (c *checker) sizes() bool {
 	before := len(c.problems)
 	total := min(max(c.s.Base.Count, 0), maxMachines+1) + len(c.s.Operators)

@@ -201,8 +201,8 @@ func (c *checker) faultNode(path string, f *Fault) {
 	}
 }
 
-// noRobot reports whether p selects only machines that are not robots. A fault on programs would
-// then have no effect.
+// noRobot reports whether p selects only machines that are not robots. Such machines run no
+// programs, so a fault that targets programs would have no effect.
 func (c *checker) noRobot(p *Pick) bool {
 	if p == nil || p.IsZero() || p.Truth() || c.labelled(p) {
 		return false

@@ -121,7 +121,8 @@ func (c *checker) pick(path string, p *Pick) {
 	}
 }
 
-// suggestion returns a hint to append to the error about a term that matches no machine, or "".
+// suggestion returns a hint for a term that matches no machine, or "" if it has none. The caller
+// appends the hint to its error message.
 func (c *checker) suggestion(t Term) string {
 	words := slices.Concat(staticWords, runtimeWords)
 	for _, g := range c.s.Fleet {

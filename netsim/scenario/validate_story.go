@@ -170,7 +170,8 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 }
 
-// planPicks checks the picks of a plan: first, together and only.
+// planPicks checks the robot selections of a plan, which have the keys "first", "together" and
+// "only".
 func (c *checker) planPicks(path string, p *Ship) {
 	who := map[string][]string{}
 	for _, k := range []struct {

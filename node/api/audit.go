@@ -7,9 +7,9 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// postAudit responds with a page of an audit log. It only reads, but uses POST to restrict access:
-// any user in the socket's Unix group may send GET requests, and the settings in an audit log may
-// contain secrets.
+// postAudit responds with a page of an audit log. The request changes nothing, but uses POST to
+// restrict access. Any user in the socket's Unix group may send GET requests, and the settings in
+// an audit log may contain secrets.
 func (s *Server) postAudit(r *http.Request, q audit.Request) (any, error) {
 	return s.n.Audit(r.Context(), &q)
 }

@@ -90,8 +90,8 @@ func (c *Client) Rollout(ctx context.Context, id uint64) (*node.RolloutDetail, e
 	return get[node.RolloutDetail](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10))
 }
 
-// Explain returns the reasons for the state of the latest rollout, or for the state of one node if
-// id is not empty.
+// Explain returns the reasons for the current state of the node with the given id. If id is empty,
+// it returns the reasons for the state of the latest rollout.
 func (c *Client) Explain(ctx context.Context, id member.ID) (*node.Explanation, error) {
 	return get[node.Explanation](ctx, c, "/v1/explain?node="+url.QueryEscape(string(id)))
 }
@@ -122,8 +122,9 @@ func (c *Client) Propose(ctx context.Context, d *rollout.Decision) (*Outcome, er
 	return send[Outcome](ctx, c, "/v1/decisions", d.Encode())
 }
 
-// RaiseLevel makes an operator's node propose raising the swarm's feature level to level, which
-// must be the next one. It waits until the voters have decided. The change cannot be undone.
+// RaiseLevel makes an operator's node propose raising the swarm's feature level. The given level
+// must be the next level above the current level. RaiseLevel waits until the voters have decided.
+// The change cannot be undone.
 func (c *Client) RaiseLevel(ctx context.Context, level uint) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/level", map[string]uint{"level": level})
 }
@@ -221,14 +222,15 @@ func (c *Client) Gate(ctx context.Context, component string) (*node.GateView, er
 	return get[node.GateView](ctx, c, "/v1/gate?component="+url.QueryEscape(component))
 }
 
-// Reach makes the node contact the member at address and returns that member's identity. The
-// address is a host, or the host:port of its gossip listener.
+// Reach makes the node contact the member at the given address, and returns that member's identity.
+// The address is either a host, or the host:port of the member's gossip listener.
 func (c *Client) Reach(ctx context.Context, address string) (*node.Reached, error) {
 	return post[node.Reached](ctx, c, "/v1/reach", map[string]string{"address": address})
 }
 
-// SetGate changes a component's update lock and returns its new state. The request either permits
-// updates, blocks them with a hold, or releases an earlier permit or hold.
+// SetGate changes a component's update lock and returns the lock's new state. The request does one
+// of three things: it permits updates, it blocks updates with a hold, or it cancels an earlier
+// permit or hold.
 func (c *Client) SetGate(ctx context.Context, q node.GateRequest) (*node.GateView, error) {
 	return post[node.GateView](ctx, c, "/v1/gate", q)
 }
@@ -283,7 +285,8 @@ func parse[T any](data []byte, err error) (*T, error) {
 	return &v, nil
 }
 
-// do is like roundTrip, and records a successful POST request for Changed.
+// do is like roundTrip, but also records a successful POST request, so that the method Changed
+// reports true.
 func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) ([]byte, error) {
 	data, err := c.roundTrip(ctx, method, path, kind, in)
 	if err == nil && method == http.MethodPost {

@@ -22,11 +22,10 @@ type Happening struct {
 	Gap   *Gap // set if events are missing at this position
 }
 
-// Events streams past and future events with numbers above since. If since is 0, it starts at the
-// oldest event that the node retains. The stream ends when ctx ends or the caller leaves the loop.
-//
-// If the stream breaks, the iterator yields a *Problem as its final error. The caller can then
-// resume from the last event number that it received.
+// Events streams past and future events whose numbers are greater than the parameter since. If that
+// parameter is 0, the stream starts at the oldest event that the node retains. The stream ends when
+// ctx ends or the caller leaves the loop. If the stream breaks, the iterator yields a *Problem as
+// its final error. The caller can then resume from the last event number that it received.
 func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, error] {
 	path := "/v1/events"
 	if since > 0 {
@@ -75,8 +74,9 @@ func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 // errIterationStopped ends a stream after the caller has left its loop.
 var errIterationStopped = fmt.Errorf("api: the reader has left")
 
-// stream reads server-sent events and passes each to take, until take returns an error. It calls
-// broke at most once, and never after errIterationStopped or after ctx has ended.
+// stream reads server-sent events and passes each event to the callback take, until that callback
+// returns an error. It reports a failure by calling the callback broke, at most once. It reports no
+// failure if the error is errIterationStopped or if ctx has ended.
 func (c *Client) stream(ctx context.Context, path string, take func(name string, data []byte) error, broke func(error)) {
 	resp, err := c.open(ctx, http.MethodGet, path, "", nil)
 	if err != nil {

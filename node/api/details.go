@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// getOwn responds with a member's local details (see node.Node.Own). It removes the probe failure
-// messages if the caller has access only through the socket's Unix group. Like logs, which such
-// callers may not read either, the messages may contain secrets.
+// getOwn responds with a member's local details (see node.Node.Own). If the caller has access only
+// through the socket's Unix group, getOwn removes the probe failure messages, because they may
+// contain secrets. Such callers may not read logs for the same reason.
 func (s *Server) getOwn(r *http.Request) (any, error) {
 	v, err := s.n.Own(r.Context(), member.ID(r.PathValue("id")))
 	if err != nil || !s.opts.Shared {
@@ -43,8 +43,9 @@ func (s *Server) getCourse(r *http.Request) (any, error) {
 	return s.n.Course(r.Context(), id)
 }
 
-// explainUnsupported converts the "unknown route" error of an older agent to node.ErrNotSpoken,
-// which means that the agent does not support the request. Other errors are returned unchanged.
+// explainUnsupported converts the "unknown route" error of an older Starling daemon to
+// node.ErrNotSpoken, which means that the daemon does not support the request. Other errors are
+// returned unchanged.
 func explainUnsupported(err error) error {
 	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
 		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))

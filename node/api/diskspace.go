@@ -20,8 +20,8 @@ func (s *Server) postRoom(r *http.Request, data []byte) (any, error) {
 	return s.n.Room(r.Context(), rel)
 }
 
-// Room checks whether the reachable robots have enough disk space for a release. The result is
-// empty if the agent is too old to support the request.
+// Room checks whether the reachable robots have enough disk space for a release. If the Starling
+// daemon is too old to support the request, the result is empty.
 func (c *Client) Room(ctx context.Context, rel *manifest.Release) (*node.Room, error) {
 	data, err := c.roundTrip(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode())
 	var p *Problem

@@ -31,7 +31,8 @@ func (c *Client) Evidence(ctx context.Context, q *node.EvidenceRequest) (*node.E
 	return parse[node.EvidencePiece](c.postReadOnly(ctx, "/v1/preserve", q))
 }
 
-// postReadOnly sends a POST request that modifies nothing, and so does not affect Changed.
+// postReadOnly sends a POST request that modifies nothing. The request therefore does not affect
+// the result of Client.Changed.
 func (c *Client) postReadOnly(ctx context.Context, path string, q any) ([]byte, error) {
 	data, err := json.Marshal(q)
 	if err != nil {

@@ -43,8 +43,8 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", len(values))}, s.n.Record(values)
 }
 
-// Metrics returns a member's current metrics. An empty id means the agent's own machine. If day is
-// set, the result also covers the last 24 hours.
+// Metrics returns a member's current metrics. An empty id selects the machine that the Starling
+// daemon runs on. If day is set, the result also covers the last 24 hours.
 func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error) {
 	v, err := get[node.MetricsView](ctx, c, "/v1/metrics?"+url.Values{"node": {string(id)}, "day": {strconv.FormatBool(day)}}.Encode())
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Reason == "no GET /v1/metrics" {
@@ -53,14 +53,15 @@ func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.Met
 	return v, err
 }
 
-// Record stores the given values as the current metrics of the machine that the agent runs on.
+// Record stores the given values as the current metrics of the machine that the Starling daemon
+// runs on.
 func (c *Client) Record(ctx context.Context, values map[string]float64) error {
 	_, err := post[Outcome](ctx, c, "/v1/metrics", map[string]any{"values": values})
 	return err
 }
 
-// Facts returns the system facts of all reachable robots. The result is empty if the agent is too
-// old to support the request.
+// Facts returns the system facts of all reachable robots. If the Starling daemon is too old to
+// support the request, the result is empty.
 func (c *Client) Facts(ctx context.Context) (*node.Facts, error) {
 	facts, err := get[node.Facts](ctx, c, "/v1/facts")
 	if p := (*Problem)(nil); errors.As(err, &p) && p.status == http.StatusNotFound {

@@ -85,7 +85,7 @@ func New(n *node.Node, opts Options) *Server {
 }
 
 // Serve accepts requests on l until ctx ends. It then ends the event streams, closes l and returns
-// nil. Any other return is an error.
+// nil. If Serve stops for any other reason, it returns an error.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: headerTimeout, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,

@@ -102,8 +102,8 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 	})
 }
 
-// callerOf returns the caller's user name and whether the caller is the machine's owner. The name
-// is "nobody" if the system does not identify the caller.
+// callerOf returns the caller's user name. The result owner reports whether the caller is root or
+// the user that runs the node. If the system does not identify the caller, the name is "nobody".
 func callerOf(r *http.Request) (name string, owner bool) {
 	uid, ok := r.Context().Value(callerKey{}).(int)
 	if !ok {
@@ -116,8 +116,9 @@ func callerOf(r *http.Request) (name string, owner bool) {
 	return name, uid == 0 || uid == os.Geteuid()
 }
 
-// leaseOwner returns the owner name for a caller's lease on the update lock. Each user in the group
-// has a separate namespace, so that no user can release another user's lease.
+// leaseOwner returns the name under which the caller holds a lease on the update lock. Each user in
+// the socket's Unix group has a separate namespace for these names, so that no such user can
+// release another user's lease.
 func (s *Server) leaseOwner(r *http.Request, name string) string {
 	caller, owner := callerOf(r)
 	if !s.opts.Shared || owner || name == caller || strings.HasPrefix(name, caller+".") {

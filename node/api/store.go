@@ -67,8 +67,8 @@ func (c *Client) RemoveRelease(ctx context.Context, component, version string) (
 }
 
 // Export writes a release to w as a .star file. If packs is set, the file includes the available
-// delta packs that lead to the release. progress, which may be nil, receives the number of bytes
-// copied and the total. Export does not verify the data; bundle.Open does.
+// delta packs that lead to the release. The callback progress, which may be nil, receives the
+// number of bytes copied and the total. Export does not verify the data; bundle.Open does.
 func (c *Client) Export(ctx context.Context, component, version string, packs bool, w io.Writer, progress func(done, total int64)) error {
 	resp, err := c.open(ctx, http.MethodGet, "/v1/releases/"+url.PathEscape(component)+"/"+url.PathEscape(version)+"/bundle?packs="+strconv.FormatBool(packs), "", nil)
 	if err != nil {

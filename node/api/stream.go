@@ -67,8 +67,9 @@ func (s *stream) write(text string) error {
 	return s.rc.Flush()
 }
 
-// events streams past and future events after the number in ?since= or Last-Event-ID. Without
-// either, it starts at the oldest event that the node retains.
+// events streams past and future events. It starts after the event number given in the query
+// parameter "since" or in the Last-Event-ID header. If the request has neither, the stream starts
+// at the oldest event that the node retains.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	last, asked, err := resumePosition(r)
 	if err != nil {
@@ -84,8 +85,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// resumePosition returns the number of the last event that the client has seen, and whether the
-// request specified one.
+// resumePosition returns the number of the last event that the client has seen. The result asked
+// reports whether the request specified such a number.
 func resumePosition(r *http.Request) (last uint64, asked bool, err error) {
 	text := r.Header.Get("Last-Event-ID")
 	if text == "" {
@@ -181,7 +182,8 @@ func (s *Server) watchStatus(ctx context.Context, out *stream) error {
 	}
 }
 
-// fingerprint returns a string that is equal for statuses that differ only in times and ages.
+// fingerprint returns a string for comparing statuses. Two statuses that differ only in their times
+// and ages have the same fingerprint.
 func fingerprint(s *node.Status) (string, error) {
 	c := *s
 	c.Time = time.Time{}

@@ -89,8 +89,9 @@ type Contact struct {
 	Thinned bool `cbor:"2,keyasint"`
 }
 
-// Append appends r to the segment bytes in to, and returns the extended bytes and the digest of the
-// new record. before is the digest of the previous record, or zero for the first record.
+// Append appends r to the encoded log segment given as to. It returns the extended segment and the
+// digest of the new record. The parameter before is the digest of the previous record, or zero for
+// the first record.
 func Append(to []byte, before manifest.Digest, r Record) ([]byte, manifest.Digest) {
 	start := len(to)
 	to = binary.BigEndian.AppendUint32(to, uint32(len(r.Name)+len(r.Data)))

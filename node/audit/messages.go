@@ -57,5 +57,5 @@ type Head struct {
 	Time    int64           `cbor:"3,keyasint" json:"time_ms"` // time of the response, by the recorder's clock
 }
 
-// Digest returns the digest of h, which the member that keeps the audit log signs.
+// Digest returns the digest of h. The member that keeps the audit log signs this digest.
 func (h Head) Digest() manifest.Digest { return manifest.Sum(canonical.Encode(h)) }

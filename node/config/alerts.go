@@ -74,7 +74,8 @@ func (l *AlertLevel) UnmarshalText(text []byte) error {
 // String formats l as UnmarshalText reads it.
 func (l AlertLevel) String() string { return formatNumber(float64(l)) + "%" }
 
-// WithDefaults returns a with defaults for its unset fields.
+// WithDefaults returns a copy of the alert settings in which unset fields have their default
+// values.
 func (a Alerts) WithDefaults() Alerts {
 	a.SilentFor, a.QuorumFor = cmp.Or(a.SilentFor, 10*time.Minute), cmp.Or(a.QuorumFor, 2*time.Minute)
 	a.AskEvery, a.QuietTime = cmp.Or(a.AskEvery, 5*time.Minute), cmp.Or(a.QuietTime, 5*time.Minute)

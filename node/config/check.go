@@ -79,8 +79,8 @@ func (c *Config) faults() (all faults) {
 	return all
 }
 
-// faults returns the invalid settings in l. Config.faults does not include these checks, because a
-// program that embeds a node may use its own logger.
+// faults returns the invalid settings in l. These checks are separate from Config.faults, because a
+// program that embeds a node may use its own logger and ignore these settings.
 func (l Log) faults() (all faults) {
 	if new(slog.Level).UnmarshalText([]byte(l.Level)) != nil {
 		all.bad("log/level", "log.level %q: want debug, info, warn or error", l.Level)

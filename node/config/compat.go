@@ -50,10 +50,10 @@ func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 	return c, doc, nil
 }
 
-// keepIdentity preserves the names and paths that an earlier release parsed differently and that
-// are already in use. legacy is the file as that release parsed it. For example, that release read
-// "dir: 010" as the directory 8, and the node would lose its state if it now used the directory
-// 010.
+// keepIdentity preserves the names and paths that are already in use and that an earlier release of
+// Starling parsed differently. The parameter legacy is the configuration as that release parsed it.
+// For example, that release read "dir: 010" as the directory 8, and the node would lose its state
+// if it now used the directory 010.
 func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	if legacy.Name != c.Name {
 		c.formerName = legacy.Name
@@ -89,9 +89,10 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	return kept
 }
 
-// keepAddresses removes invisible characters from the addresses and names in c, where they would
-// keep the node from starting. Earlier releases removed such characters even from quoted text, so
-// existing files may contain them. legacy is the file as those releases parsed it.
+// keepAddresses removes invisible characters from the addresses and names in c, because these
+// characters would prevent the node from starting. Earlier releases of Starling removed such
+// characters even from quoted text, so existing files may contain them. The parameter legacy is the
+// configuration as those releases parsed it.
 func (c *Config) keepAddresses(legacy *Config) (kept faults) {
 	keep := func(key string, value *string, former string) {
 		if *value != former && string(human.Text([]byte(*value))) == former {

@@ -12,9 +12,9 @@ import (
 	machine "github.com/starling-swarm/starling/node/update"
 )
 
-// checkTrial rejects timings with which no release could pass its trial, the period of health
-// checks after a switch. Every release would then be rolled back and reported as faulty. Unset
-// values use their defaults, and times are rounded up to whole seconds.
+// checkTrial rejects timings that would make every release fail its trial, the period of health
+// checks after a switch. With such timings, every release would be rolled back and reported as
+// faulty. Unset values use their defaults, and times are rounded up to whole seconds.
 func (c *Component) checkTrial() error {
 	if c.MinHealthy < 0 || c.HealthyDeadline < 0 || c.Grace < 0 {
 		return errors.New("no time may be negative")

@@ -54,9 +54,9 @@ func (c *Config) resolve(base string) {
 	c.fill()
 }
 
-// StateDir returns the directory that holds the robot's state, which is normally dir. It returns
-// dir/node if that subdirectory has a swarm membership and dir does not, as after "starling join
-// --dir".
+// StateDir returns the directory that holds the robot's state, which is normally dir. If the
+// subdirectory dir/node has a swarm membership file and dir has none, StateDir returns dir/node.
+// That is the case after "starling join --dir".
 func StateDir(dir string) string {
 	joined := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "membership"))

@@ -8,10 +8,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Set returns the configuration file data with one key set to value, adding the key if necessary.
-// path names the key, for example "components", "app", "unit". The rest of the file stays as it was
-// written, including comments. If the file cannot be edited in this way, the error wraps ErrConfig
-// and describes the edit to make by hand.
+// Set returns a copy of data, the text of a configuration file, in which one key is set to value.
+// It adds the key if necessary. The parameter path names the key, for example "components", "app",
+// "unit". The rest of the file stays as it was written, including comments. If the file cannot be
+// edited in this way, the error wraps ErrConfig and describes the edit to make by hand.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	out, err := yamlfile.Set(data, value, path...)
 	if err != nil {
@@ -23,8 +23,8 @@ func Set(data []byte, value string, path ...string) ([]byte, error) {
 // Word formats a path or a name as a YAML value, with quotes if it needs them.
 func Word(s string) string { return yamlfile.Quote(s) }
 
-// Absolute returns the file data with its relative paths resolved against base, so that the file
-// can be moved to another directory.
+// Absolute returns a copy of data, the text of a configuration file, in which relative paths are
+// resolved against base. The file can then be moved to another directory.
 func Absolute(data []byte, base string) ([]byte, error) {
 	c, err := Parse(data)
 	if err != nil {

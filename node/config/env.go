@@ -45,10 +45,10 @@ func (c *Config) override(env []string) error {
 	return errors.Join(errs...)
 }
 
-// unusedVariables reports environment variables that have no effect although their names start with
-// a section of the configuration, as after a typo in STARLING_LISTEN_GOSSIP. It ignores other
-// variables that start with EnvPrefix, because the starling command and the robot's programs use
-// those.
+// unusedVariables reports environment variables that appear to set a configuration key but have no
+// effect, such as a misspelled STARLING_LISTEN_GOSSIP. It checks only variables whose names start
+// with EnvPrefix and a section of the configuration. It ignores other variables that start with
+// EnvPrefix, because the starling command and the robot's programs use such variables.
 func unusedVariables(env []string) (all faults) {
 	var known []string
 	sections := []string{variableOf("components.")}
@@ -72,7 +72,8 @@ func unusedVariables(env []string) (all faults) {
 	return all
 }
 
-// setBy returns the variable that sets key or a key below it, or "".
+// setBy returns the name of the environment variable that sets the given key or a key nested in it.
+// It returns "" if there is no such variable.
 func setBy(env []string, key string) string {
 	want := variableOf(key)
 	for _, kv := range env {

@@ -159,8 +159,8 @@ func (m *Measure) faults() (all faults) {
 	return all
 }
 
-// resolve resolves the relative files and commands of the sources against base, the file's
-// directory.
+// resolve resolves the relative file and command paths of the metric sources against base, the
+// directory of the configuration file.
 func (m *Measure) resolve(base string) {
 	if whole, err := filepath.Abs(base); err == nil { // otherwise the source fails later and names the missing file
 		base = whole

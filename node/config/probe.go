@@ -19,8 +19,9 @@ import (
 )
 
 // diagnose checks whether the probe can work on this machine. If the probe can never succeed, the
-// result never holds the reason and key names the configuration key at fault. The result yet holds
-// a warning about a less serious problem. Both texts are empty for a good probe.
+// second result (never) is the reason, and the first result (key) is the configuration key at
+// fault. The third result (yet) is a warning about a less serious problem. For a good probe, both
+// the reason and the warning are empty.
 func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	if key, never = p.diagnoseStatic(); never != "" {
 		return key, never, ""
@@ -113,8 +114,8 @@ func (p *Probe) commandProblem(c *Component) string {
 	return ""
 }
 
-// fileProblem explains why the probe's file can never exist, or warns that its directory is
-// missing.
+// fileProblem checks the probe's file. If the probe can never succeed with that file, the first
+// result is the reason. If only the file's directory is missing, the second result is a warning.
 func (p *Probe) fileProblem() (never, yet string) {
 	if info, err := os.Stat(p.File); err == nil && info.IsDir() && p.Contains != "" {
 		return p.File + " is a folder, which contains no text: name a file in it", ""

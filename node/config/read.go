@@ -53,8 +53,8 @@ func (s *source) decode(mode yamlfile.Mode, v any) (*yamlfile.Document, error) {
 	return doc, nil
 }
 
-// load decodes the file, applies the environment and the defaults, and validates the result.
-// If only the validation fails, it returns the configuration together with the error.
+// load decodes the file, applies the environment and the defaults, and validates the result. If
+// validation is the only step that fails, load returns the configuration together with the error.
 func (s *source) load(mode yamlfile.Mode) (*Config, *yamlfile.Document, error) {
 	c := &Config{}
 	doc, err := s.decode(mode, c)

@@ -22,8 +22,8 @@ func Check(path string, env []string) (c *Config, notes []string, err error) {
 
 // CheckRunnable is like Load, but also rejects probes that can never succeed on this machine,
 // because they would cause every release to be rolled back. The returned notes are warnings. The
-// daemon runs this check when it updates itself, so the check must accept every file that earlier
-// releases accepted.
+// daemon runs CheckRunnable when it updates itself, so CheckRunnable must accept every file that
+// earlier releases of Starling accepted.
 func CheckRunnable(path string, env []string) (c *Config, notes []string, err error) {
 	src, err := open(path, env)
 	if err != nil {

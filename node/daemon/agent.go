@@ -28,9 +28,10 @@ var errRestart = errors.New("daemon: restarts as another agent")
 // KeepAgent is like Keep, but also lets the daemon update itself. Under systemd, starlingd is
 // updated as the component "agent", unless the configuration defines a component of that name.
 //
-// startedBy is the value of --started-by. If it is empty, this process is the starlingd that is
-// installed on the system. It then first replaces itself with the agent version that should run, if
-// that is another binary.
+// The parameter startedBy is the value of --started-by. An empty value means that this process is
+// the starlingd that is installed on the system. In that case KeepAgent first determines which
+// version of starlingd should run. If that version is another binary, the process replaces itself
+// with that binary.
 func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	if !underSystemd(env) || file == "" { // nothing would restart this process
 		return Keep(ctx, file, env, stderr, prepare)
@@ -74,8 +75,9 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 
 var dirLine = regexp.MustCompile(`(?m)^dir:.*`)
 
-// agentsDir returns the state directory of a configuration, or "" if it is unknown or self-update
-// is disabled. It tolerates keys that only a newer agent understands.
+// agentsDir returns the state directory that a configuration file names. It returns "" if the
+// directory is unknown or self-update is disabled. It tolerates keys that only a newer version of
+// starlingd understands.
 func agentsDir(file string, env []string) statedir.Dir {
 	c, err := loadGood(file, env)
 	if err != nil {
@@ -90,7 +92,8 @@ func agentsDir(file string, env []string) statedir.Dir {
 	return statedir.Dir(config.StateDir(c.Dir))
 }
 
-// withAgent adds the component that represents this process.
+// withAgent adds the component that represents starlingd itself, so that starlingd can be updated
+// like any other component.
 func withAgent(all []node.Component, self *agent.Config, c *config.Config, log *slog.Logger) []node.Component {
 	if _, theirs := c.Components[manifest.AgentComponent]; self == nil || theirs {
 		return all

@@ -27,9 +27,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Config converts a loaded configuration to a node.Config. It reads the invite if the directory has
-// not joined a swarm yet. It creates the probes, gates, hooks and drivers, and the drivers create
-// their directories.
+// Config converts a loaded configuration to a node.Config. If the state directory does not belong
+// to a swarm yet, Config reads the invite. It creates the probes, update locks, hooks and drivers,
+// and the drivers create their directories.
 //
 // After an error, the result still has the valid components, so that installed programs can run
 // (see node.StartPrograms). Errors wrap config.ErrConfig or join.ErrInvite, or come from the file
@@ -112,8 +112,8 @@ func checkSwarm(c *config.Config, i *join.Invite) error {
 	return fmt.Errorf("%w: the invite %s is for swarm %q, and the configuration says %q", config.ErrConfig, cmp.Or(c.Join, i.ID), i.Swarm, c.Swarm)
 }
 
-// name returns the name that the robot requests: the configured one, else the host name if it is
-// valid, else "robot".
+// name returns the member name that the robot requests. If no name is configured, it returns the
+// host name, or "robot" if the host name is not a valid member name.
 func name(c *config.Config) string {
 	if c.Name != "" {
 		return c.Name
@@ -140,8 +140,9 @@ type place struct {
 	cache   string // $STARLING_CACHE
 }
 
-// placeOf returns the directories of a component. Its slots are in <dir>/<component>, or in dir
-// itself if that is named after the component, as it is by default.
+// placeOf returns the directories of the named component. The slots are in <dir>/<name>. If the
+// last element of dir is already the component's name, which is the default, the slots are in dir
+// itself.
 func placeOf(name, dir string) place {
 	root := dir
 	if filepath.Base(dir) == name {
@@ -190,10 +191,10 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 // systemdTimeout limits the requests to systemd that precede starting programs.
 const systemdTimeout = 10 * time.Second
 
-// launcher returns the Launcher for a component's processes. If systemd runs this node as root and
-// is recent enough, they run as systemd services, and otherwise as child processes. The systemd
-// launcher is used even if systemd is not responding, because a child process would inherit the
-// node's sandbox.
+// launcher returns the Launcher for a component's processes. If this node runs as root under a
+// recent enough systemd, the processes run as systemd services. Otherwise they run as child
+// processes. An unresponsive systemd does not cause a fallback to child processes, because a child
+// process would inherit the node's sandbox.
 func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !exists("/run/systemd/system") { // sd_booted(3)
 		return install.Launcher{}

@@ -53,17 +53,18 @@ func newDedupHandler(next slog.Handler) *dedupHandler {
 // Enabled implements slog.Handler.
 func (f *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool { return f.next.Enabled(ctx, l) }
 
-// WithAttrs implements slog.Handler. The result shares the remembered faults.
+// WithAttrs implements slog.Handler. The new handler shares f's table of recent warnings.
 func (f *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &dedupHandler{f.next.WithAttrs(attrs), f.with + fmt.Sprint(attrs), f.known}
 }
 
-// WithGroup implements slog.Handler. The result shares the remembered faults.
+// WithGroup implements slog.Handler. The new handler shares f's table of recent warnings.
 func (f *dedupHandler) WithGroup(name string) slog.Handler {
 	return &dedupHandler{f.next.WithGroup(name), f.with + "." + name, f.known}
 }
 
-// Handle passes r on if it is new or due to be repeated.
+// Handle passes r to the next handler, unless r repeats a recent warning that is not yet due to be
+// logged again.
 func (f *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	key, dedup := f.with+r.Message, r.Level >= slog.LevelWarn
 	r.Attrs(func(a slog.Attr) bool {
@@ -103,8 +104,9 @@ func dedupKey(a slog.Attr) string {
 	}, a.Value.String())
 }
 
-// seen counts an occurrence of a fault and reports whether to log it. It also returns the fault's
-// age and its count since it was last logged. Both are zero for a new fault.
+// seen counts an occurrence of a fault and reports whether to log the occurrence. It also returns
+// how long the fault has lasted, and how often the fault has occurred since it was last logged.
+// Both values are zero for a new fault.
 func (k *faults) seen(key string, now time.Time) (lasted time.Duration, times int, emit bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -23,8 +23,9 @@ const freezeRetry = time.Second
 
 // ServeFreeze runs the freeze service for a configuration file until ctx is cancelled. The service
 // receives, stores and forwards the signed tokens that freeze updates, and runs the "halt" hooks.
-// It is a separate process, so it works whatever state the node is in. If the node has not joined a
-// swarm yet, ServeFreeze waits until it has. env is the environment, as from os.Environ.
+// The service is a separate process, so it works regardless of the node's state. If the node has
+// not joined a swarm yet, ServeFreeze waits for it to join. env is the environment, in the format
+// of os.Environ.
 func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Writer) error {
 	c, err := loadGood(file, env)
 	if err != nil {
@@ -52,7 +53,8 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 	return f.systemd.close()
 }
 
-// loadGood loads a configuration file or, if that is invalid, the last good one.
+// loadGood loads a configuration file. If the file is invalid, it loads the saved copy of the last
+// valid configuration instead (see LastGood).
 func loadGood(file string, env []string) (*config.Config, error) {
 	c, err := config.Load(file, env)
 	if err != nil && exists(file) {

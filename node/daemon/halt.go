@@ -26,9 +26,10 @@ const haltTimeout = 3 * time.Second
 // for the other path.
 const haltGrace = 700 * time.Millisecond
 
-// Halt distributes a token like node.Node.Halt, over two paths at once: through the local node, and
-// directly to the freeze services of all members. Either is sufficient. The second path requires
-// read access to the node's directory. Errors are those of api.Client.Halt.
+// Halt distributes a token like node.Node.Halt, but over two routes at once. It sends the token
+// through the local node, and also directly to the freeze services of all members. Either route is
+// sufficient. The direct route requires read access to the node's directory. Errors are those of
+// api.Client.Halt.
 func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, error) {
 	cl := api.Dial(c.API)
 	defer cl.Close()

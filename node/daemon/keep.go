@@ -24,17 +24,19 @@ const (
 	longestPause = time.Minute
 )
 
-// Keep runs the node of a configuration file until ctx is cancelled. prepare is called once, after
-// the file has been loaded, and returns the options for Run.
+// Keep runs the node that a configuration file describes, until ctx is cancelled. The callback
+// prepare is called once, after the file has been loaded, and returns the options for Run.
 //
-// Under systemd (env has NOTIFY_SOCKET), Keep retries after faults that are fixed outside the
-// process, such as a port in use, a locked directory, a used-up invite or an invalid first
-// configuration. Meanwhile "systemctl status" shows the fault and what to do. Exiting and being
-// restarted instead could fill the journal for weeks. If a later configuration is invalid, the last
-// good one stays in effect and the status names the mistake. All other errors are returned. Without
-// systemd, every error is returned.
+// Without systemd, Keep returns every error. Under systemd (env has NOTIFY_SOCKET), Keep returns
+// only the errors that it does not handle as described below.
 //
-// Keep adapts runtime.GOMAXPROCS to the node's load, unless env sets it.
+// Keep retries after faults that must be fixed outside the process, such as a port in use, a locked
+// directory, a used-up invite or an invalid first configuration. Meanwhile "systemctl status" shows
+// the fault and what to do. If the process exited instead, its restarts could fill the journal for
+// weeks. If a later configuration is invalid, the last valid configuration stays in effect and the
+// status names the mistake.
+//
+// Keep adapts runtime.GOMAXPROCS to the node's load, unless env sets GOMAXPROCS.
 func Keep(ctx context.Context, file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -142,10 +144,10 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// LastGood returns the path of the saved copy of the last configuration with which systemd ran a
-// node. The copy lets a robot run its programs even if it boots with an invalid configuration.
-// Remove the copy before changing how a program is run, or the old and the new instance of the
-// program might run at the same time.
+// LastGood returns the path of the backup of a configuration file. The backup is the last
+// configuration with which a node ran under systemd. It lets a robot run its programs even if the
+// robot boots with an invalid configuration. Remove the backup before changing how a program is
+// run. Otherwise the old and the new instance of the program might run at the same time.
 func LastGood(file string) string { return file + ".last" }
 
 func saveLastGood(file string) error {
@@ -166,9 +168,9 @@ func saveLastGood(file string) error {
 	return durable.WriteFile(LastGood(file), text, info.Mode().Perm())
 }
 
-// retryable reports whether err has a cause outside this process, so that it is worth retrying
-// without a restart. An error that maps to no specific api.Code is generally not retryable: it may
-// be internal, and a new process is then more likely to help.
+// retryable reports whether err has a cause outside this process, so that a retry without a restart
+// is worthwhile. An error that maps to no specific api.Code is generally not retryable. Its cause
+// may be inside this process, in which case a restart is more likely to help.
 func retryable(err error) bool {
 	return api.ProblemOf(err).Code != api.Failed || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EROFS)
 }
@@ -197,8 +199,8 @@ func reason(err error) string {
 	return strings.Join(words, " ")
 }
 
-// superviseWithoutNode keeps the installed programs running for the duration d while there is no
-// node. It sends their status and watchdog notifications to systemd.
+// superviseWithoutNode keeps the installed programs running for the duration d, while the node is
+// not running. Meanwhile it reports the programs' status to systemd and feeds systemd's watchdog.
 func (s *notifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
 	ctx, stop := context.WithTimeout(ctx, d)
 	defer stop()

@@ -64,7 +64,8 @@ func (s *socket) Close() error {
 	return errors.Join(errs...)
 }
 
-// serve serves the API until ctx is cancelled. It retries creating a missing socket.
+// serve serves the API until ctx is cancelled. If the socket could not be created earlier, serve
+// periodically tries to create it.
 func (s *socket) serve(ctx context.Context, a *api.Server) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if s.spare != nil {

@@ -52,8 +52,9 @@ func adaptGOMAXPROCS(ctx context.Context, env []string) {
 	}
 }
 
-// oneIsEnough reports whether GOMAXPROCS should be 1. The parameter used is the process's CPU time
-// per second, and the parameter one is the previous result.
+// oneIsEnough reports whether GOMAXPROCS should be 1. The first parameter (one) is the result of
+// the previous call. The second parameter (used) is the CPU time that the process consumes per
+// second.
 func oneIsEnough(one bool, used float64) bool {
 	switch {
 	case used < leastBusy:

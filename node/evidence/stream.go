@@ -31,9 +31,10 @@ type Writer struct {
 	err        error // errors from vital frames
 }
 
-// NewWriter returns a Writer that passes each frame to put. put must store a frame completely or
-// not at all. If put runs out of space, it may reject frames for which vital is false. The current
-// file is then truncated at that frame, and GapsFile records the truncation.
+// NewWriter returns a Writer that passes each frame to the callback put. The callback must store a
+// frame completely or not at all. If the callback runs out of space, it may reject frames whose
+// vital argument is false. The current file is then truncated at that frame, and GapsFile records
+// the truncation.
 func NewWriter(put func(frame []byte, vital bool) error) *Writer { return &Writer{put: put} }
 
 func (w *Writer) frame(data []byte, vital bool) error {
@@ -65,7 +66,8 @@ func (c contents) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Lacks records in GapsFile that the item what is missing from the evidence, for the reason why.
+// Lacks records in GapsFile that an item is missing from the evidence. The first argument names the
+// item, and the second gives the reason.
 func (w *Writer) Lacks(what, why string) {
 	w.gaps.WriteString(strings.ReplaceAll(what+": "+why, "\n", "; ") + "\n")
 }
@@ -109,9 +111,10 @@ func (w *Writer) Close(key ed25519.PrivateKey) error {
 	return w.err
 }
 
-// Read copies each file of a stream to the writer that create returns for it. It enforces the size
-// limits but verifies no digest or signature. It returns io.ErrUnexpectedEOF for a truncated
-// stream, unless the stream ends between two files.
+// Read copies each file of a stream to a writer, which it gets from the callback create. It
+// enforces the size limits but verifies no digest or signature. If the stream ends in the middle of
+// a file, Read returns io.ErrUnexpectedEOF. It does not detect a stream that is truncated between
+// two files.
 func Read(r io.Reader, create func(name string) (io.Writer, error)) error {
 	var packer join.Packer
 	var to io.Writer // nil between two files

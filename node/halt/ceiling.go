@@ -21,9 +21,10 @@ type Keys interface {
 	TakenOut(e *envelope.Envelope) (root uint64, at time.Time)
 }
 
-// Ceiling returns the highest counter that the stored token in sealed may keep. If the token's
-// signing key has been revoked, that is the counter for the time of the revocation. Ceiling returns
-// math.MaxUint64 while the token's signatures are still valid, or if there is no token.
+// Ceiling returns the highest counter that a stored token may keep. The parameter sealed is the
+// token's signed envelope. If the token's signing key has been revoked, the ceiling is the counter
+// for the time of the revocation (see CounterAt). If the token's signatures are still valid, or if
+// there is no token, Ceiling returns math.MaxUint64.
 func Ceiling(sealed []byte, swarm string, keys Keys) uint64 {
 	e, err := envelope.Decode(sealed, envelope.Halt)
 	if err != nil {
@@ -41,9 +42,9 @@ func CounterAt(at time.Time) uint64 {
 	return uint64(max(at.Sub(time.Unix(0, 0)), 1)) // Sub saturates in the year 2262
 }
 
-// Lower reduces the stored token's counter to ceiling, a result of Ceiling, if the counter is
-// higher. It then also discards the token's signed envelope, which peers would reject. If the file
-// cannot be written, the change lasts until the next Load.
+// Lower limits the stored token's counter to ceiling, which is a result of Ceiling. If Lower
+// reduces the counter, it also discards the token's signed envelope, because peers would reject
+// that envelope. If the file cannot be written, the change lasts only until the next Load.
 func (f *File) Lower(ceiling uint64) error {
 	if f.current.Token.Counter <= ceiling {
 		return nil

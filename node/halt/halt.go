@@ -51,7 +51,7 @@ func (t *Token) Seal() *envelope.Envelope {
 }
 
 // Open verifies and parses a token for the named swarm. A token that halts updates must be signed
-// by the role estop, and a token that clears a halt by the role estop-clear.
+// by the role estop. A token that clears a halt must be signed by the role estop-clear.
 func Open(data []byte, swarm string, roles order.Roles) (*Token, error) {
 	e, err := envelope.Decode(data, envelope.Halt)
 	if err != nil {
@@ -134,12 +134,14 @@ func Load(path string) *File {
 	return f
 }
 
-// Stale reports whether t, a token that clears a halt, must be ignored because the halt file was
-// unreadable and t may be older than the token that the file held. That can happen because members
-// forward the newest token that they know, and the lost halt may have reached only this robot.
+// Stale reports whether t, a token that clears a halt, must be ignored. That is the case if the
+// halt file was unreadable and t may be older than the token that the file held. Such an old token
+// can arrive because members forward the newest token that they know, and the lost halt may have
+// reached only this robot.
 //
-// A token that was signed after the file was lost is not stale. To tolerate clock skew, a token
-// that is newer than one already rejected as stale is not stale either.
+// A token that was signed after the file was lost is not stale. To tolerate clock skew, Stale also
+// accepts a token that is newer than all the tokens that it has already rejected, if it has
+// rejected any.
 func (f *File) Stale(t *Token) bool {
 	if f.loadErr == nil || t.Halted || t.Counter > f.lostAt || (f.highestStale > 0 && t.Counter > f.highestStale) {
 		return false
@@ -166,8 +168,8 @@ func (f *File) Counter() uint64 { return f.current.Token.Counter }
 // first signed token arrives.
 func (f *File) Sealed() []byte { return f.current.Sealed }
 
-// Accept stores a verified token on disk before it returns. It returns ErrOld for a token that is
-// not newer.
+// Accept stores a verified token, and returns once the token is on disk. If the token is not newer
+// than the stored token, Accept returns ErrOld.
 func (f *File) Accept(t *Token, sealed []byte) error {
 	if n := f.current.Token.Counter; f.loadErr == nil && (t.Counter < n || (t.Counter == n && !f.unsaved)) {
 		return fmt.Errorf("%w: %d, known is %d", ErrOld, t.Counter, f.current.Token.Counter)

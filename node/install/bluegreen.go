@@ -13,8 +13,8 @@ import (
 // update therefore loses only the benefit of running both at once.
 
 // canOverlap reports whether the release that l describes may start while the current payload keeps
-// running. It never may if RestoreData is set, because the data cannot be backed up while the
-// current payload writes to it.
+// running. If RestoreData is set, the result is always false, because the data cannot be backed up
+// while the current payload writes to it.
 func (d *DirSlot) canOverlap(l *launch) bool {
 	p := d.payload()
 	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
@@ -35,8 +35,9 @@ func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	return d.start(ctx, l)
 }
 
-// rollBackTo rolls back a blue-green switch. It stops the new container and makes before, the
-// previous container that has kept running, the current payload again.
+// rollBackTo rolls back a blue-green switch. It stops the new container and makes the previous
+// container, which has kept running, the current payload again. The parameter before is that
+// previous container.
 func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if p := d.payload(); p != nil {
 		p.drop()

@@ -47,8 +47,9 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 	return nil
 }
 
-// withCommitted completes p from the slot's committedFile if the update record is lost. A corrupt
-// file is ignored.
+// withCommitted returns p with the command and the version from the slot's committedFile. It fills
+// them in only if p has neither a command nor a release, as happens when the update record is lost.
+// A corrupt file is ignored.
 func (d *DirSlot) withCommitted(p Payload) Payload {
 	if len(p.Run) > 0 || !p.Release.IsZero() {
 		return p

@@ -21,7 +21,7 @@ func (d *DirSlot) Capabilities() Capabilities {
 	return c
 }
 
-// containerSpec describes a launch to the container runtime.
+// containerSpec converts l to the specification that the container runtime needs.
 func (d *DirSlot) containerSpec(l *launch) container.Spec {
 	env := d.variables(l)
 	if l.image == nil { // the compose tool runs on the host
@@ -72,8 +72,8 @@ func (d *DirSlot) runningContainer(ctx context.Context, s update.Slot) *process 
 	return nil
 }
 
-// findContainer adopts a running container that the pid file does not name. It prefers the current
-// slot.
+// findContainer adopts a running container that the pid file does not name. If both slots have a
+// running container, it chooses the container of the current slot.
 func (d *DirSlot) findContainer(ctx context.Context, current update.Slot) *process {
 	for _, s := range []update.Slot{current, current.Other()} {
 		if p := d.runningContainer(ctx, s); p != nil {

@@ -69,8 +69,8 @@ func (d *DirSlot) dropCopies() error {
 
 func (d *DirSlot) dataOf(s update.Slot) string { return d.cfg.Data + dataOf + s.String() }
 
-// restoreData restores a slot's backup, if there is one. No payload may be running. After an
-// interruption it can be called again for either slot.
+// restoreData restores the data backup of slot s, if there is a backup. Call it only while no
+// payload is running. If it is interrupted, it can be called again for either slot.
 func (d *DirSlot) restoreData(s update.Slot) error {
 	if fsutil.Missing(d.dataOf(s)) {
 		return nil
@@ -100,8 +100,8 @@ func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...stri
 	return nil
 }
 
-// checkCopySpace returns an error unless the disk has 1.5 times the size of dir free, or supports
-// reflinks.
+// checkCopySpace returns an error if the disk has too little space for a copy of dir. It requires
+// free space of 1.5 times the size of dir, unless the file system supports reflinks.
 func (d *DirSlot) checkCopySpace(ctx context.Context, dir string) error {
 	var size int64
 	largest, most := "", int64(-1)
@@ -150,9 +150,10 @@ func syncDisk(path string) error {
 	return nil
 }
 
-// needsBackup reports whether the data directory must be backed up before switching to p. With
-// RestoreData, a backup is needed for a newer release, and for an older release that has no backup
-// of its own to restore. A rollback (back) needs none.
+// needsBackup reports whether the data directory must be backed up before switching to p. Backups
+// are made only if RestoreData is set, and never for a rollback (back is true). A switch to a newer
+// release needs a backup. A switch to an older release needs a backup only if that release has no
+// backup of its own to restore.
 func (d *DirSlot) needsBackup(from update.Slot, p Payload, back bool) bool {
 	older := p.Release.Counter < d.installed(from).Counter && !fsutil.Missing(d.dataOf(p.Slot))
 	return d.cfg.RestoreData && !back && !older

@@ -153,9 +153,9 @@ func (d *DirSlot) payload() *process {
 	return d.current
 }
 
-// Find reads the slot links and adopts a running payload. It uses the pid file if that process is
-// still alive, and otherwise searches the environments of all processes. If it finds more than one
-// payload, it terminates the extra ones.
+// Find reads the slot links and adopts a running payload. If the process that the pid file names is
+// still alive, Find adopts that process. Otherwise it searches the environments of all processes.
+// If it finds more than one payload, it terminates the extra payloads.
 func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
 	p, err := d.readPid()
@@ -192,8 +192,9 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	return f, nil
 }
 
-// findByEnvironment finds a payload that the pid file does not name, and rewrites the file. It
-// prefers the current slot.
+// findByEnvironment searches the environments of running processes for a payload that the pid file
+// does not name, and rewrites the pid file. If it finds several payloads, it prefers the payload of
+// the current slot.
 func (d *DirSlot) findByEnvironment(f Found) *process {
 	var found *proc.Process
 	for _, x := range proc.Payloads(d.slotDirs()) {

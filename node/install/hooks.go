@@ -138,9 +138,9 @@ func (h Hooks) Check() (faults []string) {
 	return faults
 }
 
-// HealthWatches returns a health probe that runs the hooks for the point Healthy, if their
-// directory exists. The probe calls run to execute the hooks. The errors ErrLater and ErrUnsafe
-// count as neither success nor failure.
+// HealthWatches returns a health probe that runs the hooks of the hook point Healthy. If the
+// directory of those hooks does not exist, it returns nil. The probe executes the hooks through the
+// callback run. The errors ErrLater and ErrUnsafe count as neither success nor failure.
 func (h Hooks) HealthWatches(run func(context.Context) error) []Watch {
 	if h.Dir == "" || fsutil.Missing(filepath.Join(h.Dir, string(Healthy))) {
 		return nil

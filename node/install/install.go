@@ -74,9 +74,10 @@ type Capabilities struct {
 	SpaceFactor int
 }
 
-// Missing returns the first of names that c does not support, or "". Names include "atomic", "ab",
-// "revert", "no-reboot", "limits", "container" and "compose". Unknown names are unsupported.
-// Requirements that concern only the version of Starling are met by every driver.
+// Missing returns the first requirement in the list that c does not support, or "" if c supports
+// them all. Requirements include "atomic", "ab", "revert", "no-reboot", "limits", "container" and
+// "compose". An unknown requirement is unsupported. Every driver meets the requirements that
+// concern only the version of Starling.
 func (c Capabilities) Missing(names []string) string {
 	can := map[string]bool{
 		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
@@ -139,8 +140,8 @@ type Found struct {
 	Stopped string
 }
 
-// Event converts f to the first event for the update state machine. lost means that the component's
-// update record could not be read.
+// Event converts f to the first event for the update state machine. The parameter lost is true if
+// the component's update record could not be read.
 func (f Found) Event(lost bool) update.Restarted {
 	return update.Restarted{
 		Linked: f.Linked, Link: f.Link, Marked: f.Marked, Mark: f.Mark,

@@ -15,8 +15,8 @@ const oldestSystemd = 240
 // ErrOldSystemd is wrapped by CheckSystemd if systemd is too old. Use the zero Launcher then.
 var ErrOldSystemd = errors.New("this systemd is too old to run programs as services")
 
-// CheckSystemd returns an error if this machine's systemd cannot be used by SystemdLauncher. It
-// requires root.
+// CheckSystemd returns an error if SystemdLauncher cannot use this machine's systemd. The calling
+// process must run as root.
 func CheckSystemd(ctx context.Context) error {
 	v, err := systemd.Version(ctx)
 	if err == nil && v < oldestSystemd {

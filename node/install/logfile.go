@@ -48,8 +48,8 @@ func (d *DirSlot) trim(ctx context.Context) error {
 	}
 }
 
-// openLog opens the payload's log for appending and returns its size. If that fails it opens
-// /dev/null, because the payload must run even without a log.
+// openLog opens the payload's log for appending and returns the log's size. If the log cannot be
+// opened, openLog opens /dev/null instead, because the payload must run even without a log.
 func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 		d.log.Warn("payload log not trimmed", "err", err)
@@ -77,9 +77,9 @@ func (d *DirSlot) appendToLog(text string) error {
 	return errors.Join(err, log.Close())
 }
 
-// trimLog rotates a log that another process appends to. At max bytes it copies the contents to
-// path.1 and truncates the file. Lines written between these steps are lost. If the disk is full,
-// only the last keptOnFull bytes are kept.
+// trimLog rotates a log that another process appends to. If the log has reached max bytes, trimLog
+// copies the contents to a file with the suffix ".1" and truncates the log. Lines written between
+// these steps are lost. If the disk is full, only the last keptOnFull bytes are kept.
 func trimLog(path string, max int64) error {
 	in, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -111,7 +111,7 @@ func trimLog(path string, max int64) error {
 	return os.WriteFile(path+".1", last[:n], 0o640)
 }
 
-// keepEnd writes the last max bytes of in to path.
+// keepEnd copies the last max bytes of the open file to the file at path.
 func keepEnd(in *os.File, path string, max int64) error {
 	old, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o640)
 	if err != nil {

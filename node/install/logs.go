@@ -32,8 +32,8 @@ func (l Log) Run(ctx context.Context, stdout, stderr io.Writer, args ...string) 
 	return command.Run(ctx, l.Launcher, command.Job{Argv: append([]string{l.Program}, args...), Quiet: true, Stdout: stdout, Stderr: stderr})
 }
 
-// Logs returns the running container, if any, and the log file. The file also has the last output
-// of removed containers.
+// Logs returns the sources of the payload's output: the running container, if any, and the log
+// file. The file also has the last output of removed containers.
 func (d *DirSlot) Logs() []Log {
 	file := Log{File: d.cfg.Log}
 	if p := d.payload(); p != nil && p.container != "" {

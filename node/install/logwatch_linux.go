@@ -19,8 +19,8 @@ func newLogWatch() (*logWatch, error) {
 	return &logWatch{os.NewFile(uintptr(fd), "inotify")}, nil
 }
 
-// arm starts watching the file at path. The next call of wait returns as soon as the file has been
-// written to, even if the write happened before that call.
+// arm starts watching the file at path. The next call of logWatch.wait returns as soon as the file
+// has been written to, even if the write happened between the two calls.
 func (w *logWatch) arm(path string) error {
 	conn, err := w.events.SyscallConn()
 	if err != nil {

@@ -49,8 +49,9 @@ type Watching interface {
 	Watches() []Watch
 }
 
-// Also makes p run the probes that the driver d provides, in addition to the configured ones, each
-// time the payload starts. It has no effect unless d implements Watching. Call it before Run.
+// Also adds the probes that the driver d provides to the configured probes. The driver's probes run
+// each time the payload starts. If d does not implement Watching, the call has no effect. Call this
+// method before Run.
 func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
 
 // Run runs the probes until ctx is cancelled. Call it again each time the payload starts, because

@@ -92,7 +92,8 @@ func (p *process) reap() {
 	}
 }
 
-// spawn starts gateScript, writes the pid file, and then lets the payload run.
+// spawn starts the payload as a child process. The process first runs gateScript, which blocks
+// until spawn has written the pid file, and then executes the payload.
 func (d *DirSlot) spawn(l *launch) (*process, error) {
 	if s := l.settings; len(unit.LimitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.Credential() == nil {
 		d.log.Warn("the program is less confined than its settings say: limits and devices need systemd, another user needs root")

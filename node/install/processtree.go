@@ -39,8 +39,9 @@ func (d *DirSlot) processTree(p *process) []proc.Process {
 	return proc.Union(slices.DeleteFunc(proc.Payloads(d.slotDirs()), func(x proc.Process) bool { return x.Main != p.PID }), p.sessionMembers())
 }
 
-// sessionMembers returns the processes in p's session. Once p has left the process table, its
-// session ID may be reused. From then on, only the processes seen by snapshotSession count.
+// sessionMembers returns the processes in p's Unix session. Once p has left the process table, its
+// session ID may be reused. From then on, the result includes only processes that snapshotSession
+// has recorded.
 func (p *process) sessionMembers() []proc.Process {
 	if p == nil || p.PID <= 1 { // not a valid payload PID
 		return nil

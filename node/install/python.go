@@ -38,8 +38,9 @@ type bytecode struct {
 	source string
 }
 
-// restorePythonTimes gives the Python sources in a slot the times recorded in their bytecode. It
-// returns the valid bytecode files, and whether the slot has any Python sources.
+// restorePythonTimes sets the modification time of each Python source file in a slot to the time
+// recorded in its bytecode file. It returns the valid bytecode files, and whether the slot has any
+// Python sources.
 func restorePythonTimes(ctx context.Context, slot string) (compiled []bytecode, python bool, err error) {
 	err = filepath.WalkDir(slot, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || ctx.Err() != nil {
@@ -60,7 +61,8 @@ func restorePythonTimes(ctx context.Context, slot string) (compiled []bytecode, 
 	return compiled, python, err
 }
 
-// restoreTime gives b's source the time recorded in b. It reports whether b matches the source.
+// restoreTime sets the modification time of b's source file to the time recorded in b. It reports
+// whether b matches the source.
 func (b bytecode) restoreTime() (bool, error) {
 	f, err := os.Open(b.path)
 	if err != nil {

@@ -126,7 +126,7 @@ func (d *Script) Capabilities() Capabilities { return d.cfg.Can }
 // SlotDir returns the slot's directory under Root.
 func (d *Script) SlotDir(s update.Slot) string { return filepath.Join(d.cfg.Root, s.String()) }
 
-// Find calls the verb status.
+// Find runs the script's "status" subcommand.
 func (d *Script) Find(ctx context.Context) (Found, error) {
 	st, err := d.status(ctx)
 	if err != nil {
@@ -149,7 +149,7 @@ func (d *Script) Find(ctx context.Context) (Found, error) {
 	return f, nil
 }
 
-// stopped returns the Turn.Reason of a manual stop, or "" if there is none.
+// stopped returns the value for Turn.Reason if s shows a manual stop, and "" otherwise.
 func (s ScriptStatus) stopped() string {
 	if s.Running != "" || s.Stopped == "" {
 		return ""
@@ -177,14 +177,14 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 	return st, nil
 }
 
-// Install calls the verb install.
+// Install runs the script's "install" subcommand.
 func (d *Script) Install(ctx context.Context, p Payload) error {
 	_, err := d.Call(ctx, VerbInstall, p)
 	return err
 }
 
-// Activate calls the verb activate, or revert for a rollback. It then calls verify to confirm that
-// the slot is running.
+// Activate runs the script's "activate" subcommand, or "revert" for a rollback. It then runs
+// "verify" to confirm that the slot is running.
 func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	v := VerbActivate
 	if back {
@@ -207,17 +207,17 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	return nil
 }
 
-// Start calls the verbs activate and verify.
+// Start runs the script's "activate" and "verify" subcommands.
 func (d *Script) Start(ctx context.Context, p Payload) error { return d.Activate(ctx, p, false) }
 
-// Stop stops the payload by calling the script with the verb revert and no slot.
+// Stop stops the payload by running the script's "revert" subcommand without a slot.
 func (d *Script) Stop(ctx context.Context) error {
 	d.expect(false)
 	_, err := d.Call(ctx, VerbRevert, Payload{Slot: noSlot})
 	return err
 }
 
-// Commit calls the verb commit.
+// Commit runs the script's "commit" subcommand.
 func (d *Script) Commit(ctx context.Context, p Payload) error {
 	_, err := d.Call(ctx, VerbCommit, p)
 	return err
@@ -231,7 +231,7 @@ func (d *Script) Exited() <-chan Exit { return d.exited }
 // and another when the payload runs again.
 func (d *Script) Turns() <-chan Turn { return d.turns }
 
-// Stopping reports whether the status shows a manual stop.
+// Stopping reports whether the output of the script's "status" subcommand shows a manual stop.
 func (d *Script) Stopping(ctx context.Context) bool {
 	st, err := d.status(ctx)
 	return err == nil && st.stopped() != ""
@@ -246,7 +246,7 @@ func (d *Script) Allow(context.Context) error {
 	return nil
 }
 
-// Run polls the status while a payload should be running.
+// Run polls the script's "status" subcommand while a payload should be running.
 func (d *Script) Run(ctx context.Context) error {
 	tick := time.NewTicker(d.cfg.Every)
 	defer tick.Stop()
@@ -298,8 +298,8 @@ func (d *Script) Run(ctx context.Context) error {
 	}
 }
 
-// Call runs the script with one verb and returns its standard output. The other methods are built
-// on it. It is exported for testing scripts.
+// Call runs the script with the subcommand v and returns the script's standard output. The other
+// methods use Call. It is exported so that scripts can be tested.
 func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	in := ScriptInput{API: Protocol, Verb: v, Component: d.cfg.Component}
 	s := *d.cfg.Settings

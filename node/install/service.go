@@ -44,8 +44,8 @@ func (d *DirSlot) serviceProcess(s unit.State, slot update.Slot, logAt int64) *p
 	return p
 }
 
-// stopReason describes a manual stop and how to undo it. "systemctl start" would not work, because
-// the transient service is gone.
+// stopReason describes a manual stop and how to undo it. The text suggests "starling program start"
+// and not "systemctl start", because a stopped transient service no longer exists.
 func (d *DirSlot) stopReason() string { return ByHand + ": starling program start " + d.component }
 
 // Turns reports stops and restarts of the service through systemctl.

@@ -41,8 +41,8 @@ var ownVariable = regexp.MustCompile(`\$(STARLING_[A-Z]+\b|\{STARLING_[A-Z]+\})`
 // anyVariable matches text that looks like a variable reference.
 var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
 
-// Unexpanded returns the first variable reference in value that drivers do not expand, such as
-// "$PATH", or "".
+// Unexpanded finds the variable references in value that drivers do not expand, such as "$PATH". It
+// returns the first such reference, or "" if there is none.
 func Unexpanded(value string) string {
 	for _, m := range anyVariable.FindAllStringSubmatch(value, -1) {
 		if !slices.Contains([]string{"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION"}, m[1]) {
@@ -52,8 +52,9 @@ func Unexpanded(value string) string {
 	return ""
 }
 
-// variables returns the environment variables of s, followed by facts. facts holds Starling's own
-// variables as NAME=value pairs. References to those variables in the values of s are expanded.
+// variables returns the environment variables of s, followed by Starling's own variables, which the
+// parameter facts holds as NAME=value pairs. References to Starling's variables in the values of s
+// are expanded.
 func variables(s manifest.Settings, facts []string) (env []string) {
 	fact := func(ref string) string {
 		for _, kv := range facts {

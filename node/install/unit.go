@@ -200,8 +200,8 @@ func (d *Unit) endFormerPayload(ctx context.Context) error {
 }
 
 // configure creates the files and directories that the unit uses. Failures are only logged, because
-// most payloads run without them. p is the release that is about to run; nil leaves the environment
-// unchanged.
+// most payloads can run without those files and directories. p is the release that is about to run.
+// If p is nil, the unit's environment stays unchanged.
 func (d *Unit) configure(ctx context.Context, p *Payload) {
 	if err := errors.Join(d.environment(ctx, p), d.supervisor.WriteFiles(ctx)); err != nil {
 		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
@@ -230,7 +230,7 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
 }
 
-// chownIfRoot makes the named user the owner of those folders that root still owns.
+// chownIfRoot makes the named user the owner of each of the given folders that root still owns.
 func chownIfRoot(name string, folders ...string) error {
 	if name == "" || name == "root" || os.Getuid() != 0 {
 		return nil

@@ -31,8 +31,8 @@ func (b *Book) lock() (unlock func(), err error) {
 	return func() { _ = l.Close() }, nil // open for reading only
 }
 
-// List is like Entries, but does not fail on an unreadable entry. It returns the IDs of such
-// entries, which admit no robot, as damaged.
+// List is like Entries, but does not fail on an unreadable entry. The second result holds the IDs
+// of the unreadable entries. No robot can join with such an entry.
 func (b *Book) List() (entries []Entry, damaged []string, err error) {
 	ids, _, err := b.ids()
 	if err != nil {
@@ -110,8 +110,8 @@ func (b *Book) AddReplacing(i *Invite, name member.ID, now time.Time) (withdrawn
 }
 
 // Overruled reports whether the robot with this key was denied the given name when it joined. That
-// is the case if it requested the name, but its invite assigned it the name of the member that it
-// replaces.
+// happens if the robot requested the name but joined with an invite for a replacement. Such an
+// invite assigns the name of the replaced member.
 func (b *Book) Overruled(robot envelope.Key, name string) (bool, error) {
 	all, _, err := b.List()
 	for _, e := range all {

@@ -88,8 +88,8 @@ func (i *Invite) Encode() []byte {
 	return append(b, '\n')
 }
 
-// Parse parses an invite file or the text form of an invite, and tolerates the damage from saving
-// and pasting. It does not check the expiry, which is up to the operator's node.
+// Parse parses an invite file or the text form of an invite. It tolerates the changes that saving
+// and pasting typically cause. It does not check the expiry; the operator's node does that.
 func Parse(data []byte) (*Invite, error) {
 	if len(data) > MaxInviteBytes {
 		return nil, fmt.Errorf("%w file of %d bytes, the limit is %d", ErrInvite, len(data), MaxInviteBytes)
@@ -123,8 +123,8 @@ func Parse(data []byte) (*Invite, error) {
 	return &i, i.check()
 }
 
-// cutFile returns the part of a message from the start of the invite's JSON. ok is false if there
-// is no JSON invite.
+// cutFile finds an invite's JSON in a message, such as an email, and returns the message from that
+// point on. ok is false if there is no JSON invite.
 func cutFile(data []byte) (file []byte, ok bool) {
 	at := bytes.IndexByte(data, '{')
 	if at < 0 || len(bytes.TrimSpace(data[:at])) > 0 && !bytes.Contains(data[at:], []byte("trust_root")) {

@@ -125,8 +125,8 @@ func (k DocumentKind) Limit() int {
 	return 0
 }
 
-// Digest returns the digest under which the document data of kind k is requested, or an error if
-// data is malformed.
+// Digest returns the digest by which a document of kind k is requested. It returns an error if the
+// document is malformed.
 func (k DocumentKind) Digest(data []byte) (manifest.Digest, error) {
 	var kind envelope.Kind
 	switch k {

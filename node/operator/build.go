@@ -71,8 +71,8 @@ type Inspection struct {
 }
 
 // Inspect checks the images of a spec without building them. It fills in a variant's driver and
-// command if they are missing. If all is true, it also determines the images' dependencies on the
-// robots' operating systems.
+// command if they are missing. If the parameter all is true, it also determines what the images
+// require from the robots' operating systems.
 func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error) {
 	out := &Inspection{Platforms: map[string]string{}}
 	seen := map[string]*bundle.Found{}

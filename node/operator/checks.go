@@ -125,10 +125,13 @@ func isAgent(rel *manifest.Release) bool {
 	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver })
 }
 
-// withAgentReports returns all with placeholder reports for the agent component, if the draft's
-// release updates Starling itself. Robots do not report that component before its first rollout. A
-// placeholder is added for each robot that responded to the release's disk space query, which shows
-// that it has the component, and for each offline robot, which may have it.
+// withAgentReports returns the given nodes with placeholder reports added for the component
+// "agent", which is Starling itself. It adds them only if the draft's release updates that
+// component. They are needed because robots do not report the component before its first rollout.
+//
+// A robot that responded to the release's disk space query gets a placeholder, because the response
+// shows that the robot has the component. An offline robot also gets a placeholder, because it may
+// have the component.
 func (p *Draft) withAgentReports(all *node.Nodes) *node.Nodes {
 	if !isAgent(p.Release) {
 		return all

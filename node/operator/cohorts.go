@@ -101,8 +101,8 @@ func nonEmptyWaves(waves []uint16, p *rollout.Preview) (kept []uint16) {
 	return kept
 }
 
-// accepts reports whether the drawn canaries are exactly the named robots, or all have the
-// selector's labels.
+// accepts reports whether the randomly drawn canaries satisfy s. If s names robots, the canaries
+// must be exactly those robots. If s has labels, every canary must have those labels.
 func (s Selector) accepts(r *member.Roster, drawn member.Set) bool {
 	if len(s.Labels) == 0 {
 		return slices.Equal(slices.Sorted(slices.Values(r.Names(drawn))), slices.Sorted(slices.Values(s.Names)))
@@ -135,8 +135,8 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 	return nil
 }
 
-// keepCanaries makes the robots in first the plan's canaries, and reports whether it succeeded. If
-// the plan cannot name robots, it searches for a seed that draws them.
+// keepCanaries makes the given robots the plan's canaries, and reports whether it succeeded. If the
+// plan cannot name robots, it searches for a random seed that selects these robots as canaries.
 func (p *Planner) keepCanaries(plan *rollout.Plan, x rollout.Extract, first member.Set) bool {
 	if p.namesRobots() {
 		c := plan.Choice

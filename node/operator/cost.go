@@ -122,8 +122,8 @@ func lowerRate(a, b int64) int64 {
 	return a
 }
 
-// costOf estimates the network traffic of the rollout. If the agent does not have the manifests of
-// a robot's current release, the robot is assumed to download the whole image.
+// costOf estimates the network traffic of the rollout. If the local node does not have the
+// manifests of a robot's current release, the robot is assumed to download the whole image.
 func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
 	missing, whole, err := p.missingBytes(ctx, v)
 	if err != nil {
@@ -149,8 +149,8 @@ func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost,
 }
 
 // missingBytes returns, for each variant, the bytes that a robot on the previous release must
-// download. whole is true if that release's manifests are unavailable, so that full image sizes are
-// returned.
+// download. If the manifests for the comparison are unavailable, it returns the full image sizes
+// and sets whole to true.
 func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
 	bytes = map[string]int64{}
 	for _, w := range p.Release.Variants {
@@ -187,8 +187,8 @@ func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string
 	return missing, false, nil
 }
 
-// runningRelease returns the release of a component that a robot last reported as running, or
-// active if there is no such report.
+// runningRelease returns the release of a component that a robot last reported as running. If there
+// is no such report, it returns the given active release.
 func runningRelease(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
 	for _, w := range all.Nodes {
 		if w.Index != i {

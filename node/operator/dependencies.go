@@ -38,9 +38,9 @@ func needVersion(t *trust.Set, n manifest.Need) string {
 	return ""
 }
 
-// CheckNeeds returns an error if needs, the number of a release's dependencies, is not zero and
-// some members may be too old to read such a release. Before the swarm is bootstrapped, it uses the
-// lowest feature level among the members.
+// CheckNeeds returns an error if a release has dependencies and some members may be too old to read
+// such a release. The parameter needs is the number of dependencies. Before the swarm is
+// bootstrapped, CheckNeeds uses the lowest feature level among the members.
 func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 	if needs == 0 {
 		return nil
@@ -78,8 +78,9 @@ type unmetNeed struct {
 	configHint string   // the component's entry in robot.yaml, if it needs more than a name
 }
 
-// unmetNeeds returns the dependencies of rel that some robots do not satisfy. lack is the set of
-// those robots. stuck is the subset that needs another rollout or manual intervention.
+// unmetNeeds returns the dependencies of rel that some robots do not satisfy. The second result is
+// the set of those robots. The third result is the subset that needs another rollout or manual
+// intervention.
 func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
 		s := unmetNeed{need: n, agent: isAgent(rel)}
@@ -119,7 +120,8 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unme
 	return out, lack, stuck
 }
 
-// restrictToRobots removes all other robots from lacks, and drops the entries that become empty.
+// restrictToRobots limits each unmet dependency to the given robots, and drops the entries that
+// have no robots left.
 func restrictToRobots(lacks []unmetNeed, robots []string) (out []unmetNeed) {
 	other := func(id string) bool { return !slices.Contains(robots, id) }
 	for _, s := range lacks {
@@ -164,8 +166,8 @@ func (s *unmetNeed) remedy(v *Operator) string {
 }
 
 // checkNeedsDelivered rejects a plan while another rollout is still delivering a dependency to some
-// of its robots. The stages would complete without those robots, which would then update
-// unmonitored.
+// of the plan's robots. The plan's stages would complete without those robots, which would then
+// update unmonitored.
 func checkNeedsDelivered(v *Operator, p *Draft) error {
 	for _, s := range p.unmet {
 		r := v.Swarm().OpenRollout(s.need.Component)

@@ -33,7 +33,7 @@ func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 	return g.Wait()
 }
 
-// factWarnings returns warnings about robots in the waves whose system facts match no canary's.
+// factWarnings warns about robots in the waves that differ from every canary in their system facts.
 func (p *Draft) factWarnings(v *Operator) []string {
 	var later []string
 	for _, s := range p.Preview.Stages {
@@ -47,8 +47,9 @@ func (p *Draft) factWarnings(v *Operator) []string {
 	return factMismatchWarnings(p.facts, v.Roster.Names(p.Preview.Canaries), later)
 }
 
-// factMismatchWarnings compares each robot in others with the most similar canary, and returns one
-// warning per distinct set of differences. Robots that have not reported their facts are ignored.
+// factMismatchWarnings compares each of the other robots with its most similar canary, and returns
+// one warning per distinct set of differences. Robots that have not reported their facts are
+// ignored.
 func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []string) {
 	of := func(name string) map[string]string { return facts.Robots[member.ID(name)] }
 	silent := slices.DeleteFunc(slices.Clone(canaries), func(name string) bool { return of(name) != nil })
@@ -90,8 +91,8 @@ func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []s
 	return out
 }
 
-// factDifferences describes the facts that both a robot and the canary called name report, but with
-// different values.
+// factDifferences describes the facts for which a robot and a canary report different values. It
+// ignores facts that only one of them reports. The last argument is the canary's name.
 func factDifferences(robot, canary map[string]string, name string) (out []string) {
 	for _, fact := range slices.Sorted(maps.Keys(robot)) {
 		if theirs, known := canary[fact]; known && theirs != robot[fact] {

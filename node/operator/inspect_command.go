@@ -14,8 +14,9 @@ import (
 )
 
 // inspectCommand checks the command that robots will run. If the variant has no command, it looks
-// for a file named "run" in the image and records it in v. It returns warnings about the image and
-// about dependencies on the robot's system. The latter are complete only if all is true.
+// for a file named "run" in the image and records that file in v as the command. The first result
+// holds warnings about the image. The second holds warnings about dependencies on the robot's
+// system, and is complete only if the parameter all is true.
 func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
 	if e := found.File("run"); len(v.Run) == 0 && e != nil && e.Kind == manifest.File {
 		v.Run = []string{"run"}

@@ -82,8 +82,8 @@ func (m hostLibraries) packages(libraries []string) []string {
 var usualInterpreters = []string{"sh", "bash", "dash", "env", "perl", "python3"}
 
 // systemDependencies checks what a command and the image's other programs require from the robot's
-// system. fails lists problems that will prevent the command from running. needs lists what robots
-// must provide, and is complete only if all is true.
+// system. The first result lists problems that will prevent the command from running. The second
+// lists what robots must provide, and is complete only if the parameter all is true.
 func systemDependencies(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
 	program := found.Program(command)
 	here := runtime.GOOS + "/" + runtime.GOARCH

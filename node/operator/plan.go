@@ -93,9 +93,9 @@ func (v *Operator) Plan(ctx context.Context, q PlanRequest) (*Draft, error) {
 	return completeDraft(ctx, v, p)
 }
 
-// Replan returns a draft for next, which repeats the plan of an earlier rollout. It keeps the
-// earlier canaries if possible, and reports whether it did. It skips the checks that the earlier
-// plan has passed.
+// Replan returns a draft for the plan given as next, which repeats the plan of an earlier rollout.
+// It keeps the earlier canaries if possible, and reports whether it did. It skips the checks that
+// the earlier plan has passed.
 func (v *Operator) Replan(ctx context.Context, earlier, next *rollout.Plan) (p *Draft, sameCanaries bool, err error) {
 	p = &Draft{Plan: next, repeats: true}
 	if p.Release, p.doc, err = v.FetchRelease(ctx, next.Release); err != nil {
@@ -135,8 +135,8 @@ func completeDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	return checkDraft(ctx, v, p)
 }
 
-// checkDraft fills in the extract, the preview and the cost, and rejects a plan that cannot
-// succeed.
+// checkDraft fills in the draft's roster extract (its copy of the roster data), preview and cost.
+// It rejects a plan that cannot succeed.
 func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	all, err := v.Client.Nodes(ctx)
 	if err != nil {
@@ -193,7 +193,8 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	return p, err
 }
 
-// planner returns the Planner for a draft. all is the agent's view of the members.
+// planner returns the Planner for a draft. The last argument is the local node's view of the
+// members.
 func (p *Draft) planner(ctx context.Context, v *Operator, all *node.Nodes) *Planner {
 	return &Planner{
 		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.unready,

@@ -98,8 +98,8 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	return c, p.Swarm.CheckNotRollingOut(component, p.Release.Digest())
 }
 
-// checkConflicts returns an error if --only excludes a robot named by --canary or --together, or if
-// a robot is named by both.
+// checkConflicts returns an error if --only excludes a robot named by --canary or --together. It
+// also returns an error if --canary and --together name the same robot.
 func (p *Planner) checkConflicts(c *rollout.Choice) error {
 	for _, named := range []struct {
 		flag   string

@@ -18,8 +18,8 @@ func listRobots(r *member.Roster, set member.Set) string {
 	return human.JoinFirst(r.Names(set), 8, " ")
 }
 
-// ended returns the error for a wait that ended because ctx is done. The message should describe
-// the state that remains.
+// ended returns the error for a wait that ended because ctx is done. The formatted message should
+// describe the state in which the interrupted wait leaves the operation.
 func ended(ctx context.Context, format string, args ...any) error {
 	p := api.ProblemOf(ctx.Err())
 	return problem(p.Code, p.Next, format, args...)

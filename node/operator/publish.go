@@ -19,8 +19,9 @@ import (
 )
 
 // Publish sends new trust metadata, such as the result of [trust.Publish], to the voters. If the
-// outcome's Published field is false, the operator's node keeps retrying in the background. Through
-// any other member, Publish either succeeds or returns an error.
+// local node is an operator's node, the outcome's Published field may be false; the node then keeps
+// retrying in the background. If the local node is any other member, Publish either succeeds or
+// returns an error.
 func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcome, error) {
 	s, err := v.Client.Status(ctx)
 	if err != nil {
@@ -116,10 +117,11 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 	}
 }
 
-// expectInstead returns the digest of the roster on which to base a retry, after the voters have
-// rejected a change based on the roster digest refused. Normally that is the roster that the agent
-// believes to be committed. If that roster is the rejected one, it returns the agent's newest
-// roster, which the voters may already have committed.
+// expectInstead returns the digest of the roster on which to base a retry after the voters have
+// rejected a change. The argument identifies the roster on which the rejected change was based.
+// Normally the result is the roster that the local node believes to be committed. If the rejected
+// change was already based on that roster, the result is the node's newest roster, which the voters
+// may have committed in the meantime.
 func (v *Operator) expectInstead(refused manifest.Digest) manifest.Digest {
 	if decided := v.decidedRoster(); decided != refused {
 		return decided

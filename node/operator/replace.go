@@ -21,11 +21,10 @@ func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) err
 	return nil
 }
 
-// rebase sets plan.From for a plan that replaces an open rollout. Choose already sets it; call
-// rebase if the open rollout may have advanced since then.
-//
-// Normally the plan starts from the active release. Once the open rollout has updated all robots
-// and is in its final soak, the plan starts from that rollout's release.
+// rebase sets plan.From for a plan that replaces an open rollout. Normally the plan starts from the
+// active release. If the open rollout has updated all robots and is in its final soak time, the
+// plan starts from that rollout's release. Choose already sets plan.From; call rebase if the open
+// rollout may have advanced since then.
 func (p *Planner) rebase(plan *rollout.Plan) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {
@@ -45,8 +44,9 @@ func (p *Planner) rebase(plan *rollout.Plan) error {
 	return nil
 }
 
-// replace changes the plan so that starting it ends the open rollout of its component. If the user
-// has not chosen canaries, it selects robots that already run the release of that open rollout.
+// replace changes the plan so that its start ends the open rollout of the same component. If the
+// user has not chosen canaries, replace selects robots that already run the open rollout's release
+// as canaries.
 func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {

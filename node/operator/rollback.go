@@ -118,9 +118,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	return &RollbackResult{Rollout: r}, err
 }
 
-// AwaitRollback waits for robots to leave a rolled-back release, which is given as was. It waits
-// only for robots that can roll back automatically. It returns the names of the robots that still
-// run the release.
+// AwaitRollback waits for robots to stop running the given release, which has been rolled back. It
+// waits only for robots that can roll back automatically. It returns the names of the robots that
+// still run the release.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	if err := awaitRobots(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
@@ -158,9 +158,9 @@ func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error
 		r.ID, r.Component, &r.Release, r.Status, last.ID, last.Component, &last.Release)
 }
 
-// aboveActive returns the newest release of a component that some robot runs and that is newer than
-// the active release, or the zero value. Such a release remains after a partial or replaced
-// rollout.
+// aboveActive looks for releases of a component that are newer than the active release and that
+// some robot runs. It returns the newest of them, or the zero value if there is none. Such a
+// release remains after a partial or replaced rollout.
 func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest manifest.Ref) {
 	for i := range all.Nodes {
 		for _, rep := range all.Nodes[i].Reports {
@@ -186,10 +186,10 @@ func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) e
 		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
 }
 
-// explainStillActive improves the error for an attempt to roll back the rollout id. If that rollout
-// has ended and another component's rollout has followed, but its release is still active, the
-// result explains how to roll the release back. In all other cases the result is the original
-// error, which is passed as the parameter none.
+// explainStillActive tries to improve the error of a failed attempt to roll back the rollout with
+// the given ID. The last argument is the original error, and is normally returned unchanged. The
+// exception is a rollout that has ended and was followed by another component's rollout, but whose
+// release is still active. For such a rollout, the result explains how to roll the release back.
 func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error) error {
 	if id == 0 {
 		return none
@@ -208,7 +208,7 @@ func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error
 
 // earlierGenerationRollout returns a placeholder for the rollouts before the last re-bootstrap, so
 // that the releases that they activated can still be rolled back. If there were no such rollouts,
-// it returns the caller's original error, which is passed as the parameter none.
+// it returns the last argument, which is the caller's original error.
 func (v *Operator) earlierGenerationRollout(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {

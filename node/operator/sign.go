@@ -62,8 +62,9 @@ func signEnvelope(e *envelope.Envelope, key crypto.Signer) ([]byte, error) {
 	return e.Encode(), nil
 }
 
-// signWithCounter signs the message that seal returns for the next counter, and passes it to send.
-// If another machine has used a higher counter, it retries with a counter above that.
+// signWithCounter builds a message for the next counter value with the function seal, signs the
+// message, and passes it to the function send. If another machine has used a higher counter, it
+// retries with a counter above that value.
 func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envelope.Envelope, send func(signed []byte) error) error {
 	key, err := v.signer()
 	if err != nil {
@@ -103,7 +104,8 @@ func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
 	})
 }
 
-// submit signs the intent, and proposes the decision that wrap builds from it.
+// submit signs the intent (an operator's command), converts it to a decision with the function
+// wrap, and proposes that decision.
 func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
 	in.Swarm, in.Format = v.Status.Swarm, cmp.Or(in.Format, rollout.IntentFormat)
 	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {

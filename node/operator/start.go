@@ -159,9 +159,9 @@ func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
 	}
 }
 
-// makePacks requests delta packs from the active release to the new release. The agent builds them
-// while the rollout starts; they only reduce traffic, so the rollout does not wait for them. Call
-// the returned function after the rollout has started, to report the result.
+// makePacks requests delta packs from the active release to the new release. The local node builds
+// them while the rollout starts. Packs only reduce traffic, so the rollout does not wait for them.
+// Call the returned function after the rollout has started, to report the result.
 func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 	if p.Plan.From.IsZero() {
 		return func() {}
@@ -229,8 +229,9 @@ func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutVie
 	return v.awaitRollout(ctx, func(r *node.RolloutView) bool { return r.Plan == in.Plan.String() })
 }
 
-// explainLostRace returns an error that names the other operator if the swarm rejected a start
-// because that operator's rollout started first. Otherwise it returns refusal.
+// explainLostRace improves the error after the swarm has rejected the start of a rollout. If
+// another operator's rollout started first, it returns an error that names that operator. Otherwise
+// it returns the given error unchanged.
 func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error) error {
 	if len(v.Trust.Operator().Keys) == 1 || api.ProblemOf(refusal).Code != api.Refused {
 		return refusal
@@ -244,7 +245,7 @@ func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error)
 	return cmp.Or(v.CheckCanStart(p.Plan.Component, false), refusal)
 }
 
-// awaitRollout waits until the agent reports a rollout that satisfies the predicate is.
+// awaitRollout waits until the local node reports a rollout that satisfies the given predicate.
 func (v *Operator) awaitRollout(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
 	for s, err := range v.Client.Watch(ctx) {
 		if err != nil {

@@ -83,8 +83,8 @@ func (p *Draft) describeOfflineWait(roster *member.Roster) string {
 	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
 }
 
-// unlikeCanaries returns the robots in the waves whose model and role labels match no canary's. The
-// canary stage gives little evidence for these robots.
+// unlikeCanaries returns the robots in the waves that differ from every canary in their model and
+// role labels. The canary stage gives little evidence for these robots.
 func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	if p.Preview.Canaries.Count() == 0 {
 		return nil

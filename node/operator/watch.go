@@ -15,12 +15,10 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Watch follows a rollout until it ends or reaches one of the statuses in stop. It then waits until
-// the result has reached all robots that can act on it, and returns the rollout. An id of 0 selects
-// the most recent rollout.
-//
-// If show is not nil, Watch calls it at each change and at least once a second. An error from show
-// ends the watch.
+// Watch follows a rollout until the rollout ends or reaches one of the given stop statuses. It then
+// waits until the result has reached all robots that can act on the result, and returns the
+// rollout. An id of 0 selects the most recent rollout. If the callback show is not nil, Watch calls
+// it at each change and at least once a second. An error from the callback ends the watch.
 func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	for s, err := range repeatStatus(ctx, cl.Watch) {
 		if err != nil {
@@ -59,8 +57,8 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 // counts of robots, so it does not change when a robot moves from one step to the next.
 const statusRepeatInterval = time.Second
 
-// repeatStatus yields the statuses from watch. Whenever none arrives for statusRepeatInterval, it
-// yields the last status again with an updated time.
+// repeatStatus yields the statuses that the given watch function produces. Whenever no status
+// arrives for statusRepeatInterval, it yields the last status again with an updated time.
 func repeatStatus(ctx context.Context, watch func(context.Context) iter.Seq2[*node.Status, error]) iter.Seq2[*node.Status, error] {
 	type news struct {
 		status *node.Status
@@ -110,9 +108,10 @@ const (
 	settlePollInterval = time.Second
 )
 
-// settle waits until all robots that can act on a rollout's result have done so. It does not wait
-// for robots that are offline, failed with the release, wait for another component, or are held by
-// a user or their application. If show is not nil, it is called with each update.
+// settle waits until all robots that can act on a rollout's result have done so. It skips a robot
+// that is offline, has failed with the release, is waiting for another component, or is held by a
+// user or by the robot's application. If the callback show is not nil, settle calls it with each
+// update.
 func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	if len(r.Missing) == 0 && (r.Missing == nil || r.Status == order.Finished.String()) {
 		return r, nil
@@ -151,8 +150,10 @@ func hasSuccessor(s *node.Status, r *node.RolloutView) bool {
 	return s.Rollout == nil || later(s.Rollout) || slices.ContainsFunc(s.Open(), later)
 }
 
-// awaitRobots polls until coming returns false for every robot that follows the swarm, or until
-// there has been no progress for settleTimeout. It calls seen with the status at each poll.
+// awaitRobots polls until no robot is pending, or until there has been no progress for
+// settleTimeout. A robot is pending if it can act on the swarm's decisions (see followsSwarm) and
+// the predicate given as coming returns true for it. At each poll, awaitRobots passes the status to
+// the callback given as seen.
 func awaitRobots(ctx context.Context, cl *api.Client, coming func(*node.NodeView) bool, seen func(*node.Status) error) error {
 	look := time.NewTicker(settlePollInterval)
 	defer look.Stop()
@@ -211,16 +212,16 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != member.Armed.String() && rep.Phase != member.Trial.String()
 }
 
-// inRollbackTrial reports whether a robot that is rolling back has not yet committed the earlier
-// release.
+// inRollbackTrial reports whether a robot is rolling back and has not committed the earlier release
+// yet.
 func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == r.Component && rep.Phase == member.Trial.String() && rep.Release != nil && rep.Release.Digest != r.Release.Digest
 	})
 }
 
-// cannotLeave reports whether a robot still runs release d because it failed with the release that
-// should replace d.
+// cannotLeave reports whether a robot is stuck on release d, because the release that should
+// replace d has failed on that robot.
 func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == component && rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d

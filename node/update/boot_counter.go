@@ -26,9 +26,10 @@ const (
 	maxRefundDelay = 30 * time.Second
 )
 
-// refundDelay returns how long a payload must be healthy before its start no longer counts against
-// the boot counters; see bootCharge. The delay is short, because a release that hangs the machine
-// usually does so right after starting. The trial deadline catches later hangs.
+// refundDelay returns how long a payload (the component's program) must be healthy before its start
+// no longer counts against the boot counters; see bootCharge. The delay is short, because a release
+// that hangs the machine usually does so right after starting. The trial deadline catches later
+// hangs.
 func (u *Updater) refundDelay() time.Duration {
 	return min(max(u.minHealthy()/4, minRefundDelay), maxRefundDelay)
 }

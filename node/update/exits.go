@@ -62,8 +62,9 @@ func (u *Updater) countExit(reason string) {
 	}
 }
 
-// crashLoop handles a crash loop of the committed release. Within Config.LateWindow after the
-// commit, it rolls back to the previous release. Otherwise it only reports the failure.
+// crashLoop handles a crash loop of the committed release. If the commit was within the last
+// Config.LateWindow, it rolls back to the previous release. Otherwise, or if that rollback is
+// disabled or impossible, it only reports the failure.
 func (u *Updater) crashLoop(reason string) {
 	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
 		return

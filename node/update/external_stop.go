@@ -43,7 +43,7 @@ func (u *Updater) onStarted(e PayloadStarted) {
 
 // chargeExternalStart updates the boot counters for a start of the payload that the Updater did not
 // initiate. During a trial, the start uses up one attempt. Within Config.LateWindow after a commit,
-// it counts as one boot towards CrashLoop.
+// the start counts as one boot towards the CrashLoop limit.
 func (u *Updater) chargeExternalStart() {
 	switch {
 	case u.charged != (bootCharge{}) || u.crashed:

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// handle applies e to the state. advance then decides on the actions.
+// handle applies e to the state. The advance method then decides on the actions.
 func (u *Updater) handle(e Event) {
 	switch e := e.(type) {
 	case Restarted:
@@ -123,11 +123,11 @@ func (u *Updater) deferPrep(reason string) {
 	u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
 }
 
-// suppressDeferral clears the Deferred result for the first few failures to prepare an update,
-// since this robot or its peers may have just started. A deferral is costly: the batch continues
-// without the robot, and a canary is retried only after ten minutes. The plan's install deadline
-// still applies. turn means that the robot is only waiting for its turn to switch; such a robot is
-// never deferred.
+// suppressDeferral keeps the robot from being reported as deferred after the first few failures to
+// prepare an update, because this robot or its peers may have just started. A deferral is costly:
+// the batch continues without the robot, and a canary is retried only after ten minutes. The plan's
+// install deadline still applies. The argument is true if the robot is only waiting for its turn to
+// switch; such a robot is never deferred.
 func (u *Updater) suppressDeferral(turn bool) {
 	if turn {
 		u.prepAt = earlier(u.prepAt, u.now.Add(turnBackoff))

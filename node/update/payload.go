@@ -38,7 +38,7 @@ func (u *Updater) stop() {
 	u.emit(Stop{u.actOp})
 }
 
-// mark emits Commit actions until the driver has marked the committed slot.
+// mark emits Commit actions until the driver has recorded which slot is committed.
 func (u *Updater) mark() {
 	if u.marked || u.markOp != 0 || !u.rec.HasCommitted || u.now.Before(u.markAt) || u.act != actNone ||
 		u.rec.Phase == member.Trial || u.rec.Phase == member.Reverting {
@@ -48,8 +48,8 @@ func (u *Updater) mark() {
 	u.emit(Commit{Op: u.markOp, Slot: u.rec.Committed, Content: u.rec.Slots[u.rec.Committed]})
 }
 
-// unmark records that the committed slot has changed, so that mark sends the driver a new Commit
-// action.
+// unmark records that the committed slot has changed, so that the mark method sends the driver a
+// new Commit action.
 func (u *Updater) unmark() { u.marked, u.markOp, u.markAt = false, 0, u.now }
 
 func (u *Updater) onActivated(e Activated) {

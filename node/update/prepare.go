@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// onWanted stores the wanted release. advance compares it with the current state.
+// onWanted stores the wanted release. The advance method later compares that release with the
+// current state.
 func (u *Updater) onWanted(w Wanted) {
 	w.MinHealthy = cmp.Or(w.MinHealthy, DefaultMinHealthy)
 	w.HealthyDeadline = cmp.Or(w.HealthyDeadline, DefaultHealthyDeadline)
@@ -64,9 +65,9 @@ func (u *Updater) maybeBegin() {
 	u.begin(w)
 }
 
-// acknowledge handles a later rollout that wants the release that is already committed: it records
-// that rollout as successful on this robot. This clears the failure of a robot that had rolled back
-// from another release.
+// acknowledge handles a later rollout whose release is already committed on this robot. It records
+// that rollout as successful here. If the robot had rolled back from another release, this clears
+// that failure.
 func (u *Updater) acknowledge(w *Wanted) {
 	if w.Rollout <= u.rec.Rollout || u.rec.Phase == member.Committed {
 		return
@@ -82,8 +83,8 @@ func (u *Updater) unchanged(v *manifest.Variant) bool {
 	return u.rec.HasCommitted && u.rec.Current == u.rec.Committed && s.holds(v.Manifest) && s.Driver == v.Driver && slices.Equal(s.Run, v.Run)
 }
 
-// commitInPlace commits the wanted release without a switch, because it has the same image and
-// command as the running release. Nothing restarts, so no permission is needed.
+// commitInPlace commits the wanted release without a switch. It is used when that release has the
+// same image and command as the running release. Nothing restarts, so no permission is needed.
 func (u *Updater) commitInPlace(w *Wanted) {
 	s := &u.rec.Slots[u.rec.Committed]
 	s.Release, s.Variant = w.Release, w.Variant.Name
@@ -166,8 +167,8 @@ func (u *Updater) startPrep(p prep) uint32 {
 	return u.prepOp
 }
 
-// arm requests permission to switch. It saves the Armed phase in the record, which shows after a
-// restart that the link still points to the old slot.
+// arm requests permission to switch, and saves the Armed phase in the record. After a restart, that
+// phase shows that the link to the active slot has not been switched yet.
 func (u *Updater) arm(w *Wanted) {
 	if u.rec.Attempts == 0 {
 		u.recordFailure(u.rec.Target.Digest)
@@ -180,8 +181,9 @@ func (u *Updater) arm(w *Wanted) {
 	u.emit(Arm{Op: u.startPrep(prepArm), Slot: u.rec.Into, Release: w.Release, Kind: w.Kind, Rollout: w.Rollout})
 }
 
-// stageFailed downloads a damaged image again and retries temporary errors. Other errors fail the
-// release after maxStageFailures.
+// stageFailed handles a failure to stage an image. If the image is damaged, it is downloaded again.
+// If the error is temporary, staging is retried. Any other error marks the release as failed after
+// maxStageFailures failures.
 func (u *Updater) stageFailed(e StageFailed) {
 	switch {
 	case e.Damaged && u.countTransition():
@@ -202,8 +204,8 @@ func (u *Updater) stageFailed(e StageFailed) {
 	}
 }
 
-// giveUp ends an update that has used up MaxTransitions. The release is not reported as failed, but
-// the same rollout does not install it again.
+// giveUp ends an update that has reached the MaxTransitions limit. The release is not reported as
+// failed, but the same rollout does not install it again.
 func (u *Updater) giveUp() {
 	u.recordFailure(u.want.Release.Digest)
 	u.abandon(fmt.Sprintf("gave up %s after %d steps", u.want.Release.Version, MaxTransitions))

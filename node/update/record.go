@@ -97,8 +97,8 @@ func NewRecord(component string) Record {
 	return Record{Format: RecordFormat, Component: component}
 }
 
-// Spare returns the slot to write image d to. Normally that is the slot that is not committed.
-// Before the first commit, it is the slot that already holds d, or slot A if neither does.
+// Spare returns the slot to write image d to. Normally that is the uncommitted slot. Before the
+// first commit, it is the slot that already holds d, or slot A if neither slot holds d.
 func (r *Record) Spare(d manifest.Digest) Slot {
 	if r.HasCommitted {
 		return r.Committed.Other()

@@ -7,8 +7,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// restarted reconciles the record with what the driver found, and resumes. The link shows which
-// slot was activated. The record determines which slot may run.
+// restarted reconciles the saved record with the state that the driver found after a restart, and
+// resumes. The link to the active slot shows which slot was activated last, but the record
+// determines which slot may run.
 func (u *Updater) restarted(e Restarted) {
 	if u.began {
 		return
@@ -41,8 +42,9 @@ func (u *Updater) restarted(e Restarted) {
 	u.restoreCommitted(e)
 }
 
-// rebuildRecord creates a new record in place of a lost one. As the committed slot it uses the slot
-// that the driver has marked as committed or, without a mark, the slot that the link points to.
+// rebuildRecord creates a new record after the record was lost. If the driver has marked a slot as
+// committed, that slot becomes the committed slot. Otherwise the slot that the link points to
+// becomes the committed slot.
 func (u *Updater) rebuildRecord(e Restarted) {
 	fresh := NewRecord(u.rec.Component)
 	slot := e.Link
@@ -91,7 +93,7 @@ func (u *Updater) resumeTrial(e Restarted) {
 
 // restoreCommitted runs after a restart, unless a trial or a rollback is in progress. It ensures
 // that only the committed slot runs. Within Config.LateWindow after the commit, it also counts a
-// new start of the payload towards CrashLoop.
+// new start of the payload towards the CrashLoop limit.
 func (u *Updater) restoreCommitted(e Restarted) {
 	r := &u.rec
 	if r.Phase == member.Trial || r.Phase == member.Reverting {

@@ -27,8 +27,8 @@ const (
 // A release that is still rolling out is not retried, because its failure must count in the gate. A
 // blocked release is not retried either.
 
-// retries reports whether the failed release w is due for a retry. If it is not due yet, retries
-// schedules it.
+// retries reports whether the failed release w is due for a retry. If a retry is allowed but not
+// due yet, the method schedules it.
 func (u *Updater) retries(w *Wanted) bool {
 	if u.rec.HasCommitted || w.Kind != CatchUp || u.rec.Retries >= MaxRetries || w.Release.Digest != u.rec.Target.Digest {
 		u.retryAt = noTime

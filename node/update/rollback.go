@@ -5,8 +5,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// revert starts a rollback to the committed slot. All causes use it: a failed probe, an order, a
-// manual request, a crash loop and a restart.
+// revert starts a rollback to the committed slot. Every rollback starts here, whether its cause is
+// a failed probe, an order, a manual request, a crash loop or a restart.
 func (u *Updater) revert(reason string, result member.Result) {
 	if result == member.Failed {
 		u.recordFailure(u.rec.Target.Digest)
@@ -16,7 +16,8 @@ func (u *Updater) revert(reason string, result member.Result) {
 	u.move(member.Reverting, reason)
 }
 
-// onBack undoes one step: it abandons a preparation, ends a trial, or leaves a committed release.
+// onBack handles a rollback request by undoing one step. Depending on the phase, it abandons a
+// preparation, rolls back a trial, or returns from the committed release to the previous release.
 func (u *Updater) onBack(e Back) {
 	result := member.Unknown
 	if e.ByHand {
@@ -44,7 +45,8 @@ func (u *Updater) onBack(e Back) {
 	}
 }
 
-// previous returns the release in the uncommitted slot if it is intact and was once committed.
+// previous returns the release in the uncommitted slot, provided that the slot is intact and the
+// release was committed earlier. Otherwise it returns the zero value.
 func (u *Updater) previous() manifest.Ref {
 	if s := u.rec.Slots[u.rec.Committed.Other()]; u.rec.HasCommitted && s.State == Whole && s.Good {
 		return s.Release
@@ -52,8 +54,8 @@ func (u *Updater) previous() manifest.Ref {
 	return manifest.Ref{}
 }
 
-// fallBack rolls back from the committed slot to the previous release, and reports whether there
-// was one.
+// fallBack rolls back from the committed slot to the previous release. It returns false if there is
+// no previous release.
 func (u *Updater) fallBack(reason string, result member.Result) bool {
 	if u.previous().IsZero() {
 		return false

@@ -165,5 +165,5 @@ func (a Stop) String() string { return "stop" }
 // String is "commit b".
 func (a Commit) String() string { return "commit " + a.Slot.String() }
 
-// String is "report " and the status.
+// String returns "report " followed by the status.
 func (a Report) String() string { return "report " + a.Status.String() }

@@ -44,8 +44,8 @@ func (u *Updater) checkTrial() {
 	}
 }
 
-// restartTrial starts a trial payload that could not be started earlier, or that was started
-// externally from the other slot.
+// restartTrial starts the payload of the release on trial. This is needed if an earlier start was
+// not possible, or if the payload was started externally from the other slot.
 func (u *Updater) restartTrial() {
 	switch {
 	case u.now.Before(u.actAt):

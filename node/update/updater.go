@@ -206,8 +206,8 @@ func (u *Updater) nextOp() uint32 {
 	return u.op
 }
 
-// prependSave puts a Save in front of the step's actions if the record has changed. before is the
-// last Op assigned before this step.
+// prependSave puts a Save in front of the step's actions if the record has changed. The argument is
+// the last operation number (Op) that was assigned before this step.
 func (u *Updater) prependSave(before uint32) {
 	if !u.save {
 		return
@@ -333,7 +333,8 @@ func (u *Updater) allowedSlot() (Slot, bool) {
 	return u.rec.Committed, u.rec.HasCommitted
 }
 
-// failedBefore reports whether release d failed on this robot in rollout id or a later one.
+// failedBefore reports whether release d failed on this robot in the rollout with the given ID or
+// in a later rollout.
 func (u *Updater) failedBefore(d manifest.Digest, id uint64) bool {
 	for _, f := range u.rec.Failed {
 		if f.Release == d && id <= f.Rollout {

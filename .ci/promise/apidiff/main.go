@@ -74,8 +74,8 @@ func isInternal(p *types.Package) bool {
 	return p != nil && slices.Contains(strings.Split(p.Path(), "/"), "internal")
 }
 
-// adoptAliases finds each internal type that p exports through an alias, and renames the type so
-// that it appears to be declared in p under the name of the alias.
+// adoptAliases finds each internal type that package p exports through an alias. It renames each
+// such type, so that the type appears to be declared in p under the alias name.
 func adoptAliases(p *types.Package) {
 	for _, name := range p.Scope().Names() {
 		obj := p.Scope().Lookup(name)

@@ -195,8 +195,8 @@ func (m *member) handleOrder(ctx context.Context, o Order) error {
 	return nil
 }
 
-// fetch runs the system's Fetch method and reports the result to the harness. A seed has nothing to
-// download, so there Fetch only forwards the system's events to the harness.
+// fetch runs the system's Fetch method and reports the result to the harness. On a seed, which has
+// nothing to download, Fetch only forwards the system's events to the harness.
 func (m *member) fetch(ctx context.Context) {
 	err := m.system.Fetch(ctx, m.tell)
 	switch {

@@ -41,8 +41,9 @@ func CPUSecondsOf(pid int) float64 {
 // Seconds converts a time value from getrusage to seconds.
 func Seconds(t syscall.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }
 
-// PeakRSS returns the peak resident memory of a process in bytes, or zero if it has exited. It
-// avoids getrusage, whose value includes the parent process before the fork.
+// PeakRSS returns the peak resident memory of a process in bytes, or zero if the process has
+// exited. It does not use getrusage, because that value includes the memory that the parent process
+// used before the fork.
 func PeakRSS(pid string) int64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%s/status", pid))
 	if err != nil {

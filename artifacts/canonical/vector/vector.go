@@ -19,8 +19,8 @@ var update = flag.Bool("update", false, "write golden vectors instead of compari
 
 const width = 64 // hexadecimal digits on one line
 
-// Check compares got with the vector in testdata/name.txt, whose description must equal expect. It
-// returns the vector's bytes.
+// Check compares the bytes in got with the test vector in testdata/name.txt. The vector's
+// description must equal the string given as expect. Check returns the vector's bytes.
 func Check(t testing.TB, name, expect string, got []byte) []byte {
 	t.Helper()
 	path := filepath.Join("testdata", name+".txt")

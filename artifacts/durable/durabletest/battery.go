@@ -13,9 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Battery mounts a file system on which a test can simulate a power cut. cut returns a copy of the
-// directory as it would be after a power cut at that moment, without unsynced data. The test is
-// skipped if it lacks the privileges or programs to create and mount a file system.
+// Battery mounts a file system on which a test can simulate a power cut. The returned function
+// makes a copy of the directory as it would be after a power cut at that moment, without unsynced
+// data. If the privileges or programs to create and mount a file system are missing, the test is
+// skipped.
 func Battery(t *testing.T) (dir string, cut func() (after string)) {
 	image := filepath.Join(t.TempDir(), "image")
 	require.NoError(t, os.WriteFile(image, nil, 0o600))

@@ -179,8 +179,8 @@ func weight(elapsed, tau time.Duration) float64 { return -math.Expm1(-float64(el
 
 // checkBaseline detects queueing delay that persists although the rate limit has been lowered
 // substantially. It records that delay as the baseline, which the Limiter ignores from then on, and
-// removes the limit. Otherwise jitter, or another download that keeps the queue full, would starve
-// the image transfer.
+// removes the rate limit. Without a baseline, delay caused by jitter or by another download that
+// keeps the queue full would starve the image transfer.
 func (l *Limiter) checkBaseline(now time.Time, backlog bool, horizon time.Duration) {
 	switch e := l.episode; {
 	case !l.late.Equal(now):
@@ -193,10 +193,12 @@ func (l *Limiter) checkBaseline(now time.Time, backlog bool, horizon time.Durati
 }
 
 // regulate adjusts the rate limit to keep the queueing delay at its target, using a
-// proportional-derivative controller. rise is the change in the delay since the last update, and
-// horizon is the controller's time constant. The delay grows at a speed equal to the fraction by
-// which the sending rate exceeds the link's capacity. The gains are chosen so that such a system is
-// critically damped.
+// proportional-derivative controller. The parameter rise is the change in the delay since the last
+// update, and horizon is the controller's time constant.
+//
+// The controller assumes that the delay grows in proportion to the excess sending rate. For
+// example, sending 10 % faster than the link's capacity adds 0.1 s of delay per second. The gains
+// are chosen so that this system is critically damped.
 func (l *Limiter) regulate(now time.Time, rise, elapsed, horizon time.Duration) {
 	h := float64(horizon)
 	excess := float64(l.queue - l.baseline - l.target)

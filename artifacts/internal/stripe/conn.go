@@ -125,7 +125,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 }
 
 // Write copies b into the send buffer. As with TCP, data written after the peer's Close is lost
-// without an error; Read reports the end.
+// without an error. To detect that the peer has closed the stream, call Read.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,7 +152,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// wait releases c.mu until it is woken or the deadline has passed.
+// wait blocks until the wake channel is signalled or the deadline has passed. It releases c.mu
+// while it blocks.
 func (c *Conn) wait(wake <-chan struct{}, deadline time.Time) error {
 	var expired <-chan time.Time
 	if !deadline.IsZero() {
@@ -173,7 +174,8 @@ func (c *Conn) wait(wake <-chan struct{}, deadline time.Time) error {
 	return nil
 }
 
-// Cork buffers writes until Uncork is called or they fill a frame. It always returns true.
+// Cork buffers subsequent writes until Uncork is called or the buffered data fills a frame. It
+// always returns true.
 func (c *Conn) Cork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

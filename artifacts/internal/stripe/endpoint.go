@@ -55,15 +55,16 @@ type streamKey struct {
 	id   uint64
 }
 
-// Dial starts a stream on its first lane.
+// Dial starts a stream. A stream is spread over one or more connections, called lanes. The
+// parameter first is the initial lane, and the function given as more dials additional lanes.
 func (e *Endpoint) Dial(first Lane, more DialFunc) *Conn {
 	c := newConn(e, streamKey{id: rand.Uint64()}, more)
 	c.attach(first, 0) // cannot fail on a new stream
 	return c
 }
 
-// Accept takes over an incoming lane. It returns the stream that the lane opens, or nil if the lane
-// joins an existing one.
+// Accept takes ownership of an incoming lane. If the lane opens a new stream, Accept returns that
+// stream. If the lane joins an existing stream, Accept returns nil.
 func (e *Endpoint) Accept(l Lane, peer envelope.Key) (*Conn, error) {
 	var preamble [preambleBytes]byte
 	err := l.SetReadDeadline(time.Now().Add(preambleTimeout))

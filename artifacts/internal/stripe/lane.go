@@ -80,8 +80,8 @@ func (c *Conn) lane(number uint16) *lane {
 	return nil
 }
 
-// detach removes a lane that has ended. The other lanes resend its segments. If no lane is left,
-// the stream fails.
+// detach removes a lane that has ended. The remaining lanes resend the segments that were in flight
+// on the removed lane. If no lane is left, the stream fails.
 func (c *Conn) detach(l *lane, err error) {
 	c.mu.Lock()
 	i := slices.Index(c.lanes, l)
@@ -106,7 +106,7 @@ func (c *Conn) detach(l *lane, err error) {
 	}
 }
 
-// end closes the lane. The goroutine that removes l from its stream calls it, exactly once.
+// end closes the lane. It is called exactly once, by the goroutine that removes l from its stream.
 func (l *lane) end() {
 	close(l.done)
 	_ = l.Reset() // an error means that the connection has already ended

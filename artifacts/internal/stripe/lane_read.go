@@ -31,9 +31,9 @@ func (c *Conn) readLane(l *lane) error {
 	}
 }
 
-// readFrame reads the body of the frame with header h and processes the frame. If resume is not
-// nil, too much received data is waiting for the application to read it, and the lane must stop
-// reading until resume is closed.
+// readFrame reads the body of the frame with header h and processes the frame. If too much received
+// data is waiting for the application to read it, readFrame returns a non-nil resume channel. The
+// lane must then stop reading until that channel is closed.
 func (c *Conn) readFrame(l *lane, h header) (resume <-chan struct{}, err error) {
 	buf := bodies.Get().(*[maxBody]byte)
 	defer bodies.Put(buf)

@@ -94,9 +94,9 @@ func (c *Conn) writeFrames(l *lane) (last bool, err error) {
 	return last, errors.Join(err, l.Uncork())
 }
 
-// nextFrames returns the frames to send next on l. head holds the encoded frames, except for the
-// data of the final frame, which is returned in body and stored in buf. last is true if the stream
-// is closing and l has nothing more to send.
+// nextFrames returns the frames to send next on l, in two parts. The result body is the data of the
+// final frame, and is stored in buf. The result head holds all the encoded bytes before that data.
+// The result last is true if the stream is closing and l has nothing more to send.
 func (c *Conn) nextFrames(l *lane, buf []byte) (head, body []byte, last bool) {
 	now := time.Now()
 	c.mu.Lock()

@@ -95,8 +95,8 @@ func (c *Conn) Link() tcp.Stats {
 }
 
 // Pipeline returns how many bytes must be requested ahead, in each direction, to keep the lanes
-// busy at their present throughput. It is close to zero on a clean local network. It exceeds the
-// bandwidth-delay product, so that the throughput can grow.
+// busy at their present throughput. The amounts exceed the bandwidth-delay product, so that the
+// throughput can grow. On a local network without packet loss, they are close to zero.
 func (c *Conn) Pipeline() (send, receive int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

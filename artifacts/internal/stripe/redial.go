@@ -41,9 +41,10 @@ func (r *redialer) laneEnded(now time.Time) { r.failed = now }
 func (r *redialer) probeDue() bool { return r.unprobed > 0 }
 
 // watchSilence opens a new lane when the peer has stopped responding. It runs on the dialing side,
-// which cannot see whether the peer's TCP is in retransmission backoff. It therefore sends a probe
-// when bulk data stops arriving, to test whether the peer still responds. It returns false if the
-// peer has been silent for so long that the stream should fail. c.mu is held.
+// which cannot see whether the peer's TCP is in retransmission backoff. When bulk data stops
+// arriving, watchSilence therefore sends a probe to test whether the peer still responds. The
+// result is false if the peer has been silent for so long that the stream should fail. c.mu is
+// held.
 func (c *Conn) watchSilence(now time.Time) bool {
 	r := &c.redial
 	if c.resume != nil { // the silence is caused by this side
@@ -85,8 +86,8 @@ func (c *Conn) startDial() {
 	go c.addLane(c.ctx, c.redial.numbered)
 }
 
-// addLane dials and attaches a lane. It discards dial errors, because the stream works without the
-// new lane and fails by itself when no lane is left.
+// addLane dials and attaches a lane. It discards dial errors, because the stream can continue
+// without the new lane. If no lane is left, the stream fails anyway.
 func (c *Conn) addLane(ctx context.Context, number uint16) {
 	l, err := c.dial(ctx)
 	if err == nil && !c.attach(l, number) {

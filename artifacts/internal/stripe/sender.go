@@ -26,8 +26,8 @@ func (s *sender) write(b []byte) int {
 
 func (s *sender) hasWork() bool { return s.sent < s.written || len(s.resend) > 0 }
 
-// next returns a segment of at most size bytes, which is empty if there is nothing to send. fresh
-// reports that it has not been sent before.
+// next returns the next segment to send, of at most size bytes. If there is nothing to send, the
+// segment is empty. The result fresh is true if the segment has not been sent before.
 func (s *sender) next(size int) (segment span, fresh bool) {
 	for len(s.resend) > 0 {
 		first := &s.resend[0]

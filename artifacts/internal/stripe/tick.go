@@ -91,9 +91,9 @@ func (c *Conn) backlogged(now time.Time) bool {
 	})
 }
 
-// findStalls marks the lanes that make no progress as stalled, and queues their unacknowledged
-// segments to be resent on the other lanes. If no lane is making progress, it marks no lane and
-// resends nothing. c.mu is held.
+// findStalls marks a lane as stalled if it makes no progress, and queues the lane's unacknowledged
+// segments to be resent on the other lanes. If no lane at all is making progress, findStalls marks
+// no lane and resends nothing. c.mu is held.
 func (c *Conn) findStalls(now time.Time) {
 	timeout := stallRTTs*c.path.rtt + stallSlack
 	stalled := func(l *lane) bool { return len(l.flights) > 0 && now.Sub(l.progress) > timeout }

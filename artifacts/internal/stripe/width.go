@@ -37,9 +37,10 @@ type width struct {
 	queued    time.Time // when the round trip last suggested a queue
 }
 
-// grow raises w.want, the desired number of lanes, if more lanes would increase the throughput, and
-// reports whether it did. More lanes help only if random packet loss limits the existing lanes. A
-// saturated link also loses packets, and grow recognizes that case by its queueing delay.
+// grow decides whether more lanes would increase the throughput. If so, it raises w.want, the
+// desired number of lanes, and returns true. More lanes help only if random packet loss limits the
+// existing lanes. A saturated link also loses packets, but grow recognizes a saturated link by its
+// queueing delay.
 func (w *width) grow(now time.Time, p *path, lanes int, backlogged bool, senders, spare int) bool {
 	if p.rtt > p.minRTT*4/3+queueSlack {
 		w.queued = now

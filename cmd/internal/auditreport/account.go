@@ -114,8 +114,8 @@ func (h *account) addReport(e entry, r *member.Health) {
 	}
 }
 
-// summary lists the version of each component that the robot ran according to h. Two accounts agree
-// if their summaries are equal.
+// summary lists the version of each component that the robot ran, according to the audit log behind
+// h. Two members' logs agree about the robot if their summaries are equal.
 func (h *account) summary() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
@@ -124,12 +124,14 @@ func (h *account) summary() string {
 	return strings.Join(all, ", ")
 }
 
-// isSwitching reports whether the robot may have changed its release immediately after r.
+// isSwitching reports whether the robot may have changed its release immediately after it sent the
+// health report r.
 func isSwitching(r *member.Health) bool {
 	return r.Phase == member.Trial && r.Running != r.Release || r.Phase == member.Reverting
 }
 
-// describeReport describes r as a sentence without its subject, the robot's name.
+// describeReport describes the health report r as a sentence without a subject. The caller puts the
+// robot's name in front.
 func (s *swarm) describeReport(r *member.Health) string {
 	text := "runs " + s.version(r.Running)
 	switch {

@@ -26,8 +26,9 @@ type Collector struct {
 	FollowVoters bool
 }
 
-// Collect adds segments to f, which must already contain the query, the trust metadata and the
-// roster. A member that does not respond is listed in f.Missing and is not an error.
+// Collect downloads audit log segments from members and adds them to f. f must already contain the
+// query, the trust metadata and the roster. A member that does not respond is listed in f.Missing
+// and does not cause an error.
 func (c Collector) Collect(ctx context.Context, f *File) error {
 	now, err := f.swarm()
 	if err != nil {
@@ -105,8 +106,9 @@ func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
 	}
 }
 
-// fetch returns the segment of m that covers the time at, or nil if its number is in have. Errors
-// include the member's name.
+// fetch downloads the segment of m's audit log that covers the given time. The slice have lists the
+// numbers of the segments that the caller already holds. If it includes that segment, fetch returns
+// nil. Errors include the member's name.
 func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []uint64) (*Segment, error) {
 	page, err := c.Request(ctx, &audit.Request{Node: string(m.ID), At: at})
 	switch {

@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// recorderLogs verifies the segments of each recorder in f. Recorders that were recording at the
-// given time come first, followed by those with the most recent record.
+// recorderLogs verifies the audit log segments in f, and returns one log for each recorder (a
+// member that keeps an audit log). Recorders that were recording at the given time come first,
+// followed by those with the most recent record.
 func (f *File) recorderLogs(now *swarm, at time.Time) (all []*recorderLog, err error) {
 	var keys []envelope.Key
 	parts := map[envelope.Key][]*Segment{}
@@ -51,8 +52,9 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// findRobot looks the robot up in the roster of the queried time. Since then, the robot may have
-// been renamed, and its name may have been reused.
+// findRobot looks up the robot in the roster that was valid at the queried time. The current roster
+// is not sufficient, because the robot may have been renamed since then, and its name may have been
+// reused.
 func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 	var then *member.Roster
 	var begins time.Time
@@ -104,9 +106,10 @@ func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 }
 
 // rank sorts the accounts so that the primary account, on which the audit report is based, comes
-// first. Among the recorders that were in contact with the robot, it prefers those that agree with
-// the majority. It then prefers voters, because they hold the evidence for the swarm's decisions.
-// If no recorder was in contact, it prefers the account with the robot's newest report.
+// first. An account is what the audit log of one member (a recorder) shows about the robot. Among
+// the recorders that were in contact with the robot, rank prefers those that agree with the
+// majority. It then prefers voters, because they hold the evidence for the swarm's decisions. If no
+// recorder was in contact, it prefers the account with the robot's newest report.
 func rank(all []*account, at time.Time) {
 	agreed, summary, decided := map[string]int{}, map[*account]string{}, map[*account]bool{}
 	for _, h := range all {

@@ -109,7 +109,8 @@ func (s *swarm) built(rel *manifest.Release) *Provenance {
 	return &Provenance{Signer{key, nameOfKey(s.trust, key)}, p.Tool, p.Source}
 }
 
-// variant fills in the variant that matched the robot's labels when it switched.
+// variant records in c the variant of rel that the robot ran. It selects the variant by the labels
+// that the robot had when it switched to rel.
 func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 	labels := s.Robot.Labels
 	for _, e := range all[0].before {
@@ -140,10 +141,11 @@ func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 	}
 }
 
-// planned returns the plan that rolled out release to a robot that switched to it at the time
-// since. This is the last plan for the release that was recorded before since or, if there is none,
-// the first plan recorded after it. from is the earlier of since and the time at which that plan
-// was recorded.
+// planned returns the plan that rolled out the release to a robot. The parameter since is the time
+// at which the robot switched to the release. planned selects the last plan for the release that
+// was recorded before the switch. If there is none, it selects the first plan that was recorded
+// afterwards and that an order had referred to by the queried time. The second result is the time
+// of the switch or the time at which the plan was recorded, whichever is earlier.
 func (w *recorderLog) planned(release manifest.Digest, since time.Time) (out *PlanSummary, from time.Time) {
 	from = since
 	for _, e := range slices.Concat(w.before, w.after) {
@@ -181,8 +183,8 @@ func (w *recorderLog) plan(e entry, data []byte) (p *rollout.Plan, digest manife
 	return p, digest, by, err
 }
 
-// why returns sentences that explain why the robot ran its release of c, for example that the robot
-// was pinned, that it was the swarm's active release, or that a rollout was in progress.
+// why returns sentences that explain why the robot ran its release of the component c. For example,
+// the robot was pinned, the release was the swarm's active release, or a rollout was in progress.
 func (w *recorderLog) why(c *Component, m *member.Member) []string {
 	out, k := []string{}, w.stateAtTime()
 	if pin, err := member.ParsePin(m.Labels[member.PinLabel(c.Name)]); err == nil {

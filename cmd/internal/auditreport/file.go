@@ -69,9 +69,9 @@ type sealed struct {
 	Signature []byte `cbor:"2,keyasint"`
 }
 
-// Encode serialises and signs f. sign must sign the given digest as an audit.Collected signature.
-// The signature prevents anyone from changing the query or removing the records of a member that
-// disagrees with the others.
+// Encode serialises and signs f. The callback must return a signature of kind audit.Collected for
+// the given digest. The signature prevents anyone from changing the query or removing the records
+// of a member that disagrees with the others.
 func (f *File) Encode(sign func(manifest.Digest) ([]byte, error)) ([]byte, error) {
 	body := canonical.Encode(f)
 	signature, err := sign(manifest.Sum(body))

@@ -41,8 +41,8 @@ type observed struct {
 	result string
 }
 
-// history returns the decisions about a component since from, with their evidence, and the robot's
-// reports.
+// history returns the swarm's decisions about a component from the given time on, each with its
+// evidence. The result also includes the reports of the robot m about that component.
 func (w *recorderLog) history(component string, m *member.Member, from time.Time) []Line {
 	s := &history{recorderLog: w, component: component, robot: m, from: from, lines: []Line{}, of: map[uint64]string{}}
 	for _, e := range w.before {
@@ -109,8 +109,9 @@ func (s *history) order(e entry) {
 	}
 }
 
-// evidence names the voters that certified an order, and the reports that were committed between
-// the previous evidence line and this order.
+// evidence returns the line of text that justifies the order in e. The line names the voters that
+// certified the order. It also summarizes the robots' reports that were committed up to this order
+// and that no earlier line has listed.
 func (s *history) evidence(e entry) string {
 	c := e.order.Certificate
 	if c == nil || e.roster == nil {
@@ -219,8 +220,8 @@ func (s *history) tested(e entry, data []byte) error {
 	return err
 }
 
-// observe collects the correctly signed reports and samples of d. Like the replicated log, it
-// ignores the others.
+// observe collects the correctly signed health reports and samples in the decision d. It ignores
+// those with an invalid signature, as the replicated log does.
 func (s *history) observe(e entry, index order.Pointer, d *rollout.Decision) {
 	keyOf := func(i member.Index) envelope.Key {
 		if int(i) < len(e.roster.Members) {

@@ -58,8 +58,8 @@ type recorderLog struct {
 	ledger *order.Ledger
 }
 
-// read replays a recorder's segments. Records that fail verification are skipped and listed in
-// faults.
+// read replays the audit log segments of the member with the given key. Records that fail
+// verification are skipped, and are listed in the faults field of the result.
 func (s *swarm) read(key envelope.Key, parts []*Segment, at time.Time) *recorderLog {
 	w := &recorderLog{swarm: s, key: key, parts: parts, voters: map[envelope.Key]bool{}}
 	slices.SortFunc(parts, func(a, b *Segment) int { return cmp.Compare(a.Head.Segment, b.Head.Segment) })
@@ -221,9 +221,9 @@ func (w *recorderLog) stateAtTime() *verifiedState {
 	return w.before[len(w.before)-1].verifiedState
 }
 
-// wasRecording reports whether the recorder was recording at the given time. The log must prove
-// this with a later record, and must show no restart or dropped record between the given time and
-// that record.
+// wasRecording reports whether the member was writing its audit log at the given time. As proof,
+// the log must contain a later record. It must also show no restart or dropped record between the
+// given time and that later record.
 func (w *recorderLog) wasRecording(at time.Time) bool {
 	if w.stateAtTime() == nil {
 		return false

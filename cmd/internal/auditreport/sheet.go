@@ -92,8 +92,8 @@ func (f *File) Root() (manifest.Digest, error) {
 	return now.trust.Root(), nil
 }
 
-// Sheet verifies f and answers its query, with times in the local zone. Errors wrap ErrDamaged,
-// ErrNotCovered or ErrNoRobot.
+// Sheet verifies f and returns the audit report for the robot and time that f queries. Times are in
+// the local zone. Errors wrap ErrDamaged, ErrNotCovered or ErrNoRobot.
 func (f *File) Sheet() (*Sheet, error) {
 	now, err := f.swarm()
 	if err != nil {
@@ -156,7 +156,8 @@ func (s *Sheet) fill(all []*account) {
 	}
 }
 
-// addRecorder lists the recorder of h, and notes how it differs from the primary recorder.
+// addRecorder adds the member whose audit log produced h to the sheet's list of recorders. It also
+// adds notes on how h differs from the primary account, which is the second argument.
 func (s *Sheet) addRecorder(h, followed *account) {
 	r := Recorder{Name: h.name, Key: h.key, Recording: h.wasRecording(s.At), Agrees: h.inContact && h.summary() == followed.summary()}
 	s.Recorders = append(s.Recorders, r)

@@ -85,10 +85,12 @@ func (s *swarm) version(d manifest.Digest) string {
 	return unreleased(d)
 }
 
-// verifyWithHistory calls verify with the keys that were valid when a document was recorded, which
-// are in the last element of sets. The document may have been signed before those keys were
-// introduced. If verification fails, it therefore tries the earlier sets, and then the operator
-// keys of earlier roots. former is true if only such earlier keys verified the document.
+// verifyWithHistory verifies a recorded document by calling the function verify with one set of
+// keys after another. It first tries the last element of sets, which holds the keys that were valid
+// when the document was recorded. The document may have been signed before those keys were
+// introduced. If verification fails, verifyWithHistory therefore tries the earlier sets, and then
+// the operator keys of earlier roots. The result former is true if only such earlier keys verified
+// the document.
 func verifyWithHistory(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
 	if len(sets) == 0 {
 		return false, fmt.Errorf("no trust metadata comes before it")
@@ -146,7 +148,8 @@ func names(all []Signer) string {
 	return strings.Join(out, ", ")
 }
 
-// memberWith returns the roster entry with key k, even if it is revoked, or nil.
+// memberWith returns the roster entry with key k, or nil if there is none. It also finds revoked
+// members.
 func memberWith(r *member.Roster, k envelope.Key) *member.Member {
 	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.Key == k }); i >= 0 {
 		return &r.Members[i]

@@ -17,7 +17,7 @@ const (
 	maxLines = 30
 )
 
-// stamp formats t, omitting the date if it is the same as that of at.
+// stamp formats t. If both arguments fall on the same day, it omits the date.
 func stamp(t, at time.Time) string {
 	if t.Format(time.DateOnly+" MST") == at.Format(time.DateOnly+" MST") {
 		return t.Format(time.TimeOnly)

@@ -36,8 +36,9 @@ const (
 	source, target = 14, 18
 )
 
-// reflectPacket rewrites in place an IPv4 packet from Here(i) to There(j) into a packet from
-// There(i) to Here(j), so that member j receives it. It reports false for any other packet.
+// reflectPacket rewrites the addresses of an IPv4 packet in place, so that member j receives it. A
+// packet from ListenAddr(i) to AdvertisedAddr(j) becomes a packet from AdvertisedAddr(i) to
+// ListenAddr(j). reflectPacket returns false for any other packet.
 func reflectPacket(p []byte) bool {
 	if len(p) < ipv4Header || p[0]>>4 != 4 || p[source] != 0 || p[target] != 1 {
 		return false

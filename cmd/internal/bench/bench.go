@@ -39,7 +39,7 @@ type Mark struct {
 	Reason string
 }
 
-// String returns the reason as it is stored in the plan.
+// String encodes m as the text that is stored in a plan's Reason field.
 func (m Mark) String() string {
 	text := map[bool]string{false: markFirst, true: markSecond}[m.Second]
 	if m.Holds {
@@ -48,7 +48,8 @@ func (m Mark) String() string {
 	return Truncate(strings.TrimSuffix(text+"; "+m.Reason, "; "), MaxReason)
 }
 
-// MarkOf parses the reason of a plan.
+// MarkOf returns the progress of a bench run, which is encoded in the plan's Reason field. It is
+// the inverse of Mark.String.
 func MarkOf(p *rollout.Plan) (m Mark) {
 	rest, first := strings.CutPrefix(p.Reason, markFirst)
 	if rest, m.Second = strings.CutPrefix(rest, markSecond); !first && !m.Second {
@@ -59,7 +60,8 @@ func MarkOf(p *rollout.Plan) (m Mark) {
 	return m
 }
 
-// RolledBack reports whether a bench run has rolled r back in order to start it again.
+// RolledBack reports whether a bench run has rolled back the rollout r, with the intention of
+// restarting the rollout.
 func RolledBack(r *node.RolloutView) bool {
 	why, operator := strings.CutPrefix(r.Reason, "rolled back by the operator: ")
 	return operator && (strings.HasPrefix(why, ReasonRollback) || strings.HasPrefix(why, ReasonRestart))
@@ -68,8 +70,8 @@ func RolledBack(r *node.RolloutView) bool {
 // restartTime is how long a bench run may take to start its rollout again.
 const restartTime = 90 * time.Second
 
-// AwaitRestart returns the ID of the rollout that a bench run starts in place of the ended rollout
-// r. It returns 0 if no restart is expected, or if none happens in time.
+// AwaitRestart waits for a bench run to restart the ended rollout r, and returns the ID of the new
+// rollout. It returns 0 if no restart is expected, or if none happens in time.
 func AwaitRestart(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64 {
 	if !r.Final || !RolledBack(r) {
 		return 0

@@ -12,8 +12,9 @@ import (
 // workPollInterval is the interval at which the agent is polled for progress.
 const workPollInterval = 200 * time.Millisecond
 
-// AwaitWork calls ask, which starts a long operation in the agent, and shows its progress
-// meanwhile. kind and name are those of a node.Work. An older agent reports no progress.
+// AwaitWork calls the given function, which starts a long operation in the local node, and shows
+// the operation's progress until the function returns. kind and name identify the operation, as in
+// node.Work. A node with an older version reports no progress.
 func (c *Env) AwaitWork(ctx context.Context, cl *api.Client, kind, name string, ask func() error) error {
 	during, cancel := context.WithCancel(ctx)
 	var g sync.WaitGroup
@@ -24,7 +25,7 @@ func (c *Env) AwaitWork(ctx context.Context, cl *api.Client, kind, name string, 
 	return err
 }
 
-// Import makes the agent import a .star file, and shows the progress.
+// Import makes the local node import a .star file, and shows the progress.
 func (c *Env) Import(ctx context.Context, cl *api.Client, file string) (out *api.Imported, err error) {
 	path, err := filepath.Abs(file)
 	if err != nil {

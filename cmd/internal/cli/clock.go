@@ -59,9 +59,10 @@ func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 	return m
 }
 
-// SigningTime returns the timestamp to put in a signed document. This is normally now, the local
-// time. If the swarm's time is clearly later, it returns the swarm's time, because documents with
-// an earlier time would already have expired. It returns an error if the local clock is far ahead.
+// SigningTime returns the timestamp to put in a signed document. Normally that is the argument now,
+// the time of the local clock. If the swarm's time is clearly later, SigningTime returns the
+// swarm's time, because documents with an earlier time would already have expired. If the local
+// clock is far ahead, it returns an error.
 func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.Time, error) {
 	m := latestKnownTime(set, s)
 	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the local agent's time is more reliable
@@ -95,8 +96,8 @@ func wrongClock(now, known time.Time, says string) error {
 		"this machine's clock says %s, and %s on %s: nothing was signed, for robots would believe it", FormatDay(now), says, FormatDay(known))
 }
 
-// CheckClock refuses to create a swarm if the clock is implausible for a program that was built at
-// built.
+// CheckClock returns an error if the current time is implausible given the program's build time. It
+// prevents creating a swarm with a wrong clock.
 func CheckClock(now, built time.Time) error {
 	if built.IsZero() || (now.After(built.Add(-ClockSlack)) && now.Sub(built) < maxBuildAge) {
 		return nil

@@ -34,7 +34,8 @@ func MemberNames(ctx context.Context, cl *api.Client) (out []string, err error) 
 	return out, nil
 }
 
-// Connect connects to the agent and returns a verified snapshot of the swarm. The caller closes its client.
+// Connect connects to the local node and returns an Operator with a verified snapshot of the swarm.
+// The caller must close the Operator's Client.
 func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
 	cl, err := c.Client()
 	if err != nil {
@@ -48,7 +49,8 @@ func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
 	return v, nil
 }
 
-// NewOperator returns an Operator without a snapshot that signs with the keys in the swarm directory.
+// NewOperator returns an Operator that signs with the keys in the swarm directory. The Operator has
+// no snapshot of the swarm yet.
 func (c *Env) NewOperator(cl *api.Client) *operator.Operator {
 	return &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
 }
@@ -80,8 +82,8 @@ func (k operatorKeys) NextCounter(kind string, known uint64) (uint64, error) {
 	return n, nil
 }
 
-// SendFreeze delivers a signed freeze or unfreeze by every route that this machine has, even if its
-// node is down.
+// SendFreeze delivers a signed freeze or unfreeze through the local node and, if possible, also
+// directly to the members. The direct route works even if the local node is down.
 func (c *Env) SendFreeze(ctx context.Context, token []byte) (*node.Halting, error) {
 	if cfg, _, err := c.OwnNode(); err == nil && c.Addr == "" {
 		return daemon.Halt(ctx, cfg, token)
@@ -94,7 +96,7 @@ func (c *Env) SendFreeze(ctx context.Context, token []byte) (*node.Halting, erro
 	return cl.Halt(ctx, token)
 }
 
-// Socket returns the path of the agent's socket.
+// Socket returns the path of the local node's API socket.
 func (c *Env) Socket() (string, error) {
 	if c.Addr != "" {
 		return c.Addr, nil
@@ -114,7 +116,8 @@ func (c *Env) Socket() (string, error) {
 	return filepath.Join(config.StateDir(string(h)), "api.sock"), nil
 }
 
-// Client returns a client of the agent, which connects at its first request.
+// Client returns an API client for the local node. The client does not connect until its first
+// request.
 func (c *Env) Client() (*api.Client, error) {
 	path, err := c.Socket()
 	if err != nil {
@@ -127,8 +130,8 @@ func (c *Env) Client() (*api.Client, error) {
 	return c.LastClient, nil
 }
 
-// WithClient returns a RunE function that calls run with a client of the node, and closes the client
-// afterwards.
+// WithClient returns a cobra RunE function that creates an API client for the node, passes the
+// client to the given function, and closes the client afterwards.
 func (c *Env) WithClient(run func(cmd *cobra.Command, cl *api.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		cl, err := c.Client()
@@ -140,8 +143,8 @@ func (c *Env) WithClient(run func(cmd *cobra.Command, cl *api.Client, args []str
 	}
 }
 
-// CurrentTrust returns the agent's trust metadata, or the newest local copy if the agent is
-// unreachable. In that case the client is nil.
+// CurrentTrust returns the local node's trust metadata and a client for that node. If the node is
+// unreachable, it returns the newest copy of the metadata on disk and a nil client.
 func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, *api.Client, error) {
 	cl, err := c.Client()
 	if err != nil {

@@ -27,8 +27,8 @@ const warningsTimeout = 2 * time.Second
 // commands, because a user who only ships releases would never see them in "starling status".
 var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
 
-// printExpiryWarnings warns about expiring trust metadata or a revoked operator, after a command
-// that changed something through an operator's node.
+// printExpiryWarnings warns about expiring trust metadata or a revoked operator. It runs after a
+// command has changed something through an operator's node.
 func (c *Env) printExpiryWarnings(ctx context.Context) {
 	if c.LastClient == nil || !c.LastClient.Changed() || c.Quiet || c.JSON {
 		return
@@ -68,9 +68,9 @@ func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
 	return err
 }
 
-// Revocation returns a warning if the local operator's key has been revoked, or if the agent knows
-// or suspects that its node has been revoked. It returns nil on a robot, and if the agent does not
-// respond quickly.
+// Revocation returns a warning if the local operator's key has been revoked, or if the local node
+// knows or suspects that its own membership has been revoked. It returns nil on a robot. It also
+// returns nil if the node does not respond quickly.
 func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	h, err := c.Home()
 	if err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)) {
@@ -108,8 +108,9 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	return &node.Warning{Text: "the operator's key of " + name + " has been taken out of the swarm", Next: "to come back, ask an operator for: starling operator invite " + name}
 }
 
-// ExplainUnreachable adds the likely cause to an error about an unreachable agent: missing
-// permissions or, for the local service, the state that systemd reports.
+// ExplainUnreachable adds the likely cause to an error about an unreachable local node. The cause
+// is either missing permissions or, if the node runs as the system service, the service state that
+// systemd reports.
 func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 	if p.Code != api.Unreachable {
 		return p

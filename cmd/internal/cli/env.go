@@ -111,8 +111,8 @@ func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 // Endless is the annotation of commands that have no time limit by default.
 var Endless = map[string]string{"endless": "yes"}
 
-// HelpOrUnknown runs a command that only groups others: it prints help, or rejects an unknown
-// subcommand.
+// HelpOrUnknown is the run function of a command that only groups subcommands. It prints help, or
+// rejects an unknown subcommand.
 func HelpOrUnknown(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return cmd.Help()

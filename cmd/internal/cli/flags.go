@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// AliasFlags keeps the former names of flags working. names maps each old name to the new one,
-// which help and messages show.
+// AliasFlags keeps the former names of flags working. The map gives the new name for each old name.
+// Help and messages show only the new name.
 func AliasFlags(cmd *cobra.Command, names map[string]string) {
 	f := cmd.Flags()
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {

@@ -151,8 +151,9 @@ func (c *Env) OwnNode() (cfg *config.Config, swarm string, err error) {
 	return cfg, swarm, err
 }
 
-// TrustRoot returns the trust root to verify against: root if it is not empty, or else that of the
-// local swarm. It returns nil if there is neither.
+// TrustRoot returns the digest of the trust root to verify against. If the argument is not empty,
+// TrustRoot parses it as that digest. Otherwise it returns the trust root of the local swarm, or
+// nil if there is no local swarm.
 func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
 	if root != "" {
 		d, err := manifest.ParseDigest(root)

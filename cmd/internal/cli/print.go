@@ -57,7 +57,8 @@ func (c *Env) PrintJSONLine(v any) {
 	}
 }
 
-// Result prints v as JSON if --json is set, and otherwise calls text.
+// Result prints v as JSON if --json is set. Otherwise it calls the function text, which prints the
+// result for people.
 func (c *Env) Result(v any, text func()) error {
 	if c.JSON {
 		c.PrintJSON(v)
@@ -127,7 +128,8 @@ func FormatPermille(permille int) string {
 // OrDash returns s, or "-" if s is empty.
 func OrDash(s string) string { return cmp.Or(s, "-") }
 
-// Query sends one request to the agent, and prints the response as JSON or with say.
+// Query calls the function question to send one request to the agent. If --json is set, Query
+// prints the response as JSON. Otherwise it passes the response to the function say for printing.
 func Query[T any](ctx context.Context, c *Env, question func(*api.Client, context.Context) (T, error), say func(T)) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -141,8 +143,8 @@ func Query[T any](ctx context.Context, c *Env, question func(*api.Client, contex
 	return c.Result(out, func() { say(out) })
 }
 
-// FormatCounts describes the progress of a rollout's robots, the node that observed it, and the age
-// of the data.
+// FormatCounts describes the progress of a rollout's robots. The text also names the node that
+// observed the progress, and gives the age of the data.
 func FormatCounts(n *node.RolloutCounts) string {
 	if n == nil {
 		return ""
@@ -171,7 +173,7 @@ func JoinIDs(all []member.ID) string {
 	return strings.Join(out, " ")
 }
 
-// FormatEstimate formats an estimated duration. From ten minutes on it omits the seconds.
+// FormatEstimate formats an estimated duration. For ten minutes or more, it omits the seconds.
 func FormatEstimate(d time.Duration) string {
 	if d >= 10*time.Minute {
 		return human.FormatDuration(d.Round(time.Minute))

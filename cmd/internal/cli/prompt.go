@@ -71,8 +71,8 @@ func (c *Env) AskPassphrase(prompt string) ([]byte, error) {
 	return p, err
 }
 
-// AskOptional prompts for a line. It returns "" without a terminal, and with --yes, --quiet or
-// --json.
+// AskOptional prompts for a line of text. If there is no terminal, or if --yes, --quiet or --json
+// is set, it returns "" without prompting.
 func (c *Env) AskOptional(question string) (string, error) {
 	f, ok := c.Terminal()
 	if !ok || c.Yes || c.Quiet || c.JSON {
@@ -93,8 +93,8 @@ func (c *Env) ReadLine(f *os.File, question string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// Confirm asks a yes-or-no question unless --yes is set, and returns an error unless the answer is
-// yes.
+// Confirm asks a yes-or-no question, and returns an error unless the answer is yes. If --yes is
+// set, it returns nil without asking.
 func (c *Env) Confirm(question string) error {
 	if c.Yes {
 		return nil

@@ -47,8 +47,9 @@ func FileNames(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// CheckSweeps checks that write, which creates the file at path, removes a leftover temporary file
-// named left from the same directory, and keeps files with similar names.
+// CheckSweeps checks that the function write, which creates the file at path, cleans up its
+// directory. The function must remove a leftover temporary file, whose name is given as left, and
+// must keep files with similar names.
 func CheckSweeps(t *testing.T, path, left string, write func() error) {
 	folder := filepath.Dir(path)
 	require.NoError(t, os.MkdirAll(folder, 0o755))

@@ -50,9 +50,9 @@ func newCopier(dir, project string) (*copier, error) {
 	return &copier{dir: dir, dirInfo: info, project: project, realProject: real, entries: map[string]entry{}}, err
 }
 
-// add adds the tree at source to the list of files to copy, with name as its path in the release.
-// It returns the tree's size, and the symbolic links in it that point outside both the project and
-// the tree.
+// add adds the tree at source to the list of files to copy. name is the tree's path in the release.
+// add returns the tree's size, and the tree's symbolic links whose targets are outside both the
+// project and the tree.
 func (c *copier) add(ctx context.Context, source, name string) (int64, []outsideLink, error) {
 	rel, err := filepath.Rel(c.project, source)
 	if err != nil {
@@ -63,8 +63,8 @@ func (c *copier) add(ctx context.Context, source, name string) (int64, []outside
 	return size, c.links, err
 }
 
-// plan is like list, but also records source in c.links if it is a symbolic link whose target is
-// outside the directories in c.expected.
+// plan is like the method list, but also detects external links. If source is a symbolic link whose
+// target is outside the directories in c.expected, plan records it in c.links.
 func (c *copier) plan(ctx context.Context, source, name string, parents []fs.FileInfo) (int64, error) {
 	real, unresolved := filepath.EvalSymlinks(source)
 	if unresolved != nil || slices.ContainsFunc(c.expected, func(dir string) bool { return isWithin(real, dir) }) {
@@ -117,7 +117,7 @@ func (c *copier) list(ctx context.Context, source, name string, parents []fs.Fil
 	return size, err
 }
 
-// copy copies the entries that add has listed.
+// copy copies the entries that copier.add has listed.
 func (c *copier) copy(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(c.entries)) {
 		if err := errors.Join(ctx.Err(), c.entries[name].copyTo(filepath.Join(c.dir, name))); err != nil {

@@ -14,7 +14,7 @@ var ErrNoImages = errors.New("images are missing on this machine")
 // An engine is the name of a container engine's command.
 type engine string
 
-// findEngine returns the first engine that has all images.
+// findEngine returns the first container engine that has all of the given images.
 func findEngine(ctx context.Context, images []string, r *report) (engine, error) {
 	var found []engine
 	var ids []string
@@ -52,8 +52,8 @@ func (e engine) failure(stderr string, err error) error {
 	return fmt.Errorf("%s: %s", e, strings.TrimPrefix(stderr[strings.LastIndex(stderr, "\n")+1:], "Error: "))
 }
 
-// save unpacks one image into a. Engines rewrite image names when they save, so each image is saved
-// separately to identify it reliably.
+// save exports one image from the container engine and unpacks it into the archive. Engines rewrite
+// image names on export, so an image can be identified reliably only if it is exported alone.
 func (e engine) save(ctx context.Context, a *archive, args ...string) (*savedImage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

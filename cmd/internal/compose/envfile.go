@@ -27,9 +27,9 @@ const (
 	keptDollar = "${" + keptName + "}"
 )
 
-// readEnvFile parses an env file as Docker does, with one exception. A reference to a variable that
-// is defined neither in the file nor in known stays in the value, for robots to resolve. In such
-// references, the constant mark replaces the $.
+// readEnvFile parses an env file as Docker does, with one exception. If a variable is defined
+// neither in the file nor in the map known, references to it are kept, for robots to resolve. In
+// those references, the $ is replaced by the constant named mark.
 func readEnvFile(path string, limit int64, known map[string]string) (map[string]string, error) {
 	data, err := bounded.ReadFile(path, "an env file", limit)
 	if err != nil {
@@ -66,7 +66,8 @@ func readEnvFile(path string, limit int64, known map[string]string) (map[string]
 	return values, nil
 }
 
-// isWellFormed reports whether each mark in a value starts a complete reference.
+// isWellFormed reports whether each variable marker in value starts a complete variable reference.
+// The marker is the constant mark, which stands for $.
 func isWellFormed(value string) bool {
 	const literal = "\x01"
 	plain := rewrite(strings.ReplaceAll(value, "$", literal), func(r reference) string {
@@ -78,7 +79,8 @@ func isWellFormed(value string) bool {
 	return !strings.Contains(plain, "$")
 }
 
-// expandedSizes estimates the size of each variable after expansion, which can double per line.
+// expandedSizes estimates the size of each variable of an env file after expansion. Each line can
+// double the size, so it returns an error if the total exceeds maxDocumentBytes.
 func expandedSizes(text string, known map[string]string) (map[string]int, error) {
 	sizes, total, name := map[string]int{}, 0, ""
 	for name, value := range known {

@@ -39,7 +39,8 @@ type fileSet struct {
 	err    error
 }
 
-// collect adds the files of a model, and replaces their paths by those on a robot.
+// collect adds the files that a compose model refers to. It replaces their paths in the model with
+// the paths that they will have on a robot.
 func (set *fileSet) collect(model object) error {
 	for _, kind := range []string{"configs", "secrets"} {
 		for name, c := range objects(model[kind]) {
@@ -99,10 +100,10 @@ func (set *fileSet) mount(m object) any {
 	return m
 }
 
-// selectsNothing reports whether a mount's source contains variables and resolves to a path inside
-// the project that does not exist, as is common for ${DATA:-./data}. path is the resolved source.
-// There is then nothing to copy into the release, so the variables can be left for robots to
-// resolve.
+// selectsNothing reports whether a mount's source contains variables and resolves to a nonexistent
+// path inside the project. This is common for ${DATA:-./data}. Such a mount has nothing to copy
+// into the release, so its variables can be left for robots to resolve. The parameter path is the
+// resolved source.
 func (set *fileSet) selectsNothing(source, path string) bool {
 	preview := set.vars.preview(source)
 	_, err := os.Lstat(path)
@@ -110,8 +111,8 @@ func (set *fileSet) selectsNothing(source, path string) bool {
 		path == filepath.Join(set.root, preview) // otherwise it is relative to an included file
 }
 
-// envFile adds an env_file entry and returns its rewritten form, or nil for an optional local file
-// that does not exist.
+// envFile adds the file of an env_file entry, and returns the rewritten entry. If the file is local
+// and optional and does not exist, envFile returns nil.
 func (set *fileSet) envFile(f object) any {
 	path := as[string](f["path"])
 	optional, local := f["required"] == false, !strings.HasPrefix(path, onRobot)

@@ -91,7 +91,8 @@ func (use *imageUse) ownTag(configDigest string) string {
 // repository returns an image's name without registry and tag.
 func repository(ref imageref.Named) string { return strings.TrimPrefix(imageref.Path(ref), "library/") }
 
-// saveImages writes the images into dir as docker load reads them, and renames them in the project.
+// saveImages writes the images into dir in the format that "docker load" reads. It also renames the
+// images in the project.
 func saveImages(ctx context.Context, uses []imageUse, platform, dir string, r *report) error {
 	var names []string
 	for _, use := range uses {
@@ -154,7 +155,8 @@ func (s *imageSet) add(ctx context.Context, use imageUse, robots string) error {
 	return nil
 }
 
-// save saves the image of use, and checks its name and architecture.
+// save exports the given image from the container engine, and checks its name and architecture. The
+// parameter robots is the robots' platform, and may be empty.
 func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*savedImage, error) {
 	want := cmp.Or(use.platform, robots)
 	image, err := s.engine.save(ctx, &s.scratch, use.name)

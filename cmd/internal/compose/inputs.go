@@ -32,10 +32,10 @@ type inputs struct {
 	known  map[string]string // the values of variables
 }
 
-// topLevel returns the compose files to load for path. If COMPOSE_FILE is set and starts with path,
-// these are the files that it lists. If COMPOSE_FILE is not set and path has a default name, they
-// are path and its override file, as with "docker compose up". In all other cases, path is loaded
-// alone, as with "docker compose -f".
+// topLevel returns the compose files to load for path. By default it returns path alone, as with
+// "docker compose -f". There are two exceptions. If the first file in COMPOSE_FILE is path, it
+// returns all files in COMPOSE_FILE. If COMPOSE_FILE is not set and path has a default name, it
+// returns path and its override file, as with "docker compose up".
 func (in *inputs) topLevel(path string, vars *variables) []string {
 	dir, name := filepath.Split(path)
 	if list := vars.values["COMPOSE_FILE"]; list != "" {
@@ -79,9 +79,9 @@ func absolute(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// check checks a file that the project refers to against the project limits, such as the file size.
-// compose-go does not reveal which file contains the reference, so check tries a relative path in
-// all directories seen so far.
+// check applies the project limits, such as the maximum file size, to a file that the project
+// refers to. compose-go does not reveal which file contains the reference, so a relative path is
+// tried in all directories seen so far.
 func (in *inputs) check(path string) error {
 	if strings.Contains(path, "://") || strings.HasPrefix(path, "git@") {
 		return fmt.Errorf("%s is a remote file: download it, and refer to the copy", path)
@@ -154,7 +154,8 @@ func (in *inputs) checkNode(file string, n *yaml.Node, depth int) error {
 	return nil
 }
 
-// warnOfNumbers reports unquoted values that Docker changes, such as 1.10 and 010.
+// warnOfNumbers warns about unquoted environment values that Docker parses as numbers and thereby
+// changes, such as 1.10 and 010.
 func (in *inputs) warnOfNumbers(file string, environment *yaml.Node) {
 	for _, n := range environment.Content {
 		var value any

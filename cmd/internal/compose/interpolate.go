@@ -94,10 +94,10 @@ func (in *interpolator) boolean(text string) (any, error) {
 // ulimit converts a limit to the long syntax, in which the loader accepts strings.
 func ulimit(text string) (any, error) { return object{"soft": text, "hard": text}, nil }
 
-// mergeKey returns the value that the loader compares to remove duplicate entries. This is text as
-// written if it refers to variables, and otherwise preview. Variables that have equal values here
-// may differ on a robot, so their values must not be compared. Robots remove duplicates again after
-// they resolve the variables.
+// mergeKey returns the value that the loader compares to remove duplicate entries. If the entry's
+// text refers to variables, mergeKey returns the text as written, because variables that are equal
+// here may differ on a robot. Otherwise it returns the preview argument. Robots remove duplicates
+// again after they resolve the variables.
 func mergeKey(text, preview string) string {
 	if strings.Contains(text, mark) {
 		return text
@@ -130,8 +130,9 @@ func isLocal(preview string) bool {
 	return preview != "" && !strings.ContainsAny(fromProject(preview, ".")[:1], "/~"+mark)
 }
 
-// path resolves the variables in the path of a file that is part of the project. Any other path
-// refers to a file on the robot, and is returned unresolved with the prefix onRobot.
+// path handles a file path in the project. If the file is part of the project, it resolves the
+// path's variables. Otherwise the file is on the robot, and the path is returned unresolved, with
+// the prefix onRobot.
 func (in *interpolator) path(text string) (any, error) {
 	if !isLocal(in.vars.preview(text)) {
 		return onRobot + text, nil
@@ -139,8 +140,8 @@ func (in *interpolator) path(text string) (any, error) {
 	return fromProject(in.vars.fix(text), in.dir), nil
 }
 
-// source is like path, for the source of a mount in long syntax. A bare word may name a volume or
-// an image, so it is resolved later, when the mount's type is known.
+// source is like interpolator.path, but handles the source of a mount in long syntax. A bare word
+// may name a volume or an image, so it stays unresolved until the mount's type is known.
 func (in *interpolator) source(text string) (any, error) {
 	if preview := in.vars.preview(text); isLocal(preview) && !strings.ContainsAny(text+preview, "/.") &&
 		!strings.HasPrefix(preview, mark) {
@@ -180,7 +181,8 @@ func (in *interpolator) mount(text string) (any, error) {
 	return out, nil
 }
 
-// cutColon splits a marked string at the first colon outside of references.
+// cutColon splits text at the first colon that is outside any variable reference. In text,
+// references start with the constant mark instead of $.
 func cutColon(text string) (before, after string) {
 	for i := 0; i < len(text); i++ {
 		if text[i] == ':' {
@@ -209,9 +211,9 @@ func (in *interpolator) device(text string) (any, error) {
 	return object{"source": source, "target": cmp.Or(target, source, text), written: text}, nil
 }
 
-// environment rewrites an environment entry that has only a name into NAME=${NAME}, if the variable
-// is known at build time. Otherwise the loader would insert the build-time value, and robots could
-// not override it.
+// environment handles an environment entry that has only a name. If the variable is known at build
+// time, the entry is rewritten to NAME=${NAME}. Without this rewrite, the loader would insert the
+// build-time value, and robots could not override it.
 func (in *interpolator) environment(text string) (any, error) {
 	if _, known := in.scope(text); known {
 		text += "=" + in.vars.withDefaults(reference{name: text}.String(), in.scope)

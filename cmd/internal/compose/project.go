@@ -17,7 +17,8 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// compose-go logs obsolete syntax and unset variables, which are normal here: robots set them.
+// init silences compose-go, which logs warnings about obsolete syntax and unset variables. Unset
+// variables are normal here, because robots set them.
 func init() { logrus.SetOutput(io.Discard) }
 
 // An object is a YAML mapping.
@@ -93,7 +94,8 @@ func (p *project) merge(ctx context.Context, files []string, in *inputs) (err er
 	return err
 }
 
-// guard calls compose-go, which panics on some values of the wrong type, and cleans up its error.
+// guard runs a function that calls compose-go, and cleans up the resulting error. It also recovers
+// from panics, because compose-go panics on some values of the wrong type.
 func guard(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
@@ -111,7 +113,8 @@ var loaderNoise = strings.NewReplacer(mark, "$", onRobot, "", "error while inter
 	" false schema", " is not a known key", "construct errors: line 1: ", "",
 	"failed to cast to expected type: ", "", "decoding failed due to the following error(s):\n\n", "")
 
-// selectServices removes the services of inactive profiles, and what only they use.
+// selectServices removes the services of inactive profiles, and the resources that only those
+// services use.
 func (p *project) selectServices() error {
 	services := as[object](p.model["services"])
 	if len(services) > maxServices {

@@ -19,7 +19,8 @@ func (r *report) note(name, what, advice string) { groupFinding(&r.Notes, name, 
 
 func (r *report) need(name, what, advice string) { groupFinding(&r.Needs, name, what, advice) }
 
-// groupFinding adds name to the finding with the same text, if there is one.
+// groupFinding adds a finding to the list. If the list already has a finding with the same text and
+// advice, groupFinding adds the name to that finding instead.
 func groupFinding(list *[]bundle.Warning, name, what, advice string) {
 	i := slices.IndexFunc(*list, func(w bundle.Warning) bool { return w.What == what && w.Advice == advice })
 	if name = display(name); i < 0 {
@@ -48,8 +49,8 @@ func (r *report) needPath(path string) {
 	}
 }
 
-// reportVariables reports the variables that robots must set, and those whose values were fixed at
-// build time.
+// reportVariables reports the variables that robots must set, and the variables whose values were
+// fixed at build time.
 func (p *project) reportVariables() {
 	const advice = "set values under env in robot.yaml or starling-release.yaml, or in .env"
 	unset := map[string]bool{} // true if it is required
@@ -158,8 +159,8 @@ func (p *project) reportResources() {
 	}
 }
 
-// reportTool reports the keys of service s that need Docker's compose tool because podman-compose
-// ignores them. It checks only the common keys; robots check the complete list.
+// reportTool reports the keys of service s that podman-compose ignores, and that therefore need
+// Docker's compose tool. It checks only the common keys; robots check the complete list.
 func (p *project) reportTool(s object) {
 	const (
 		dockersTool = "Docker's compose tool, because podman-compose ignores this key"

@@ -70,7 +70,8 @@ func (p *project) removeIneffective(name string, s object) {
 	}
 }
 
-// mapItems replaces each mapping in a list.
+// mapItems replaces each item of a list that is a YAML mapping with the result of the function
+// replace.
 func mapItems(list any, replace func(object) any) {
 	items := as[[]any](list)
 	for i, item := range items {

@@ -16,8 +16,8 @@ const maxGrace = time.Hour
 
 var restartPolicy = regexp.MustCompile(`^(|no|always|unless-stopped|on-failure(:\d+)?)$`)
 
-// validate loads the project as a robot without variables of its own would, with all of Docker's
-// checks. Values that only a robot knows cannot be checked.
+// validate loads the project with all of Docker's checks, as it would be loaded on a robot that
+// defines no variables. Values that only a robot knows cannot be checked.
 func (p *project) validate(ctx context.Context) (checked *types.Project, err error) {
 	model := as[object](mapStrings(p.model, p.vars.preview))
 	for _, s := range objects(model["services"]) {

@@ -32,7 +32,8 @@ func (r reference) String() string { return mark + "{" + r.name + r.op + r.arg +
 
 var referenceStart = regexp.MustCompile(`^\x00(?:([A-Za-z_]\w*)|\{([A-Za-z_]\w*)(:?[-+?])?)`)
 
-// rewrite replaces each outermost reference in a marked string.
+// rewrite replaces each outermost variable reference in text with the result of the function
+// replace. In text, references start with the constant mark instead of $.
 func rewrite(text string, replace func(reference) string) string {
 	var out strings.Builder
 	for {
@@ -57,8 +58,8 @@ func rewrite(text string, replace func(reference) string) string {
 	}
 }
 
-// closingBrace returns the index of the brace that closes the first one. If the braces are
-// unbalanced, it returns that of the last closing brace, or -1.
+// closingBrace returns the index of the brace that closes the first opening brace. If the braces
+// are unbalanced, it returns the index of the last closing brace, or -1 if there is none.
 func closingBrace(text string) int {
 	depth := 0
 	for i, c := range text {
@@ -73,7 +74,8 @@ func closingBrace(text string) int {
 	return strings.LastIndex(text, "}")
 }
 
-// references returns the outermost references in a marked string.
+// references returns the outermost variable references in text. In text, references start with the
+// constant mark instead of $.
 func references(text string) (all []reference) {
 	rewrite(text, func(r reference) string { all = append(all, r); return "" })
 	return all
@@ -124,8 +126,9 @@ func readVariables(dir string, releaseEnv map[string]string) (*variables, error)
 // preview substitutes known values and defaults. References to other variables remain.
 func (v *variables) preview(text string) string { return v.evaluate(text, map[string]string{}) }
 
-// fix substitutes variables as preview does, for a result that is stored in the release. It also
-// records the variables that it used in v.fixed, because robots can no longer override them there.
+// fix substitutes variables like the method preview, but is used for text that is stored in the
+// release. Robots can no longer override the substituted variables in that text, so fix records
+// them in v.fixed.
 func (v *variables) fix(text string) string { return v.evaluate(text, v.fixed) }
 
 func (v *variables) evaluate(text string, used map[string]string) string {
@@ -168,8 +171,9 @@ func unsetError(subject string, names []string) error {
 		subject, strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
 }
 
-// withDefaults turns the values from an included project's own .env into defaults, because robots
-// read only the top-level .env.
+// withDefaults rewrites the variable references in text so that values from an included project's
+// own .env file become their defaults. This is needed because robots read only the top-level .env
+// file.
 func (v *variables) withDefaults(text string, scope template.Mapping) string {
 	return rewrite(text, func(r reference) string {
 		r.arg = v.withDefaults(r.arg, scope)

@@ -48,8 +48,9 @@ func (p *project) write(checked *types.Project, dir string) error {
 	return err
 }
 
-// scalar prepares a marked string for encoding. The encoder's block style does not preserve leading
-// white space, and YAML 1.1 readers give a bare = or << a meaning.
+// scalar prepares a string for YAML encoding, and restores the $ of its variable references. It
+// forces quotes in two cases. Multi-line text needs them because the encoder's block style loses
+// leading white space. A bare = or << needs them because it has a special meaning in YAML 1.1.
 func scalar(text string) any {
 	if text = unmark(text); strings.Contains(text, "\n") || text == "=" || text == "<<" {
 		return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: text}

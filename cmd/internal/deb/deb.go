@@ -40,8 +40,9 @@ func IsPackage(path string) bool {
 	return err == nil && string(head) == want
 }
 
-// Extract copies the file that pkg installs at name, such as /usr/bin/starlingd, to the writer. It
-// reads the data archive up to its trailing checksum, so a nil error means that the file is intact.
+// Extract copies one file from the Debian package pkg to the writer. name is the file's installed
+// path, such as /usr/bin/starlingd. Extract reads the data archive up to its trailing checksum, so
+// a nil error means that the file is intact.
 func Extract(to io.Writer, pkg io.Reader, name string) error {
 	data, err := dataOf(pkg)
 	if err != nil {

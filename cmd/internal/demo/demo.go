@@ -91,10 +91,10 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 	return d.verdict()
 }
 
-// untilInterrupted returns a context that a signal cancels, so that the command can clean up before
-// it exits. The caller must call cancel when a write to its output fails. SIGPIPE does not cancel
-// the context, because it is also raised for the socket of a killed node or a closed browser. Call
-// release after cleaning up.
+// untilInterrupted returns a context that is cancelled by a signal, so that the command can clean
+// up before it exits. SIGPIPE does not cancel the context, because it is also raised for the socket
+// of a killed node or a closed browser. The caller must therefore call cancel when a write to its
+// output fails. After cleaning up, the caller must call release.
 func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release func()) {
 	pipes := make(chan os.Signal, 1)
 	signal.Notify(pipes, syscall.SIGPIPE)

@@ -62,7 +62,7 @@ func (m *demoFaults) inject(ctx context.Context) {
 	}
 }
 
-// killOperator kills the operator's node once it reports that it is safe to disconnect.
+// killOperator kills the operator's node as soon as that node reports that disconnecting is safe.
 func (m *demoFaults) killOperator(ctx context.Context) error {
 	c := api.Dial(m.d.operator.socket)
 	defer c.Close()
@@ -85,8 +85,8 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	return m.d.operator.signal(syscall.SIGKILL)
 }
 
-// killDownload kills a robot in the middle of its download. It never picks the leader, which
-// killLeader kills separately, and which might be elected again if it were killed here.
+// killDownload kills a robot in the middle of its download. It never picks the leader, because
+// killLeader does that separately. A leader that was killed here might also be elected again.
 func (m *demoFaults) killDownload(s *node.Status) error {
 	if m.d.robots[string(s.Quorum.Leader)] == nil {
 		return nil
@@ -114,7 +114,8 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 // enough to be visible on the web page.
 const robotDowntime = 2 * time.Second
 
-// restartRobot restarts the killed robot robotDowntime after the leader reports it offline.
+// restartRobot restarts the killed robot. It does so when robotDowntime has passed since the leader
+// reported the robot as offline.
 func (m *demoFaults) restartRobot(ctx context.Context) error {
 	if m.offlineAt.IsZero() {
 		leader := m.d.robots[m.witness]

@@ -13,8 +13,8 @@ import (
 // error of release 1.2.1.
 const demoPathError, demoWorse = "0.12", "0.21"
 
-// shipWorse ships 1.2.1, which passes every probe but has a worse metric. It rolls the release back
-// once the rollout is held.
+// shipWorse ships version 1.2.1, which passes every probe but has a worse metric. Once the rollout
+// is held, shipWorse rolls the release back.
 func (d *demo) shipWorse(ctx context.Context) error {
 	if err := d.publish(ctx, "1.2.1", "error="+demoWorse+"\n"); err != nil {
 		return err

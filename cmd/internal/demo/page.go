@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 )
 
-// runWithPage runs the scenario while it serves and records the web page. The page reads from the
-// operator's node, and from a robot once that node is killed.
+// runWithPage runs the scenario, and meanwhile serves and records the web page. The page gets its
+// data from the operator's node. After that node is killed, the page uses a robot's node.
 func (d *demo) runWithPage(ctx context.Context, story func(context.Context) error) error {
 	if d.o.Headless && d.o.Record == "" {
 		return story(ctx)

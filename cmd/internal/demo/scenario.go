@@ -87,7 +87,8 @@ func (d *demo) createSwarm(ctx context.Context) error {
 	return nil
 }
 
-// publish builds a release with a variant per model, signs it and seeds it.
+// publish builds a release with one variant per model, signs it, and imports it into the operator's
+// node for robots to download.
 func (d *demo) publish(ctx context.Context, version, fault string) error {
 	args := []string{"release", "build", "--version", version, "--run", "run", "-o", d.star(version)}
 	if prev := d.active(); prev != "" {
@@ -131,7 +132,8 @@ func writeProgram(dir, version, model, fault string) error {
 	return os.WriteFile(filepath.Join(dir, "model.bin"), ballast, 0o644)
 }
 
-// until waits until cond holds. It checks cond whenever a robot's status changes, and periodically.
+// until waits for cond to return true. It calls cond periodically, and whenever a robot's status
+// changes.
 func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()

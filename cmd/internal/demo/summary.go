@@ -145,7 +145,8 @@ func ran(phase string) bool {
 	return slices.Contains([]string{member.Trial.String(), member.Committed.String(), member.Reverting.String(), member.Reverted.String()}, phase)
 }
 
-// check compares the expected outcome with the robots' records, and adds the facts to the summary.
+// check compares the expected outcome with the robots' records, and adds the result of each check
+// to the summary.
 func (d *demo) check(all map[string]records) {
 	fact := func(held bool, what, seen string, args ...any) {
 		d.summary.Facts = append(d.summary.Facts, demoFact{what, held, fmt.Sprintf(seen, args...)})
@@ -243,7 +244,7 @@ func (d *demo) printSummary() {
 	}
 }
 
-// verdict is an error that names the first fact that did not hold.
+// verdict returns an error that names the first failed check, or nil if all checks passed.
 func (d *demo) verdict() error {
 	for _, f := range d.summary.Facts {
 		if !f.Held {

@@ -12,8 +12,9 @@ import (
 // pollInterval is the time between two queries in Poll.
 const pollInterval = 250 * time.Millisecond
 
-// Poll queries the node's status and member list until the condition so returns true or the
-// deadline late passes. It reports whether the condition was met. A zero deadline means no limit.
+// Poll queries the node's status and member list repeatedly, until the condition function returns
+// true or the deadline passes. It reports whether the condition was met. The parameter late is the
+// deadline; zero means no limit.
 func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Status, []node.NodeView) bool) (bool, error) {
 	for late.IsZero() || time.Now().Before(late) {
 		s, err := cl.Status(ctx)

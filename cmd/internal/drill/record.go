@@ -106,7 +106,8 @@ func Load(h swarmdir.Dir) (*List, error) {
 	return out, nil
 }
 
-// Add records an observation and returns its line. The drill passes if all observations are good.
+// Add records an observation and returns it as a line of text. The drill passes only if good was
+// true for every observation.
 func (d *Record) Add(good bool, format string, args ...any) string {
 	text := map[bool]string{true: "yes  ", false: "NO   "}[good] + fmt.Sprintf(format, args...)
 	d.Seen, d.Passed = append(d.Seen, text), d.Passed && good

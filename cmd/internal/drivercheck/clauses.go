@@ -61,8 +61,8 @@ func (p *tester) clauses() []clause {
 	)
 }
 
-// checkInitialStatus checks the first status call. Like a newly installed robot, it stops any
-// program that is left from an earlier attempt.
+// checkInitialStatus checks the first call of the driver's "status" subcommand. As a newly
+// installed robot would, it stops any program that is left from an earlier attempt.
 func (p *tester) checkInitialStatus(ctx context.Context) error {
 	took, err := p.fastestStatus(ctx)
 	if err != nil {
@@ -81,8 +81,8 @@ func (p *tester) checkInitialStatus(ctx context.Context) error {
 	return p.expectStopped(ctx)
 }
 
-// fastestStatus returns the shortest duration of up to three status calls, to tolerate other load
-// on this machine.
+// fastestStatus runs the driver's "status" subcommand up to three times, and returns the shortest
+// duration. This tolerates other load on this machine.
 func (p *tester) fastestStatus(ctx context.Context) (least time.Duration, err error) {
 	for range 3 {
 		limited, cancel := context.WithTimeout(ctx, 5*SlowStatus)
@@ -113,7 +113,8 @@ func (p *tester) checkFirstRelease(ctx context.Context) error {
 	return p.expectRunning(ctx, update.A)
 }
 
-// checkRevertToNothing checks the rollback after a failed first release.
+// checkRevertToNothing checks the rollback of a robot's first release. There is no earlier release
+// to return to, so the rollback must leave no program running.
 func (p *tester) checkRevertToNothing(ctx context.Context) error {
 	for range 2 { // the second call finds nothing running
 		if err := p.stop(ctx); err != nil {
@@ -170,7 +171,7 @@ func (p *tester) checkActivate(ctx context.Context) error {
 	return p.expectCommitted(ctx)
 }
 
-// checkVerify calls verify for both slots while b is running.
+// checkVerify runs the driver's "verify" subcommand for both slots while slot b is running.
 func (p *tester) checkVerify(ctx context.Context) error {
 	if err := p.ensureRunning(ctx, update.B); err != nil {
 		return err
@@ -218,7 +219,8 @@ func (p *tester) once(ctx context.Context, r repeated) (err error) {
 	return err
 }
 
-// call calls a verb and checks which slot is running afterwards. It returns the script's run time.
+// call runs the driver subcommand in r, and checks that the expected slot is running afterwards. It
+// returns the script's run time.
 func (p *tester) call(ctx context.Context, r repeated) (took time.Duration, err error) {
 	err = retryLater(ctx, func(ctx context.Context) error {
 		began := time.Now()
@@ -235,8 +237,8 @@ func (p *tester) call(ctx context.Context, r repeated) (took time.Duration, err 
 	return took, err
 }
 
-// interrupt kills a verb after the given time. Like a restarted robot, it then calls status and
-// repeats the verb.
+// interrupt starts the driver subcommand in r and kills it after the given time. As a restarted
+// robot would, it then runs the "status" subcommand and repeats the interrupted subcommand.
 func (p *tester) interrupt(ctx context.Context, r repeated, after time.Duration) error {
 	if err := p.ensureRunning(ctx, r.before); err != nil {
 		return err
@@ -319,7 +321,7 @@ func (p *tester) checkExitDetected(ctx context.Context) error {
 }
 
 // checkStop checks that the script stops the program on a manual request. A driver that manages a
-// whole operating system cannot stop it, and may refuse the request instead.
+// whole operating system cannot stop that system, and may refuse the request instead.
 func (p *tester) checkStop(ctx context.Context) error {
 	switch err := p.stop(ctx); {
 	case errors.Is(err, install.ErrUnsafe):

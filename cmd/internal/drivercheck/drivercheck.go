@@ -83,9 +83,10 @@ type tester struct {
 	releases [2]install.Payload
 }
 
-// Run tests all clauses in order and returns a finding for each. A clause that exceeds the
-// deadline of ctx fails. If ctx is cancelled, only the findings so far are returned. An error means
-// that the test could not start, or that one of its programs is still running.
+// Run tests all requirements of the driver protocol in order, and returns a finding for each. A
+// test that exceeds the deadline of ctx fails. If ctx is cancelled, only the findings so far are
+// returned. An error means that testing could not start, or that a program started by the tests is
+// still running.
 func Run(ctx context.Context, cfg Config) ([]Finding, error) {
 	d, err := install.NewScript(install.ScriptConfig{Path: cfg.Script, Root: filepath.Join(cfg.Dir, "slots"), Component: Component, Every: 100 * time.Millisecond})
 	if err != nil {
@@ -152,7 +153,7 @@ func (p *tester) testClauses(ctx context.Context, onFinding func(Finding)) []Fin
 	return out
 }
 
-// findingOf converts the result of a clause's test to a Finding.
+// findingOf converts the test result for one protocol requirement to a Finding.
 func findingOf(ctx context.Context, c clause, err error) Finding {
 	f := Finding{Clause: c.text, Result: Passed}
 	if err == nil {
@@ -175,7 +176,7 @@ func findingOf(ctx context.Context, c clause, err error) Finding {
 	return f
 }
 
-// retryLater calls f until it stops returning install.ErrLater, as robots do.
+// retryLater calls f again for as long as f returns install.ErrLater. Robots retry in the same way.
 func retryLater(ctx context.Context, f func(context.Context) error) error {
 	limit := time.NewTimer(laterLimit)
 	defer limit.Stop()
@@ -213,8 +214,8 @@ func (p *tester) commit(ctx context.Context, s update.Slot) error {
 
 func (p *tester) stop(ctx context.Context) error { return retryLater(ctx, p.d.Stop) }
 
-// expectRunning returns nil if slot s is running, is selected for the next boot, and is the only
-// running program.
+// expectRunning returns nil if slot s is running and is selected for the next boot, and no other
+// program is running.
 func (p *tester) expectRunning(ctx context.Context, s update.Slot) error {
 	f, err := p.d.Find(ctx)
 	switch {
@@ -249,7 +250,7 @@ func describeMismatch(key string, s update.Slot, there bool, want update.Slot) s
 	return fmt.Sprintf("status says %q: %q, and it should be %q", key, is, want)
 }
 
-// recover restores the preconditions of the clauses: slot a is running, and slot b is intact and
+// recover restores the state that the tests start from: slot a is running, and slot b is intact and
 // installed.
 func (p *tester) recover(ctx context.Context) error {
 	if err := p.checkRevert(ctx); err != nil {

@@ -27,7 +27,8 @@ type image struct {
 	run      []string
 }
 
-// open opens the .star file at from, or builds a release from any other file or directory.
+// open prepares the release for slot s from the given path. If the path is a .star file, that file
+// is opened. For any other file or directory, a release is built from it.
 func (i *images) open(ctx context.Context, s update.Slot, from string) error {
 	b, err := bundle.Open(from)
 	if err != nil {
@@ -96,7 +97,7 @@ func clearDir(dir string) error {
 	return errors.Join(store.Remove(dir), os.Mkdir(dir, 0o755))
 }
 
-// truncateFiles empties every file in dir, as a power cut before a sync can.
+// truncateFiles empties every file in dir. This simulates a power cut before the files were synced.
 func truncateFiles(dir string) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {

@@ -65,8 +65,8 @@ func (p *programs) running(s update.Slot) ([]string, error) {
 	return out, nil
 }
 
-// hasReader reports whether a process has the FIFO open. A non-blocking open for writing fails
-// otherwise.
+// hasReader reports whether a process has the FIFO open for reading. It relies on the fact that a
+// non-blocking open for writing fails if there is no reader.
 func hasReader(pipe string) bool {
 	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
@@ -76,7 +76,7 @@ func hasReader(pipe string) bool {
 	return true
 }
 
-// awaitOnly waits until exactly one program is running, from slot s.
+// awaitOnly waits until the program of slot s is the only running program.
 func (p *programs) awaitOnly(ctx context.Context, s update.Slot) error {
 	if p == nil {
 		return nil
@@ -150,7 +150,8 @@ func signalExit(pipe string) {
 // errNotYet is returned by until when it times out.
 var errNotYet = errors.New("contract: not yet")
 
-// until polls ok until it returns true or an error, for at most p.settle.
+// until calls the function ok repeatedly, and stops when that function returns true or an error. It
+// waits for at most p.settle.
 func (p *programs) until(ctx context.Context, ok func() (bool, error)) error {
 	limit := time.NewTimer(p.settle)
 	defer limit.Stop()

@@ -48,7 +48,7 @@ type Estimate struct {
 	Stalled time.Duration
 }
 
-// Observe records that the transfer had reached done at the given time. The same report may be
+// Observe records the progress of the transfer (done) at the given time. The same report may be
 // observed repeatedly.
 func (e *Estimator) Observe(at time.Time, done int64) {
 	if done == e.done && !e.reported.IsZero() {
@@ -70,7 +70,8 @@ func (e *Estimator) Observe(at time.Time, done int64) {
 	}
 }
 
-// Estimate returns the state at now of a transfer that is complete when it reaches total.
+// Estimate returns the estimated state of the transfer at the given time. total is the progress
+// value at which the transfer is complete.
 func (e *Estimator) Estimate(now time.Time, total int64) Estimate {
 	if e.reported.IsZero() {
 		return Estimate{}

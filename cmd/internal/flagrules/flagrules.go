@@ -29,11 +29,13 @@ const (
 // A Rule selects the Action for the values of a repeated flag.
 type Rule func(earlier, later string) Action
 
-// Always returns a Rule that ignores the values.
+// Always returns a Rule that selects the given action regardless of the flag's values.
 func Always(a Action) Rule { return func(_, _ string) Action { return a } }
 
-// Apply makes the integer flags of set decimal, and handles repeated flags by the rule for their
-// name. The default is Replace, which calls warn. Slice and boolean flags are left unchanged.
+// Apply changes how the flags in set are parsed. Integers are always parsed as decimal, and a
+// repeated flag is handled by its entry in rules. For a flag without a rule, the later value
+// replaces the earlier value, and the function warn is called. Slice and boolean flags are left
+// unchanged.
 func Apply(set *pflag.FlagSet, rules map[string]Rule, warn func(string)) {
 	set.VisitAll(func(f *pflag.Flag) {
 		switch f.Value.(type) {

@@ -92,8 +92,8 @@ func (a *archive) unpack(folder string, stream io.Reader) error {
 	return evidence.Read(stream, func(name string) (io.Writer, error) { return a.create(folder + name) })
 }
 
-// Write writes the archive. It keeps all readable data from the robot. If that data is incomplete
-// or unsigned, the archive records this.
+// Write writes the incident archive, including all readable data from the robot. If that data is
+// incomplete or unsigned, the archive is marked accordingly.
 func Write(to io.Writer, c Collection) error {
 	a := &archive{contents: newContents(), zip: zip.NewWriter(to), now: time.Now().UTC()}
 	about := collected{Format: format, Swarm: c.Swarm, Of: c.Member, Time: a.now, Request: c.RequestID, Missing: append([]string{}, c.Missing...)}

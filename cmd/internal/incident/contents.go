@@ -106,7 +106,7 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 }
 
 // gaps returns the files that the robot or the operator's node reported as missing from its part of
-// the archive. It omits a document that one of the two machines lacks but the other provided.
+// the archive. A missing document is not listed if the other machine provided it.
 func (c contents) gaps() (out []string) {
 	for i, folder := range []string{robot, operator} {
 		other, n := []string{operator, robot}[i], 0

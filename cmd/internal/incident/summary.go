@@ -147,8 +147,8 @@ func (s *summary) writeRunning() {
 	}
 }
 
-// events lists the robot's last events. If they are missing, it lists the operator node's events
-// about the robot and the swarm.
+// events lists the robot's last events. If those events are missing, it lists the events that the
+// operator's node recorded about the robot and the swarm.
 func (s *summary) events() {
 	var m node.NodeView
 	folder := robot

@@ -104,8 +104,8 @@ func (s *summary) plans(release manifest.Digest) {
 }
 
 // order describes the newest order (the voters' signed decision) that the robot knew, and lists the
-// voters that certified it. If the archive has no orders from the robot, it uses those of the
-// operator's node.
+// voters that certified that order. If the archive has no orders from the robot, the orders from
+// the operator's node are used.
 func (s *summary) order() {
 	folder := robot
 	if s.files[robot+"documents/genesis"] == nil {
@@ -142,8 +142,8 @@ func (s *summary) order() {
 	}
 }
 
-// newest verifies the chain of orders in a folder from the genesis, as a robot does, and returns
-// the last.
+// newest returns the last order in a folder. Like a robot, it verifies the whole chain of orders,
+// starting at the genesis.
 func (s *summary) newest(folder string) (order.Proven, error) {
 	g, e, err := order.OpenGenesis(s.data(folder+"genesis"), s.roster.Swarm, s.trust.Roles().Genesis)
 	if err != nil {

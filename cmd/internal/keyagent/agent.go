@@ -34,9 +34,10 @@ type agent struct {
 	latest time.Time
 }
 
-// Serve runs the key agent. It reads keys from in, signals readiness on out, and serves requests. It
-// returns when the keys expire or are locked, when ctx ends, or when its socket or the key
-// directory disappears. It also disables core dumps and ptrace for the rest of the process's life.
+// Serve runs the key agent. It reads keys from the reader, signals readiness on the writer, and
+// serves requests. It returns when the keys expire or are locked, when ctx ends, or when the socket
+// or the key directory disappears. Serve also disables core dumps and ptrace for the rest of the
+// process's life.
 func Serve(ctx context.Context, folder string, in io.Reader, out io.Writer) error {
 	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}), disableTracing()); err != nil {
 		return fmt.Errorf("keep the keys out of dumps: %w", err)
@@ -110,9 +111,9 @@ func (h *agent) ownsSocket() bool {
 	return err == nil && os.SameFile(info, h.socket)
 }
 
-// expired reports whether the keys must be erased. This is the case when their time is up, and also
-// when the key directory or the agent's socket is gone, because Lock could then no longer reach the
-// agent.
+// expired reports whether the keys must be erased. They must be erased at their expiry time. They
+// must also be erased if the key directory or the key agent's socket is gone, because Lock could
+// then no longer reach the key agent.
 func (h *agent) expired() bool {
 	_, moved := os.Stat(h.folder)
 	return !h.now().Before(timeOf(h.secret)) || time.Now().After(h.latest) || moved != nil || !h.ownsSocket()

@@ -78,9 +78,10 @@ func checkPrivate(dir string) error {
 	return nil
 }
 
-// Start stops any previous agent and runs holder in a new session, detached from this process and
-// its terminal. holder must call Serve for the same folder with its standard input and output. Start
-// returns when the agent is ready for requests.
+// Start stops any previous key agent, and runs the command holder as the new key agent. The command
+// runs in a new session, detached from this process and its terminal. It must call Serve with the
+// same folder and with its standard input and output. Start returns when the key agent is ready for
+// requests.
 func Start(ctx context.Context, holder *exec.Cmd, folder string, until time.Time, keys ...ed25519.PrivateKey) error {
 	if _, err := Lock(folder); err != nil {
 		return err
@@ -110,7 +111,8 @@ func Start(ctx context.Context, holder *exec.Cmd, folder string, until time.Time
 	return fmt.Errorf("%s (%w)", strings.TrimPrefix(strings.TrimSpace(string(word[:n])+string(rest)), "error: "), err)
 }
 
-// encodeKeys returns the input of Serve: the expiry time followed by the seeds.
+// encodeKeys returns the input for Serve: the expiry time, followed by the Ed25519 seeds of the
+// keys.
 func encodeKeys(until time.Time, keys []ed25519.PrivateKey) []byte {
 	out := binary.BigEndian.AppendUint64(nil, uint64(until.Unix()))
 	for _, k := range keys {
@@ -121,8 +123,8 @@ func encodeKeys(until time.Time, keys []ed25519.PrivateKey) []byte {
 
 func timeOf(b []byte) time.Time { return time.Unix(int64(binary.BigEndian.Uint64(b)), 0) }
 
-// Key returns the private key for public if an agent holds it. It reports false on any error, and
-// the caller then falls back to the passphrase.
+// Key returns the private key that belongs to the given public key, if a key agent holds it. On any
+// error it reports false, and the caller then falls back to the passphrase.
 func Key(folder string, public envelope.Key) (ed25519.PrivateKey, bool) {
 	answer, err := call(folder, opKey, public)
 	if err != nil || len(answer) != timeBytes+ed25519.SeedSize {
@@ -134,8 +136,8 @@ func Key(folder string, public envelope.Key) (ed25519.PrivateKey, bool) {
 	return nil, false
 }
 
-// Expiry returns when the agent will erase the private key for public, and reports whether an agent
-// holds it.
+// Expiry returns the time at which the key agent will erase the private key that belongs to the
+// given public key. It reports false if no key agent holds that key.
 func Expiry(folder string, public envelope.Key) (time.Time, bool) {
 	answer, err := call(folder, opUntil, public)
 	if err != nil || len(answer) != timeBytes {
@@ -144,8 +146,9 @@ func Expiry(folder string, public envelope.Key) (time.Time, bool) {
 	return timeOf(answer), true
 }
 
-// Lock stops the agent and reports whether one was running. It also removes the socket, so an
-// unresponsive agent becomes unreachable and exits when it notices.
+// Lock stops the key agent and reports whether it was running. Lock also removes the socket. An
+// unresponsive key agent thus becomes unreachable, and exits when it detects that the socket is
+// gone.
 func Lock(folder string) (held bool, err error) {
 	path, err := socketOf(folder)
 	if err == nil {

@@ -41,8 +41,9 @@ type Backup struct {
 // BackupFormat is the newest format of a backup that this build reads and writes.
 const BackupFormat = 1
 
-// BackupPassphrase returns the passphrase of a backup from file, from the environment, or from ask
-// at a terminal. Without a terminal it falls back to the passphrase of the keys.
+// BackupPassphrase returns the passphrase of a backup. It tries the given file, then the
+// environment, and then the function ask, which prompts at a terminal. Without a terminal it falls
+// back to the passphrase of the keys.
 func (s *Store) BackupPassphrase(file string, ask func() ([]byte, error)) ([]byte, error) {
 	if file != "" {
 		data, err := phrase.ReadFile(file)
@@ -116,7 +117,8 @@ func Save(h swarmdir.Dir, role string, data []byte) error {
 	return safefile.Write(h.KeyFile(role), data, 0o600)
 }
 
-// Copy copies the owner and operator keys from another directory into h, unless h has them.
+// Copy copies the owner and operator keys from another swarm directory into h. It skips any key
+// that h already has.
 func Copy(h swarmdir.Dir, from swarmdir.Dir) error {
 	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
 		data, err := ReadFile(from.KeyFile(role))

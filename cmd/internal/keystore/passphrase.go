@@ -31,7 +31,8 @@ type sealedFile struct {
 }
 
 // sealedFiles returns the passphrase-protected key files of h, or an error if there are none.
-// operator.key comes last, so it keeps the old passphrase until all other files are changed.
+// operator.key comes last, so that during a passphrase change it keeps the old passphrase until all
+// other files have been rewritten.
 func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	entries, err := os.ReadDir(h.Path("keys"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -66,8 +67,9 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	return files, nil
 }
 
-// keyFiles returns the key files among the entries of keys/. If a key file is a symbolic link, it
-// also returns the replacement key of a pending rotation, if one exists next to the link's target.
+// keyFiles returns the key files among the entries of the directory keys/. If a key file is a
+// symbolic link, a pending key rotation stores the replacement key next to the link's target.
+// keyFiles returns such replacement keys too.
 func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	for _, e := range entries {
 		name := e.Name()
@@ -84,9 +86,9 @@ func keyFiles(h swarmdir.Dir, entries []fs.DirEntry) (all []*sealedFile) {
 	return all
 }
 
-// nextPassphrase returns the new passphrase from file, from the environment, or from a prompt.
-// Before it prompts, it decrypts the key file given by first, so that a wrong old passphrase fails
-// before the user types the new one.
+// nextPassphrase returns the new passphrase from the given file, from the environment, or from a
+// prompt. Before prompting, it decrypts the given key file. A wrong old passphrase is thus detected
+// before the user types the new passphrase.
 func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err error) {
 	given := os.Getenv("STARLING_NEW_PASSPHRASE")
 	switch {
@@ -110,8 +112,8 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 	return p, CheckLength(p)
 }
 
-// reseal writes the resealed files, unless another command has changed any of them since they were
-// read.
+// reseal writes the re-encrypted key files. If another command has changed any of the files since
+// they were read, it writes nothing.
 func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile) (done []string, err error) {
 	if ctx.Err() != nil {
 		return nil, problem.Declined()
@@ -136,8 +138,9 @@ func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile)
 	return done, nil
 }
 
-// ChangePassphrase seals all keys in h under a new passphrase, and returns the names of their files. It
-// reads the new passphrase from file if that is not empty, or else from the environment or the terminal.
+// ChangePassphrase encrypts all keys in h with a new passphrase, and returns the names of their
+// files. If a file path is given, the new passphrase is read from that file. Otherwise it comes
+// from the environment or the terminal.
 func (s *Store) ChangePassphrase(ctx context.Context, h swarmdir.Dir, file string) ([]string, error) {
 	files, err := s.sealedFiles(h)
 	if err != nil {

@@ -61,7 +61,8 @@ func PeopleOf(set *trust.Set, roster *member.Roster) *People {
 	return p
 }
 
-// Name returns the holder of a key, or else the key's short form, which commands accept too.
+// Name returns the name of a key's holder. If the holder is unknown, it returns the key's short
+// form, which commands accept in place of a name.
 func (p *People) Name(k envelope.Key) string { return cmp.Or(p.Holders[k], k.Short()) }
 
 // Names returns the sorted names of the keys' holders.
@@ -73,7 +74,7 @@ func (p *People) Names(keys []envelope.Key) (all []string) {
 	return all
 }
 
-// Find returns the key among keys that a person holds.
+// Find searches the given keys for the key that belongs to the named person.
 func (p *People) Find(keys []envelope.Key, name string) (envelope.Key, bool) {
 	i := slices.IndexFunc(keys, func(k envelope.Key) bool { return p.Name(k) == name })
 	if i < 0 {
@@ -200,8 +201,8 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	return append(lines, renamed...)
 }
 
-// keyLines describes the changes to one role. It skips keys for which skip, if not nil, returns
-// true.
+// keyLines describes how the keys of one role have changed. The parameters was and is hold the old
+// and the new keys. If the function skip is not nil, keys for which it returns true are omitted.
 func keyLines(before, after *People, role string, was, is *envelope.Keys, skip func(envelope.Key) bool) (lines []string) {
 	for _, k := range was.Keys {
 		if !slices.Contains(is.Keys, k) && (skip == nil || !skip(k)) {

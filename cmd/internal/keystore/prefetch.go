@@ -20,8 +20,9 @@ type prefetchedKey struct {
 	err  error
 }
 
-// OpenAhead starts to decrypt a role's key in the background. It does so only if the command will
-// not prompt the user before it uses the key. It ignores errors, because Open reports them later.
+// OpenAhead starts to decrypt a role's key in the background. If the command may still prompt the
+// user before using the key, OpenAhead does nothing. Errors are ignored, because Open reports them
+// later.
 func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 	if !s.Yes {
 		return
@@ -45,7 +46,8 @@ func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 	}()
 }
 
-// open is like trust.OpenKey, but uses the prefetched result if the arguments match. a may be nil.
+// open is like trust.OpenKey, but uses the prefetched result if the arguments match. The receiver
+// may be nil.
 func (a *prefetchedKey) open(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	if a == nil || !bytes.Equal(a.file, file) || !bytes.Equal(a.passphrase, passphrase) {
 		return trust.OpenKey(file, passphrase)

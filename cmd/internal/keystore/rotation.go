@@ -32,8 +32,8 @@ func PublicKey(path string) (envelope.Key, error) {
 	return k, nil
 }
 
-// FinishRotation replaces a role's key with its next key, if set lists the next key. It reports
-// whether it replaced the key.
+// FinishRotation completes a key rotation. If the trust metadata (set) lists a role's replacement
+// key, FinishRotation makes that key the role's current key. It reports whether it did so.
 func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (replaced bool, err error) {
 	next, err := PublicKey(h.NextKeyFile(role))
 	if err != nil || !(&People{set.Keyring()}).HasRole(next) {
@@ -58,8 +58,8 @@ func finishPendingRotation(h swarmdir.Dir, role string) error {
 	return err
 }
 
-// OpenAmong decrypts a role's current key and, during a key rotation, its replacement. It skips a
-// key whose public key is not in wanted.
+// OpenAmong decrypts a role's current key and, during a key rotation, the replacement key. It
+// decrypts only keys whose public keys are in the list wanted.
 func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (keys []ed25519.PrivateKey, err error) {
 	for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
 		public, err := PublicKey(path)
@@ -90,8 +90,8 @@ func (s *Store) openAt(h swarmdir.Dir, role, path string) (ed25519.PrivateKey, e
 	return key, err
 }
 
-// Ensure returns the public key in a file. If the file is missing, it creates a key with the
-// passphrase of the other keys.
+// Ensure returns the public key in the key file at path. If the file is missing, Ensure creates a
+// new key there, encrypted with the same passphrase as the other keys.
 func (s *Store) Ensure(h swarmdir.Dir, role, path string) (envelope.Key, error) {
 	if !safefile.Missing(path) {
 		return PublicKey(path)

@@ -44,8 +44,8 @@ type Store struct {
 // minPassphrase is the minimum length of a new passphrase, in bytes.
 const minPassphrase = 8
 
-// givenPassphrase returns the passphrase if it is already known, or else reads it from
-// --passphrase-file or the environment. It returns nil if the user must be prompted.
+// givenPassphrase returns the passphrase without prompting. It uses the cached passphrase, or else
+// --passphrase-file or the environment. A nil result means that the user must be prompted.
 func (s *Store) givenPassphrase() ([]byte, error) {
 	if s.Passphrase != nil {
 		return s.Passphrase, nil
@@ -115,8 +115,8 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 	return k.Key, err
 }
 
-// operatorPassphrase returns the passphrase of operator.key, under which new keys are sealed. It
-// prompts if no known passphrase opens that file, even while the key is unlocked.
+// operatorPassphrase returns the passphrase of operator.key, which is also used to encrypt new
+// keys. If no known passphrase decrypts that file, it prompts, even if the key is unlocked.
 func (s *Store) operatorPassphrase(h swarmdir.Dir) ([]byte, error) {
 	k, err := s.Unseal(h, trust.RoleOperator)
 	return k.passphrase, err
@@ -191,9 +191,9 @@ func (s *Store) unseal(path string, data []byte) (key ed25519.PrivateKey, role s
 	return k.Key, k.role, err
 }
 
-// unsealWith is like unseal, but takes an extra passphrase to try in the parameter also, which may
-// be nil. Key files may have different passphrases, so before it prompts, it tries every passphrase
-// that has opened another file.
+// unsealWith is like unseal, but takes an extra passphrase to try as its last argument, which may
+// be nil. Key files may have different passphrases. Before prompting, unsealWith therefore tries
+// every passphrase that has decrypted another file.
 func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 	if _, _, err := trust.PublicOf(data); err != nil { // do not prompt for an invalid file
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
@@ -262,8 +262,8 @@ func (s *Store) try(path string, data, passphrase []byte) (OpenedKey, error) {
 	return k, nil
 }
 
-// BuilderKey reads the key that signs provenance, and creates it on first use. An empty path is the
-// default. The key has no passphrase, because it authorizes nothing.
+// BuilderKey reads the key that signs provenance, and creates the key on first use. An empty path
+// selects the default location. The key has no passphrase, because it authorizes nothing.
 func BuilderKey(path string) (ed25519.PrivateKey, error) {
 	if path == "" {
 		dir, err := swarmdir.Base()

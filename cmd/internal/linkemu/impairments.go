@@ -41,8 +41,8 @@ func (f *fades) restart(now time.Duration, l Link) {
 	}
 }
 
-// covers reports whether the port is in a fade. The gaps between fades are exponentially
-// distributed. Calls must come in the order of time.
+// covers reports whether the port is in a fade at the given time. The gaps between fades are
+// exponentially distributed. The time must not decrease from one call to the next.
 func (f *fades) covers(now time.Duration, l Link) bool {
 	if l.FadeEvery == 0 {
 		return false

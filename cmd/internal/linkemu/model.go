@@ -72,7 +72,8 @@ func (m *Model) SetLink(now time.Duration, l Link) {
 	m.link = l
 }
 
-// Send accepts a frame for one port or for Broadcast. The caller must not change data afterwards.
+// Send queues a frame for transmission. The destination is a port or Broadcast. The caller must not
+// change data afterwards.
 func (m *Model) Send(now time.Duration, from, to int, data []byte) {
 	m.transmit(now)
 	f := frame{at: now, to: to, data: data}
@@ -106,8 +107,9 @@ func (m *Model) Deliver(now time.Duration, receive func(to int, data []byte)) (n
 	return next
 }
 
-// transmit starts all transmissions on the shared channel up to now. Senders take turns frame by
-// frame. A broadcast occupies the channel once.
+// transmit starts all transmissions on the shared channel that are due by the given time. Senders
+// take turns frame by frame. A broadcast occupies the channel only once, regardless of the number
+// of receivers.
 func (m *Model) transmit(now time.Duration) {
 	for ; m.waiting > 0 && m.channelFree <= now; m.turn = (m.turn + 1) % len(m.ports) {
 		q := &m.ports[m.turn].sending

@@ -47,9 +47,9 @@ func NewSwitch(seed uint64) *Switch {
 	return &Switch{calls: make(chan func()), stopped: make(chan struct{}), epoch: time.Now(), model: NewModel(seed)}
 }
 
-// Attach creates a tap device in the caller's network namespace and connects it to a port, in
-// place of the port's previous device. The caller may then move the device to another namespace.
-// It exists until it is deleted or Run returns. Attach needs CAP_NET_ADMIN.
+// Attach creates a tap device in the caller's network namespace and connects it to a port,
+// replacing the port's previous device. The caller may then move the device to another namespace.
+// The device exists until it is deleted or until Run returns. Attach needs CAP_NET_ADMIN.
 func (s *Switch) Attach(port int, device string) error {
 	if port < 0 || port >= MaxPorts {
 		return fmt.Errorf("attach %s to port %d: ports are 0 to %d", device, port, MaxPorts-1)
@@ -156,7 +156,8 @@ func (s *Switch) read(port int, buffer []byte) error {
 	return nil
 }
 
-// portOf returns the port behind an address, or Broadcast for a group or an unknown address.
+// portOf returns the port that has the given MAC address. For a multicast address or an unknown
+// address, it returns Broadcast.
 func (s *Switch) portOf(mac [macBytes]byte) int {
 	for port := range s.macs {
 		if s.macs[port] == mac {
@@ -181,8 +182,8 @@ func (s *Switch) detach(port int) error {
 	return unix.Close(int(fd))
 }
 
-// poll waits until one of the devices has a frame, or for the timeout. Go's timers are too coarse
-// for this: they round waits up to a millisecond.
+// poll waits until one of the devices has a frame or the timeout expires. It does not use Go's
+// timers, because they round waits up to a millisecond, which is too coarse.
 func poll(taps []unix.PollFd, timeout time.Duration) error {
 	limit := unix.NsecToTimespec(max(0, timeout).Nanoseconds())
 	if _, err := unix.Ppoll(taps, &limit, nil); err != nil && err != unix.EINTR {

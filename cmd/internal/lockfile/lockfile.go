@@ -82,7 +82,8 @@ func Find(dir string) (out []string) {
 	return out
 }
 
-// readerOf selects a reader by file name. pip requirements files can have many names.
+// readerOf selects the parser for a lock file by the file's name. pip requirements files have no
+// fixed name, so it accepts any name that ends in ".txt" or starts with "requirements".
 func readerOf(path string) (reader, bool) {
 	name := strings.ToLower(filepath.Base(path))
 	if i := slices.IndexFunc(readers, func(r reader) bool { return strings.ToLower(r.name) == name }); i >= 0 {
@@ -91,7 +92,8 @@ func readerOf(path string) (reader, bool) {
 	return reader{name, "pip", readRequirements}, strings.HasSuffix(name, ".txt") || strings.HasPrefix(name, "requirements")
 }
 
-// Read reads the lock file at path and records it under name. Errors are reported in File.Error.
+// Read reads the lock file at path, and returns a File with the given name. Errors are reported in
+// File.Error.
 func Read(path, name string) File {
 	f := File{Path: Sanitize(filepath.ToSlash(name)), Packages: map[string][]string{}}
 	r, ok := readerOf(path)
@@ -147,8 +149,8 @@ func insertSorted(list []string, s string) []string {
 
 var commitAtEnd = regexp.MustCompile(`(?:^|[#@])([0-9a-f]{12})[0-9a-f]{28}(?:[0-9a-f]{24})?$`)
 
-// atCommit returns version followed by a commit hash, if source ends in one. Otherwise it returns
-// version. The hash is needed because a branch can advance without a change of version.
+// atCommit appends a commit hash to version if source ends in such a hash. Otherwise it returns
+// version unchanged. The hash is needed because a branch can advance without a change of version.
 func atCommit(version, source string) string {
 	if m := commitAtEnd.FindStringSubmatch(source); m != nil {
 		return strings.TrimSpace(version + " git " + m[1])

@@ -166,8 +166,8 @@ func parseRequirement(line string) (name, version string, pinned bool, err error
 	return pipName(m[1]), cmp.Or(version, strings.Join(clauses, ",")), version != "", nil
 }
 
-// parseDirectReference parses a requirement given as a URL or a path. It counts as pinned if it has
-// a commit, a digest or a wheel file name.
+// parseDirectReference parses a requirement given as a URL or a path. The requirement counts as
+// pinned if it has a commit, a digest or a wheel file name.
 func parseDirectReference(name, where, line string) (_, version string, pinned bool, err error) {
 	place, _, _ := strings.Cut(where, "#")
 	place, _, _ = strings.Cut(place, "?")

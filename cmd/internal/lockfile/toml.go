@@ -39,7 +39,7 @@ func tables[S any](text []byte) ([]table[S], error) {
 	return doc.Package, nil
 }
 
-// pin is like add, but returns an error if the version is missing.
+// pin is like File.add, but returns an error if the version is missing.
 func (f *File) pin(name, version string) error {
 	if version == "" {
 		return fmt.Errorf("%s has no version", name)

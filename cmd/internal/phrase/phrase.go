@@ -37,9 +37,9 @@ func Normalize(file []byte) []byte {
 }
 
 // Candidates returns the distinct passphrases that the content of a passphrase file may represent,
-// most likely first. The candidates are the result of Meant, the raw bytes, and the text without
-// surrounding spaces. The raw bytes are included because an existing key may have been encrypted
-// with them. For a typical file, all three are equal.
+// most likely first. The candidates are the result of Normalize, the raw bytes without trailing
+// line endings, and the text without surrounding spaces. The raw bytes are included because an
+// existing key may have been encrypted with them. For a typical file, all three are equal.
 func Candidates(file []byte) [][]byte {
 	out := [][]byte{Normalize(file)}
 	for _, p := range [][]byte{file, bytes.TrimSpace(human.Text(file))} {
@@ -50,8 +50,9 @@ func Candidates(file []byte) [][]byte {
 	return out
 }
 
-// Try calls open with each candidate passphrase of file, and returns the first result other than
-// trust.ErrPassphrase. If all candidates are wrong, it returns that error.
+// Try calls the function open with each candidate passphrase from the content of a passphrase file.
+// It returns the first result other than trust.ErrPassphrase. If all candidates are wrong, it
+// returns trust.ErrPassphrase.
 func Try(file []byte, open func(passphrase []byte) error) (err error) {
 	for _, p := range Candidates(file) {
 		if err = open(p); !errors.Is(err, trust.ErrPassphrase) {

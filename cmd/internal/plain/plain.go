@@ -36,8 +36,9 @@ func Lines(s string) Safe {
 	}
 }
 
-// Message is like Lines, for an error message. It indents the continuation lines unless all of them
-// are already indented, so that a line break in a file name cannot fake another message.
+// Message is like Lines, but is meant for error messages. Unless all continuation lines are already
+// indented, it indents them. A line break in a file name therefore cannot imitate the start of
+// another message.
 func Message(s string) Safe {
 	if strings.Count(s, "\n") != strings.Count(s, "\n ") {
 		s = strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n  ")
@@ -45,7 +46,8 @@ func Message(s string) Safe {
 	return Lines(s)
 }
 
-// Sprintf is fmt.Sprintf that makes each argument one printable line, unless it is Safe.
+// Sprintf is like fmt.Sprintf, but converts each argument to one printable line. Arguments of type
+// Safe are left unchanged.
 func Sprintf(format string, args ...any) Safe {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers' formats

@@ -104,14 +104,14 @@ func Of(err error) *api.Problem {
 }
 
 // Ended returns the error for a wait that ended because ctx is done. The message should describe
-// the state that remains.
+// the state in which the command leaves the operation.
 func Ended(ctx context.Context, format string, args ...any) error {
 	p := api.ProblemOf(ctx.Err())
 	return New(p.Code, p.Next, format, args...)
 }
 
-// faultsProblem converts the faults that prevent a build into a problem. A single fault is shown
-// like any other problem. Several faults are shown as a list, each with its own advice.
+// faultsProblem converts the errors that prevent a build into one api.Problem. A single error is
+// shown like any other problem. Several errors are shown as a list, each with its own advice.
 func faultsProblem(e *bundle.FaultsError) *api.Problem {
 	if len(e.Faults) == 1 {
 		f := &e.Faults[0]
@@ -133,7 +133,8 @@ func HasCode(err error, codes ...api.Code) bool {
 // Declined returns the error of a command whose prompt was interrupted or not confirmed.
 func Declined() error { return New(api.Interrupted, "", "nothing was done") }
 
-// OlderAgent replaces err with a hint to upgrade if the agent does not know the route at path.
+// OlderAgent checks whether err means that the agent does not know the API route at path. If so, it
+// returns an error with a hint to upgrade the agent. Otherwise it returns err.
 func OlderAgent(err error, path string) error {
 	var p *api.Problem
 	if errors.As(err, &p) && p.Code == api.Usage && p.Reason == "no POST "+path {

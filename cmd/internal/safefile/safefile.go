@@ -30,16 +30,16 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 	return Replacing(path, HiddenPrefix, func() error { return durable.WriteFile(path, data, mode) })
 }
 
-// HiddenPrefix returns the prefix of the temporary files that packages durable and bundle write for
-// a file.
+// HiddenPrefix returns the name prefix of the hidden temporary files that the packages durable and
+// bundle create while they write the named file.
 func HiddenPrefix(name string) string { return "." + name + "." }
 
 // PartPrefix returns the prefix of a file's visible temporary files.
 func PartPrefix(name string) string { return name + ".part-" }
 
-// Replacing removes the temporary files that earlier attempts to write path have left, and then
-// calls write. The function temporary maps the base name of path to the name prefix of those files.
-// While write runs, Replacing holds a shared lock on the directory, so that no other command
+// Replacing removes the temporary files left by earlier attempts to write path, and then calls the
+// function write. The function temporary maps the base name of path to the name prefix of those
+// files. During the write, Replacing holds a shared lock on the directory, so that no other command
 // removes a file that is being written.
 func Replacing(path string, temporary func(name string) string, write func() error) error {
 	dir := flock.New(filepath.Dir(path), flock.SetFlag(os.O_RDONLY))
@@ -56,8 +56,8 @@ func Replacing(path string, temporary func(name string) string, write func() err
 	return write()
 }
 
-// sweep removes the files in dir whose names consist of prefix and a number. It ignores errors,
-// because the following write does not depend on it.
+// sweep removes the files in dir whose names consist of prefix and a number. Errors are ignored,
+// because the write that follows does not depend on this cleanup.
 func sweep(dir, prefix string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -85,8 +85,8 @@ func Missing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// Create writes a private file that must not exist yet, and syncs it, because it may be on a USB
-// stick that is removed next. On failure it leaves no file.
+// Create writes a new private file, which must not exist yet. It syncs the file, because the file
+// may be on a USB stick that is about to be removed. On failure it leaves no file.
 func Create(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -99,8 +99,8 @@ func Create(path string, data []byte) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// ReplaceChecked writes a temporary file with fill, verifies it with check, and only then renames
-// it to path.
+// ReplaceChecked replaces the file at path with verified content. The function fill writes a
+// temporary file, and the function check verifies that file. Only then is the file renamed to path.
 func ReplaceChecked(path string, fill func(*os.File) error, check func(path string) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return problem.New(api.Usage, "name a file: -o FILE.star", "%s is there and no file", path) // the rename would replace a device file

@@ -24,12 +24,13 @@ import (
 	robot "github.com/starling-swarm/starling/node/update"
 )
 
-// Adopt makes a unit run the program of a component, and returns the component's name.
+// Adopt puts an existing systemd unit under the node's control, so that the unit runs a component's
+// program. It returns the component's name.
 //
-// After a power loss at any step, exactly one program runs on the next boot. During the change the
-// configuration suspends installs, so the node runs no program. systemd starts the unit's original
-// program, either directly or through the "current" symlink. Only the last write gives the node
-// control of the unit.
+// After a power loss at any step, exactly one program runs on the next boot. During the change, the
+// configuration suspends installs, so the node runs no program. Meanwhile systemd starts the unit's
+// original program, either directly or through the "current" symlink. Only the last write gives the
+// node control of the unit.
 func (m Machine) Adopt(ctx context.Context, unit, component string) (string, error) {
 	file := m.Path(ConfigFile)
 	cfg, err := config.Load(file, os.Environ())
@@ -63,8 +64,8 @@ func (m Machine) Adopt(ctx context.Context, unit, component string) (string, err
 	})
 }
 
-// validateWithUnit returns an error if the configuration would be invalid with unit running the
-// component.
+// validateWithUnit returns an error if assigning the systemd unit to the component would make the
+// configuration invalid.
 func validateWithUnit(cfg config.Config, component, unit string) error {
 	c, there := cfg.Components[component]
 	if !there {
@@ -151,7 +152,8 @@ func componentFor(cfg *config.Config, unit, component string) (string, error) {
 	return component, nil
 }
 
-// withNodeStopped stops the node, calls f, and starts the node again if it was running.
+// withNodeStopped stops the node and calls f. If the node was running before, it is then started
+// again.
 func (m Machine) withNodeStopped(ctx context.Context, f func() error) error {
 	p, err := m.Properties(ctx, NodeUnit, "ActiveState")
 	if err != nil {
@@ -188,7 +190,7 @@ func stopOwnProcess(ctx context.Context, cfg *config.Config, component string) e
 }
 
 // replaceProgram records the unit's program as the component's committed release, and makes the
-// unit start it from the slot.
+// unit start that program from the release's slot.
 func (m Machine) replaceProgram(ctx context.Context, cfg *config.Config, p *adoptedUnit, component string) error {
 	own := *cfg
 	comp := cfg.Components[component]
@@ -212,8 +214,8 @@ func (m Machine) replaceProgram(ctx context.Context, cfg *config.Config, p *adop
 	return m.redirect(ctx, p, filepath.Join(slots, "current"))
 }
 
-// writeBaseline writes the slot and the record of a robot whose only release is the adopted
-// program.
+// writeBaseline writes slot a and the installation record, so that the adopted program appears as
+// the robot's only release.
 func writeBaseline(state string, unit *install.Unit, component string, p *adoptedUnit) error {
 	dir := unit.SlotDir(robot.A)
 	// Removing the journals forces verification of any images left in the slots before they are
@@ -241,7 +243,8 @@ func allowTraversal(dir string) error {
 	return os.Chmod(dir, info.Mode().Perm()|0o011)
 }
 
-// checkAccess returns an error if a user other than root cannot traverse dir or one of its parents.
+// checkAccess returns an error if the unit runs as a user other than root, and dir or one of its
+// parents does not allow other users to traverse it.
 func (p *adoptedUnit) checkAccess(dir string) error {
 	for ; p.user != "" && p.user != "root" && dir != "/"; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
@@ -257,8 +260,8 @@ func (p *adoptedUnit) checkAccess(dir string) error {
 
 func dropInOf(unit string) string { return filepath.Join(unit+".d", "90-starling.conf") }
 
-// redirect installs a drop-in that makes the unit run the release behind the symlink current, from
-// its next start on.
+// redirect installs a systemd drop-in that makes the unit run the release that a symlink points to.
+// The parameter current is the symlink's path. The change takes effect when the unit next starts.
 func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) error {
 	file := filepath.Join(m.Path(unitDir), dropInOf(p.unit))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), safefile.Write(file, []byte(p.dropIn(current)), 0o644)); err != nil {

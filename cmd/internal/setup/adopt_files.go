@@ -8,14 +8,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// dropIn returns a drop-in file that makes the unit run the release behind the symlink current.
+// dropIn returns a systemd drop-in that makes the unit run the release that a symlink points to.
+// The parameter current is the symlink's path.
 func (p *adoptedUnit) dropIn(current string) string {
 	return "# Written by starling adopt. To undo it: starling adopt " + p.unit + " --undo\n[Service]\n" +
 		"WorkingDirectory=" + strings.ReplaceAll(current, "%", "%%") + "\n" +
 		"ExecStart=\nExecStart=" + p.prefix + unitWord(filepath.Join(current, "run")) + "\n"
 }
 
-// script returns the "run" file of the baseline release, which runs the unit's original command.
+// script returns the "run" file of the release that represents the adopted program. The file runs
+// the unit's original command.
 func (p *adoptedUnit) script() string {
 	words := []string{"exec", human.ShellQuote(p.path)}
 	for _, w := range p.argv[1:] {
@@ -28,8 +30,9 @@ func (p *adoptedUnit) script() string {
 	return "#!/bin/sh\n# What " + p.unit + " starts without Starling.\n" + p.changeDir() + "set -f\n" + strings.Join(words, " ") + "\n"
 }
 
-// changeDir returns a shell command that changes to the unit's WorkingDirectory. In the output of
-// systemctl, empty means /, "~" is the user's home, and a leading "!" allows a missing directory.
+// changeDir returns a shell command that changes to the unit's WorkingDirectory. systemctl reports
+// that setting with three special forms: an empty value means /, "~" means the user's home, and a
+// leading "!" allows the directory to be missing.
 func (p *adoptedUnit) changeDir() string {
 	dir, may := strings.CutPrefix(p.dir, "!")
 	switch dir {

@@ -28,9 +28,10 @@ grep -qsw bbr "$1/tcp_available_congestion_control" || modprobe tcp_bbr || skip 
 list=$(cat "$allowed") && echo "$list bbr" >"$allowed" || skip "$allowed is not writable";
 echo "BBR is now allowed";`
 
-// bbrUnitText returns the unit that runs bbrScript, which cannot run in the node's sandbox. The
-// node's unit pulls it in with Wants=, and the package also starts it at boot, for laptops. The
-// script is inline so that the unit works with any version of the programs.
+// bbrUnitText returns the unit that runs bbrScript. The script needs its own unit because it cannot
+// run in the node's sandbox. The node's unit starts this unit through Wants=. For laptops, the
+// package also starts it at boot. The script is inline, so that the unit works with any version of
+// Starling's programs.
 func bbrUnitText(sysctls string) string {
 	script := strings.NewReplacer("$", "$$", "\n", " \\\n  ").Replace(bbrScript)
 	return `[Unit]

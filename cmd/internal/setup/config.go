@@ -47,9 +47,9 @@ func AllowGroup(text []byte, group string) ([]byte, error) {
 // adopts a unit.
 const suspendNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
 
-// suspendInstalls stops the node from installing releases, by adding suspendNote to its
-// configuration file. If the note cannot be added, for example because the file already has the key
-// base, it only sets that key to true.
+// suspendInstalls stops the node from installing releases. It adds suspendNote, which sets "base:
+// true", to the configuration file. If the note cannot be added, for example because the file
+// already has the key "base", suspendInstalls only sets that key to true.
 func suspendInstalls(file string) error {
 	text, err := config.ReadFile(file)
 	if err != nil || bytes.Contains(text, []byte(suspendNote)) {
@@ -77,14 +77,15 @@ func suspendInstalls(file string) error {
 // ConfigFormat encodes a configuration in canonical form.
 var ConfigFormat = yamlfile.Format{Settings: true}
 
-// ParsesAs reports whether text is a configuration with the settings of want.
+// ParsesAs reports whether text parses as a configuration with the same settings as the
+// configuration want.
 func ParsesAs(text string, want *config.Config) bool {
 	got, err := config.Parse([]byte(text))
 	return err == nil && bytes.Equal(ConfigFormat.Encode(got), ConfigFormat.Encode(want))
 }
 
-// resumeInstalls lets the node install releases again. The component's releases run in unit. If
-// unit is empty, the node runs them directly.
+// resumeInstalls lets the node install releases again, and configures the component's releases to
+// run in the given systemd unit. If unit is empty, the node runs the releases directly.
 func resumeInstalls(file, component, unit string) error {
 	text, err := config.ReadFile(file)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 const NoUnit = "none"
 
 // EnsureSingleProgram prevents the node from starting a program while another service already
-// controls the robot. If unit names a systemd unit, it adopts that unit. If unit is empty, it looks
-// for services that may control the robot. If it finds any, it suspends installs and returns their
-// names.
+// controls the robot. If a systemd unit is given, EnsureSingleProgram adopts that unit. If unit is
+// empty, it looks for services that may control the robot. If there are any, it suspends installs
+// and returns the names of those services.
 func (m Machine) EnsureSingleProgram(ctx context.Context, cfg *config.Config, unit string) (waits []string, err error) {
 	file := m.Path(ConfigFile)
 	text, err := config.ReadFile(file)
@@ -60,8 +60,8 @@ func managesProgram(cfg *config.Config) bool {
 // systemDirs are the directories that hold a distribution's own programs and units.
 var systemDirs = []string{"/usr/bin/", "/usr/sbin/", "/usr/lib/", "/usr/libexec/", "/bin/", "/sbin/", "/lib/"}
 
-// candidateServices returns the services that may drive the robot. They are running or enabled, and
-// their unit file or their program is outside systemDirs.
+// candidateServices returns the services that may control the robot. A service qualifies if it is
+// running or enabled, and if its unit file or its program is outside systemDirs.
 func (m Machine) candidateServices(ctx context.Context) ([]string, error) {
 	list, err := m.Systemctl(ctx, "list-units", "--type=service", "--all", "--plain", "--no-legend", "--no-pager")
 	if err != nil {

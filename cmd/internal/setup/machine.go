@@ -43,8 +43,8 @@ type Machine struct {
 // Path returns an absolute path below Root.
 func (m Machine) Path(p string) string { return m.Root + p }
 
-// CheckCanChange returns an error if this user cannot set up services here. again is the command
-// line, for hints.
+// CheckCanChange returns an error if this user cannot set up services on this machine. The argument
+// is the command line that hints suggest running again.
 func (m Machine) CheckCanChange(again string) error {
 	if m.UID != 0 {
 		return problem.New(api.Refused, "sudo "+again, "this changes the system's services, which only root may")
@@ -71,8 +71,8 @@ func checkWritable(dir string) error {
 	return unix.Access(dir, unix.W_OK)
 }
 
-// mountPoint returns the mount point of the file system that holds dir, or its nearest existing
-// parent.
+// mountPoint returns the mount point of the file system that holds dir. If dir does not exist, its
+// nearest existing parent is used instead.
 func mountPoint(dir string) string {
 	device := func(p string) (uint64, bool) {
 		info, err := os.Stat(p)
@@ -136,9 +136,9 @@ func ParseProperties(text string) map[string]string {
 	return out
 }
 
-// Home returns the directory of the system service's configuration file or, if that file is
-// missing, the service's state directory. It reports false if the service has neither a
-// configuration nor a swarm membership.
+// Home returns the directory that holds the system service's configuration file. If that file is
+// missing, Home returns the service's state directory. It reports false if the service has neither
+// a configuration nor a swarm membership.
 func (m Machine) Home() (swarmdir.Dir, bool) {
 	for _, path := range []string{ConfigFile, StateDir + "/membership"} {
 		if !safefile.Missing(m.Path(path)) {

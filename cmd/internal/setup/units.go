@@ -21,9 +21,9 @@ import (
 // unitMark is the header of unit files written by join --service.
 const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit "
 
-// unitText returns the node's unit, which runs argv. KillMode and OOMPolicy let the robot's program
-// outlive the node. The node starts without a network and is restarted without limit. more holds
-// extra lines for the Service section.
+// unitText returns the node's unit, which runs argv. The unit's KillMode and OOMPolicy let the
+// robot's program outlive the node. systemd starts the node without waiting for a network, and
+// restarts it without limit. The remaining arguments are extra lines for the Service section.
 func unitText(argv []string, more ...string) string {
 	return `[Unit]
 Description=Starling: this machine's node in its swarm
@@ -45,8 +45,8 @@ WantedBy=multi-user.target
 `
 }
 
-// freezeUnitText returns the unit of the freeze service for the node that argv runs. It does not
-// depend on the node's unit.
+// freezeUnitText returns the unit of the freeze service, which listens for "starling freeze". argv
+// is the node's command line. The unit does not depend on the node's unit.
 func freezeUnitText(argv []string, more ...string) string {
 	return `[Unit]
 Description=Starling: hears "starling freeze" (freezes updates; no safety function)
@@ -147,8 +147,9 @@ func unitWord(w string) string {
 	return w
 }
 
-// Command returns the unit's command: starlingd next to this program or on PATH, or else this
-// program. A program in a temporary location is copied first.
+// Command returns the command line for the node's unit. It prefers a starlingd next to this
+// program, then a starlingd on PATH, and finally this program itself. If the selected program is in
+// a temporary location, Command first copies it to a permanent location.
 func (m Machine) Command() ([]string, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -173,8 +174,8 @@ func (m Machine) Command() ([]string, error) {
 // removable media.
 var temporaryDirs = []string{"/tmp", "/var/tmp", "/dev/shm", "/run", "/home", "/root", "/media", "/mnt"}
 
-// installedPath returns a permanent path for the program at path. It copies the program to
-// /usr/local/bin if its location is temporary or unusable in a unit.
+// installedPath returns a permanent path for the program at path. If path is temporary or cannot be
+// used in a unit file, installedPath copies the program to /usr/local/bin.
 func (m Machine) installedPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -201,9 +202,9 @@ func (m Machine) installedPath(path string) (string, error) {
 	return to, nil
 }
 
-// WriteUnit installs a unit file. If the package provides an identical unit, it uses that instead,
-// so that package upgrades update it. A hand-written unit is saved first, and kept is the path of
-// the copy.
+// WriteUnit installs a unit file. If the package provides an identical unit, WriteUnit uses the
+// packaged unit instead, so that package upgrades keep the unit up to date. An existing
+// hand-written unit is backed up first, and the path of the backup is returned.
 func (m Machine) WriteUnit(name, text string) (kept string, err error) {
 	path := m.Path(filepath.Join(unitDir, name))
 	old, err := os.ReadFile(path)
@@ -222,8 +223,9 @@ func (m Machine) WriteUnit(name, text string) (kept string, err error) {
 	return kept, safefile.Write(path, []byte(unitMark+name+"\n"+text), 0o644)
 }
 
-// usePackaged removes the unit file that overrides the packaged unit. It first repoints the
-// enabling symlink atomically, so that an enabled unit stays enabled throughout.
+// usePackaged removes the unit file that overrides the packaged unit. Before that, it atomically
+// points the symlink that enables the unit at the packaged unit, so that an enabled unit stays
+// enabled throughout.
 func (m Machine) usePackaged(name string) error {
 	wants := m.Path(filepath.Join(unitDir, "multi-user.target.wants"))
 	if link, next := filepath.Join(wants, name), filepath.Join(wants, "."+name); !safefile.Missing(link) {

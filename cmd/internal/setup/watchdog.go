@@ -21,8 +21,8 @@ const (
 	minWatchdog = 10 * time.Second
 )
 
-// CheckWatchdog returns an error if the hardware watchdog cannot be used with the timeout after.
-// Zero requests no watchdog.
+// CheckWatchdog returns an error if the hardware watchdog cannot be used with the given timeout. A
+// timeout of zero means that no watchdog is requested.
 func (m Machine) CheckWatchdog(after time.Duration) error {
 	switch {
 	case after == 0:
@@ -35,10 +35,10 @@ func (m Machine) CheckWatchdog(after time.Duration) error {
 	return nil
 }
 
-// SetWatchdog configures systemd to feed the hardware watchdog, with after as the timeout. The
-// setting takes effect when systemd next reloads. If after is zero, SetWatchdog changes nothing,
-// but prints a note if the machine has an unused watchdog. Each reboot by the watchdog uses up one
-// boot attempt of a release on trial.
+// SetWatchdog configures systemd to feed the hardware watchdog, with the given timeout. The setting
+// takes effect when systemd next reloads. If the timeout is zero, SetWatchdog changes nothing, but
+// prints a note if the machine has an unused watchdog. While a release is on trial, each reboot by
+// the watchdog uses up one of the release's boot attempts.
 func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func(format string, args ...any)) error {
 	if after > 0 {
 		text := fmt.Sprintf("# Written by starling join --service --watchdog.\n[Manager]\nRuntimeWatchdogSec=%.0f\n", after.Seconds())

@@ -15,10 +15,11 @@ import (
 // counter is based on the time, but also on the counters already used, because the clocks of
 // laptops that share a key may differ.
 
-// NextCounter returns and saves the counter for the next message of the given kind. This is the
-// current time in Unix nanoseconds, raised if necessary to exceed both known and the last counter
-// that this directory saved for that kind. It ignores an unreadable counter file, which must not
-// prevent a freeze. The counter is usable even if the error is not nil.
+// NextCounter returns and saves the counter for the next message of the given kind. The counter is
+// the current time in Unix nanoseconds. If necessary, it is raised above the parameter known and
+// above the last counter that this directory saved for that kind. An unreadable counter file is
+// ignored, because it must not prevent the user from freezing updates. The counter is usable even
+// if the error is not nil.
 func (h Dir) NextCounter(kind string, known uint64) (uint64, error) {
 	path := h.Path("keys", kind+".counter")
 	var last uint64
@@ -31,8 +32,8 @@ func (h Dir) NextCounter(kind string, known uint64) (uint64, error) {
 	return n, safefile.Write(path, fmt.Appendf(nil, "%d\n", n), 0o600)
 }
 
-// CounterAbove returns the time in Unix nanoseconds, or one more than the highest used counter if
-// that is higher.
+// CounterAbove returns a counter that is higher than all used counters. This is the current time in
+// Unix nanoseconds or the highest used counter plus one, whichever is larger.
 func CounterAbove(used ...uint64) uint64 {
 	n := uint64(max(time.Now().UnixNano(), 1)) // negative after 2262
 	for _, u := range used {

@@ -13,8 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Create makes the directory atomically: fill writes into a hidden sibling, which is then renamed.
-// Leftovers of an interrupted attempt are removed first; their keys were never used.
+// Create creates the directory atomically. The function fill writes the content into a hidden
+// sibling directory, which is then renamed. Leftovers of an interrupted attempt are removed first.
+// This is safe because the keys among them were never used.
 func (h Dir) Create(fill func(half Dir) error) (err error) {
 	half := Dir(filepath.Join(filepath.Dir(string(h)), "."+filepath.Base(string(h))+".unfinished"))
 	if err := os.MkdirAll(string(half), 0o700); err != nil {

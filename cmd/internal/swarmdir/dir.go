@@ -68,13 +68,14 @@ func Base() (string, error) {
 // KeyFile returns the path of a role's key.
 func (h Dir) KeyFile(role string) string { return h.Path("keys", role+".key") }
 
-// NextKeyFile returns the path of the key that replaces a role's key during a rotation. It is
-// written before the swarm learns of it, and renamed once the swarm uses it, so the valid key is
-// always in one of the two files. If KeyFile is a symbolic link, both are next to its target, so
-// that a key on a USB stick stays there.
+// NextKeyFile returns the path of the replacement for a role's key during a key rotation. The file
+// is written before the new key is sent to the swarm, and is renamed once the swarm uses that key.
+// The valid key is therefore always in this file or in KeyFile. If KeyFile is a symbolic link, this
+// file is next to the link's target, so that a key on a USB stick stays on the stick.
 func (h Dir) NextKeyFile(role string) string { return safefile.Resolve(h.KeyFile(role)) + ".next" }
 
-// WriteOperatorConfig writes operator.yaml. links holds further lines of YAML.
+// WriteOperatorConfig writes operator.yaml. The parameter links holds additional lines of YAML with
+// the network settings.
 func (h Dir) WriteOperatorConfig(swarm, name, links string) error {
 	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s",
 		config.Word(swarm), config.Word(name), links)

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// TrustBundle returns the newer of the node's trust metadata and the metadata that was last signed
-// here.
+// TrustBundle returns the node's trust metadata or the trust metadata that was last signed on this
+// machine, whichever is newer.
 func (h Dir) TrustBundle() (*trust.Bundle, error) {
 	var best *trust.Bundle
 	var newest *trust.Set

@@ -54,7 +54,8 @@ type taskResult struct {
 
 func (a *task) pending() bool { return a != nil && a.step != finished }
 
-// prompting returns the task whose prompt receives the keys, or nil. A freeze has priority.
+// prompting returns the task whose prompt receives key presses, or nil. A prompt to freeze updates
+// has priority.
 func (m *model) prompting() *task {
 	for _, a := range []*task{m.freeze, m.control} {
 		if a != nil && (a.step == confirming || a.step == unlocking) {
@@ -64,17 +65,17 @@ func (m *model) prompting() *task {
 	return nil
 }
 
-// requestFreeze prompts for a freeze. It works regardless of other tasks and of the frames'
-// contents.
+// requestFreeze asks the user to confirm freezing all updates. It works regardless of other tasks
+// and of the swarm state that is displayed.
 func (m *model) requestFreeze() {
 	if !m.freeze.pending() {
 		m.freeze = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze all updates within reach? It stops no motor."}
 	}
 }
 
-// pauseOrResume pauses a running rollout, or asks for confirmation to resume a held one. The same
-// key, p, does both, so a user who meant to pause would otherwise resume a rollout that a failure
-// has just held. That matters because resuming lets the rollout continue despite the failed robots.
+// pauseOrResume handles the key p. It pauses a running rollout, or asks for confirmation to resume
+// a held rollout. Without the confirmation, a user who meant to pause could resume a rollout that a
+// failure has just held. The rollout would then continue despite the failed robots.
 func (m *model) pauseOrResume() tea.Cmd {
 	if m.control.pending() {
 		return nil
@@ -114,7 +115,7 @@ func (m *model) dropRedundantOutput() {
 	}
 }
 
-// handlePromptKey handles a key press for the prompt of a.
+// handlePromptKey handles a key press for the prompt of the given task.
 func (m *model) handlePromptKey(a *task, key tea.KeyPressMsg) tea.Cmd {
 	switch name := key.String(); {
 	case a.step == confirming && (name == "y" || name == "Y"):
@@ -165,7 +166,8 @@ func (m *model) erase(bytes int) {
 	m.typed = m.typed[:len(m.typed)-bytes]
 }
 
-// note renders the progress or the result of a task, with each message limited to most lines.
+// note renders the progress or the result of a task. The parameter most is the maximum number of
+// lines per message.
 func (m *model) note(a *task, most int) (lines []string) {
 	st := m.style
 	switch {
@@ -188,7 +190,7 @@ func (m *model) note(a *task, most int) (lines []string) {
 	return lines
 }
 
-// prompt renders the prompt of a and the keys that answer it.
+// prompt renders the prompt of the given task, and the keys that the user can press in response.
 func (m *model) prompt(a *task) []string {
 	st := m.style
 	if a.step == confirming {

@@ -35,8 +35,8 @@ type robot struct {
 	shown    bool // it has its own row instead of only being counted
 }
 
-// branchesOf assigns the robots of a scene to the stages of r. If a robot belongs to several
-// stages, the stage that is in progress takes precedence.
+// branchesOf builds the branches of the tree by assigning the robots in s to the stages of r. If a
+// robot belongs to several stages, the stage that is in progress takes precedence.
 func branchesOf(s Scene, r *viewmodel.Rollout) []*branch {
 	members := make(map[string]*viewmodel.Member, len(s.Frame.Members))
 	for _, m := range s.Frame.Members {
@@ -90,8 +90,8 @@ func robotOf(m *viewmodel.Member, component string) *robot {
 	return out
 }
 
-// urgency ranks r by the attention that it needs. Lower is more urgent, and values below calm need
-// attention.
+// urgency ranks a robot by how much attention it needs. A lower value is more urgent. A robot needs
+// attention if its value is below the constant calm.
 func (r *robot) urgency() int {
 	at := slices.Index(byUrgency, r.mark)
 	switch {
@@ -109,13 +109,14 @@ const calm = 12 // twice the number of marks
 
 func moreUrgent(a, b *robot) int { return cmp.Compare(a.urgency(), b.urgency()) }
 
-// selectVisible marks the robots that get their own row. It selects at most rows robots, in
-// addition to those of unfolded branches.
+// selectVisible marks the robots that get their own row. The robots of unfolded branches always do.
+// The parameter rows limits the number of other robots.
 //
 // It starts with the selected robot, the failed and missing robots, and the urgent robots of the
-// open stage. It then adds three groups in order, each only if it fits entirely: the rest of the
-// open stage, the urgent robots of other stages, and all remaining robots. A count is more
-// informative than an arbitrary few of many similar robots.
+// open stage. It then considers three groups in order: the rest of the open stage, the urgent
+// robots of other stages, and all remaining robots. A group is added only if it fits entirely.
+// Robots without a row are shown as a count, which is more informative than an arbitrary sample of
+// similar robots.
 func selectVisible(all []*branch, rows int, selected string, unfolded map[string]bool) {
 	var first, quiet, elsewhere, everybody []*robot
 	anyOpen := slices.ContainsFunc(all, func(b *branch) bool { return b.open() && len(b.robots) > 0 })

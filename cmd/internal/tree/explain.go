@@ -51,7 +51,7 @@ func (m *model) refresh() tea.Cmd {
 	}
 }
 
-// explanation renders the whole screen with a panel.
+// explanation renders the whole screen, with the explanation panel p in place of the tree.
 func (s *screen) explanation(p *panel, foot []string) []string {
 	above := append(s.header(), s.banners()...)
 	above = append(above, "")

@@ -24,7 +24,8 @@ type rowID struct {
 	count         bool // the summary row of a branch's folded robots
 }
 
-// is reports whether two IDs refer to the same row, even if its robot has moved to another branch.
+// is reports whether two IDs refer to the same row. A robot's row stays the same when the robot
+// moves to another branch.
 func (a rowID) is(b rowID) bool {
 	return a != rowID{} && (a == b || a.robot != "" && a.robot == b.robot)
 }
@@ -185,7 +186,8 @@ func (s *screen) robotText(r *robot) string {
 	return text
 }
 
-// tally renders the number of robots with each mark, with labels if they fit into width.
+// tally renders the number of robots for each status symbol. It adds a label to each symbol if the
+// result fits into width.
 func (s *screen) tally(robots []*robot, width int) string {
 	n := map[viewmodel.Mark]int{}
 	for _, r := range robots {

@@ -122,7 +122,8 @@ func (s *screen) alerts() []string {
 	return lines
 }
 
-// verdict renders the rollout's status and the next command, each limited to most lines.
+// verdict renders the rollout's status and the suggested next command. The parameter most is the
+// maximum number of lines for each.
 func (s *screen) verdict(most int) []string {
 	lines := s.style.wrap(plain, "", s.rollout.Text, s.width, most)
 	return append(lines, s.style.wrap(bold, "→ ", s.next(), s.width, most)...)
@@ -140,8 +141,8 @@ func (s *screen) next() string {
 	return s.rollout.Next
 }
 
-// layout returns the lines above and below the tree, and the height that remains for it. foot is
-// always included.
+// layout returns the lines above the tree, the lines below the tree, and the height that remains
+// for the tree. The footer lines in foot are always included.
 func (s *screen) layout(foot []string) (above, below []string, room int) {
 	above, below = s.header(), foot
 	room = s.height - len(above) - len(below)
@@ -179,8 +180,9 @@ func (s *screen) tree(foot []string) []string {
 	return s.fill(slices.Concat(above, s.window(lines, &s.top, room), below[:len(below)-len(foot)]), foot)
 }
 
-// window returns at most room lines starting at *top, which it clamps to the valid range. Scroll
-// indicators replace the first and last line if lines are hidden.
+// window returns the visible part of lines, starting at index *top. The parameter room is the
+// maximum number of lines to return. window clamps *top to the valid range. If lines are hidden,
+// scroll indicators replace the first and last line.
 func (s *screen) window(lines []string, top *int, room int) []string {
 	*top = max(0, min(*top, len(lines)-room))
 	if len(lines) <= room {
@@ -199,7 +201,8 @@ func (s *screen) window(lines []string, top *int, room int) []string {
 	return out
 }
 
-// fill returns a full screen with lines at the top and foot at the bottom.
+// fill returns a full screen, with the given lines at the top and the footer lines (foot) at the
+// bottom.
 func (s *screen) fill(lines, foot []string) []string {
 	foot = foot[max(0, len(foot)-s.height):]
 	out := make([]string, s.height)

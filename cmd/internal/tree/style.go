@@ -89,8 +89,8 @@ const (
 )
 
 // sanitize converts untrusted text to one line that is safe to print. Control characters are
-// escaped as in "starling logs". Joiners and modifiers are dropped, because terminals disagree on
-// the width of the result.
+// escaped as in "starling logs". Unicode joiners and modifiers are dropped, because terminals
+// differ in how wide they draw text that contains them.
 func (s Style) sanitize(text string) string {
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"
@@ -135,9 +135,9 @@ func (s Style) fit(text string, width int) string {
 // unlimited is a line limit that no text reaches.
 const unlimited = maxText
 
-// wrap sanitises and wraps text into at most the given number of lines. The first line starts with
-// lead, and the others are indented to match. It breaks at spaces, so that flags stay intact, and
-// splits a word only if it fills a whole line.
+// wrap sanitises text and wraps it into at most the given number of lines. The first line starts
+// with the prefix lead, and the other lines are indented to match. Lines break at spaces, so that
+// command-line flags stay intact. A word is split only if it fills a whole line.
 func (s Style) wrap(attrs ansi.Style, lead, text string, width, lines int) []string {
 	lead = s.draw(lead)
 	room := max(2, width-widthOf(lead))
@@ -165,7 +165,8 @@ func (s Style) bar(permille, width int) string {
 	return s.paint(cyan, s.draw(strings.Repeat("█", full))) + s.paint(faint, s.draw(strings.Repeat("░", width-full))) + fmt.Sprintf(" %3d %%", permille/10)
 }
 
-// countdown rounds d up to seconds. It shows units, because 1:12 may be minutes or hours.
+// countdown formats d, rounded up to whole seconds. It shows units, because "1:12" could mean
+// minutes or hours.
 func countdown(d time.Duration) string { return (d + time.Second - 1).Truncate(time.Second).String() }
 
 // age formats d in one unit. A negative duration counts as zero.

@@ -62,8 +62,8 @@ func (d *Listener) Expires() time.Time { return d.until }
 // Close closes a listener that is not being served.
 func (d *Listener) Close() error { return d.listener.Close() }
 
-// Serve serves p until ctx ends or the listener expires, and then closes it. Open connections do
-// not delay this.
+// Serve serves p until ctx ends or the listener expires, and then closes the listener. It does not
+// wait for open connections.
 func (d *Listener) Serve(ctx context.Context, p *Page) error {
 	life := ctx
 	if !d.until.IsZero() {
@@ -87,8 +87,9 @@ func (d *Listener) Serve(ctx context.Context, p *Page) error {
 	}
 }
 
-// guard serves the static files to any client, because they contain no swarm data. It restricts the
-// API routes to same-origin requests with this listener's token.
+// guard returns a handler that enforces access control. The API routes accept only same-origin
+// requests with this listener's token. The static files are served to any client, because they
+// contain no swarm data.
 func (d *Listener) guard(routes, files http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{

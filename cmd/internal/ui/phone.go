@@ -18,9 +18,9 @@ import (
 	"rsc.io/qr"
 )
 
-// ListenRemote opens a listener on a network address of this machine, which expires after life. If acts is
-// true, the listener allows actions. It then uses TLS with a new self-signed certificate, because
-// requests contain the passphrase.
+// ListenRemote opens a listener on a network address of this machine. The listener expires after
+// the given duration. If acts is true, the listener allows actions. Action requests contain the
+// passphrase, so the listener then uses TLS with a new self-signed certificate.
 func ListenRemote(at netip.Addr, acts bool, life time.Duration) (*Listener, error) {
 	d, err := open(netip.AddrPortFrom(at, 0))
 	if err != nil {
@@ -53,8 +53,9 @@ func certificate(at netip.Addr, until time.Time) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
-// QRCode renders text as a QR code for a terminal, with two rows per line. With colours, it is black
-// on white on any terminal. Without colours, it assumes a dark background.
+// QRCode renders text as a QR code for a terminal, with two rows of the code per line of text. If
+// colours is true, the code is black on white on any terminal. Otherwise, QRCode assumes a dark
+// background.
 func QRCode(text string, colours bool) (string, error) {
 	code, err := qr.Encode(text, qr.L)
 	if err != nil {

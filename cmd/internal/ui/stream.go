@@ -23,9 +23,10 @@ const (
 	writeTimeout = 20 * time.Second
 )
 
-// stream sends frames as server-sent events, each encoded as a change from the previous one. It
-// sends live frames by default. With the parameter "at", it plays the history from that time at the
-// given speed, and ends with the last frame. Speed 0 sends a single frame.
+// stream sends snapshots of the swarm (frames) as server-sent events. Each frame is encoded as a
+// change from the previous frame. By default, the frames are live. If the request has the parameter
+// "at", stream plays the history from that time at the requested speed, and ends with the last
+// frame. Speed 0 sends a single frame.
 func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 	frames := p.follow(r.Context())
 	if r.FormValue("at") != "" {

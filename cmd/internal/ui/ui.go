@@ -64,8 +64,8 @@ type Found struct {
 	Total  int               `json:"total"`
 }
 
-// handler returns the HTTP handler for the listener d. Actions run under the context life, so they
-// continue if their request is cancelled.
+// handler returns the HTTP handler for the listener d. Actions run under the given context instead
+// of the request's context, so they continue if their request is cancelled.
 func (p *Page) handler(life context.Context, d *Listener) http.Handler {
 	routes := http.NewServeMux()
 	handle := func(pattern string, f func(*http.Request) (any, error)) {

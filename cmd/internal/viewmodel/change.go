@@ -24,7 +24,8 @@ type Change struct {
 	Forecast *Forecast `json:"forecast,omitempty"`
 }
 
-// Diff returns the change from before to f. If before is nil, the change is a key frame.
+// Diff returns the change from the previous frame (before) to f. If there is no previous frame, the
+// change is a key frame, which holds the complete state.
 func Diff(before, f *Frame) *Change {
 	if before == nil {
 		return &Change{Time: f.Time, KeyFrame: true, Head: f.Head, Members: f.Members}
@@ -53,8 +54,8 @@ func (c *Change) empty() bool {
 	return c.Head == nil && c.Forecast == nil && len(c.Members)+len(c.Gone)+len(c.Events) == 0
 }
 
-// Apply returns the frame that results from applying c to before. before may be nil if c is a key
-// frame.
+// Apply applies c to the previous frame, and returns the resulting frame. If c is a key frame, the
+// previous frame may be nil.
 func (c *Change) Apply(before *Frame) *Frame {
 	if c.KeyFrame {
 		return &Frame{Time: c.Time, Head: c.Head, Members: c.Members}
@@ -69,9 +70,9 @@ func (c *Change) Apply(before *Frame) *Frame {
 	return f
 }
 
-// isArmRetry reports whether the change from was to is only moves a robot between the staged and
-// armed phases of the same release. A robot that is waiting for its turn to update does this every
-// few seconds.
+// isArmRetry compares a program's old state (was) with its new state (is). It reports whether the
+// robot has only moved between the staged and armed phases of the same release. A robot that is
+// waiting for its turn to update does this every few seconds.
 func isArmRetry(was, is *Program) bool {
 	ready := func(p *Program) bool {
 		return p.Mark != Failed && (p.Phase == member.Staged.String() || p.Phase == member.Armed.String())
@@ -79,7 +80,8 @@ func isArmRetry(was, is *Program) bool {
 	return ready(was) && ready(is) && was.Phase != is.Phase && was.Release == is.Release
 }
 
-// DeriveEvents derives timeline events from the differences between two frames. before may be nil.
+// DeriveEvents derives timeline events from the differences between the previous frame and f. The
+// previous frame may be nil.
 func DeriveEvents(before, f *Frame) (out []Event) {
 	if before == nil {
 		return nil

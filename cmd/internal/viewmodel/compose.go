@@ -30,8 +30,8 @@ type Responses struct {
 // in whole seconds.
 const jitter = 2 * time.Second
 
-// BuildFrame builds a frame from l. The frame shares its unchanged parts with before, which may be
-// nil.
+// BuildFrame builds a frame from the responses in l. The frame shares its unchanged parts with the
+// previous frame (before), which may be nil.
 func BuildFrame(l *Responses, before *Frame) *Frame {
 	if before == nil {
 		before = &Frame{Head: &Head{}}
@@ -64,8 +64,8 @@ func BuildFrame(l *Responses, before *Frame) *Frame {
 	return f
 }
 
-// MarkStale returns the frame that follows f when no node responds, with why as the reason. f may be
-// nil.
+// MarkStale returns the frame that follows f when no node responds. The parameter why gives the
+// reason that the data is stale. f may be nil.
 func MarkStale(f *Frame, now time.Time, why string) *Frame {
 	now = now.UTC().Truncate(time.Millisecond)
 	if f == nil {
@@ -204,8 +204,8 @@ func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
 	return nil
 }
 
-// markOf returns the mark of a healthy program. The program is Done if it runs the release of r, or
-// the active release if r is nil.
+// markOf returns the status indicator of a healthy program. The result is Done if the program runs
+// the target release. The target is the release of r or, if r is nil, the active release.
 func (l *Responses) markOf(p *Program, r *node.RolloutView) Mark {
 	goal := ""
 	if r != nil {

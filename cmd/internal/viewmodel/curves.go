@@ -59,8 +59,9 @@ type Spread struct {
 	High   float64 `json:"high"`
 }
 
-// add samples a frame if a point is due. Sampling stops when the rollout has ended. For a completed
-// rollout, it continues until all robots run the release.
+// add adds a point from the frame f to the time series, if a point is due. Sampling normally stops
+// when the rollout has ended. For a completed rollout, sampling continues until all robots run the
+// release.
 func (c *Curves) add(f *Frame, r *Rollout) {
 	if !r.Started.IsZero() {
 		c.Start = r.Started

@@ -57,8 +57,8 @@ func Create(path string) (*File, error) {
 	return f, nil
 }
 
-// rewrite replaces old, which may be nil, with a new file that has the same changes. A truncated
-// gzip stream cannot be appended to.
+// rewrite replaces the old recording, which may be nil, with a new file that contains the same
+// changes. This is needed because data cannot be appended to a truncated gzip stream.
 func (f *File) rewrite(old *os.File) error {
 	empty := old == nil
 	if old != nil {
@@ -133,8 +133,8 @@ func (f *File) release() (err error) {
 	return err
 }
 
-// Record records the changes from w until ctx ends, and then closes the file. It passes each change
-// to also after writing it.
+// Record records the changes from w until ctx ends, and then closes the file. After writing each
+// change, it passes the change to the given callback.
 func (f *File) Record(ctx context.Context, w *Watcher, also func(*Change) error) error {
 	if f.LastFrame != nil {
 		w.After = f.LastFrame.Time

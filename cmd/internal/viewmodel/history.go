@@ -53,8 +53,8 @@ func NewHistory(limit int) *History {
 	return &History{limit: limit, changed: make(chan struct{}), curves: map[uint64]*Curves{}, forecasts: map[string]*Forecast{}}
 }
 
-// Add appends a change. The first change must be a key frame. A time earlier than the previous
-// frame's is raised to it.
+// Add appends a change. The first change must be a key frame. If the change is dated before the
+// previous frame, it gets the time of that frame.
 func (h *History) Add(c *Change) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -157,8 +157,8 @@ func (h *History) Span() (from, to time.Time) {
 	return h.open[0].Time, h.now.Time
 }
 
-// From yields the frame that was current at the given time, or else the oldest frame. It then
-// yields all later frames that existed when From was called.
+// From yields the frame that was current at the given time or, if there is no such frame, the
+// oldest frame. It then yields all later frames that existed when From was called.
 func (h *History) From(at time.Time) iter.Seq2[*Frame, error] {
 	h.mu.Lock()
 	blocks, open := h.blocks, h.open
@@ -207,8 +207,9 @@ func (b block) unpack() (all []*Change, err error) {
 	}
 }
 
-// Search finds the events up to the given time that contain all words of query. It returns at most
-// limit of them, newest first, and the total number of matches.
+// Search finds the events that contain all words of query and are not later than the given time. It
+// returns the matches, newest first, and their total number. The number of returned events does not
+// exceed limit.
 func (h *History) Search(query string, until time.Time, limit int) (found []Event, total int) {
 	words := strings.Fields(strings.ToLower(query))
 	h.mu.Lock()

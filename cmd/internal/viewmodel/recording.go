@@ -75,8 +75,8 @@ func (r *Recorder) Flush() error {
 // Close ends the recording. It does not close the underlying writer.
 func (r *Recorder) Close() error { return r.packer.Close() }
 
-// Read calls take for each change of a recording, and stops at the first error. It also accepts an
-// uncompressed recording.
+// Read calls the given function for each change of a recording, and stops at the first error. It
+// also accepts an uncompressed recording.
 func Read(file io.Reader, take func(*Change) error) error {
 	in := bufio.NewReader(file)
 	var text io.Reader = in
@@ -123,7 +123,8 @@ func Read(file io.Reader, take func(*Change) error) error {
 	return nil
 }
 
-// check returns an error if c, read from a file, cannot be applied to before, which may be nil.
+// check validates a change that was read from a file. It returns an error if c cannot be applied to
+// the previous frame, which may be nil.
 func (c *Change) check(before *Frame) error {
 	switch {
 	case c.Time.IsZero() || c.KeyFrame && c.Head == nil || slices.Contains(c.Members, nil):

@@ -126,8 +126,9 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 	return s
 }
 
-// soakEnd estimates when a stage's soak time ends, assuming that its updated robots stay healthy
-// and in use. It returns zero if no robot runs the release or the time has passed.
+// soakEnd estimates when a stage's soak time ends, assuming that the stage's updated robots stay
+// healthy and in use. It returns zero if no robot runs the release, or if the soak time has already
+// ended.
 func soakEnd(r *node.RolloutView, c *node.CourseStage, members map[string]*Member, now time.Time) time.Time {
 	var left, sum time.Duration
 	watched := 0

@@ -79,7 +79,7 @@ func DescribeReport(rep *node.ReportView) string {
 	return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
 }
 
-// describeGate describes the conditions of a stage's gate.
+// describeGate describes the conditions that a stage must meet before the rollout continues.
 func describeGate(s *node.CourseStage, inUse bool) string {
 	switch s.Stage {
 	case order.Sim.String():

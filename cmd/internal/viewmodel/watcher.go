@@ -47,8 +47,9 @@ type Watcher struct {
 	pending []Event
 }
 
-// Run calls take with a change twice per second, starting with a key frame, until ctx ends or take
-// fails. If no node responds, Run continues and marks the frames as stale.
+// Run passes a change to the given function twice per second, starting with a key frame. It stops
+// when ctx ends or the function returns an error. If no node responds, Run continues and marks the
+// frames as stale.
 func (w *Watcher) Run(ctx context.Context, take func(*Change) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.frames(ctx, take) })
@@ -132,8 +133,8 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 	}
 }
 
-// queryAnyNode queries the current node. If that fails, or the node receives no reports from other
-// robots, it tries the other sockets.
+// queryAnyNode queries the current node. If the query fails, or if that node receives no reports
+// from other robots, queryAnyNode tries the nodes at the other sockets.
 func (w *Watcher) queryAnyNode(ctx context.Context) (status *node.Status, nodes *node.Nodes, err error) {
 	last, sockets := w.Client(), w.Sockets()
 	var chosen *api.Client
@@ -196,8 +197,9 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	return out
 }
 
-// followEvents streams the node's events, starting with its stored ones. After a change of node, it
-// skips the events that are not newer than the last one received.
+// followEvents streams the node's events, starting with the events that the node has stored. After
+// the watcher switches to another node, followEvents skips events that are not newer than the last
+// event received.
 func (w *Watcher) followEvents(ctx context.Context) error {
 	var by string
 	var number uint64
@@ -237,9 +239,9 @@ func (w *Watcher) queueEvent(e Event) {
 }
 
 // EventOf converts a node event to a timeline event, and reports whether to show it. Events that
-// can also be derived from frames are hidden, to avoid duplicates. If early is true, the event
-// predates the first frame and is shown anyway. Rollout events are always shown, because a rollout
-// step can be shorter than the interval between frames.
+// can also be derived from frames are hidden, to avoid duplicates. There are two exceptions. Events
+// that predate the first frame are shown; the caller sets early to true for them. Rollout events
+// are always shown, because a rollout step can be shorter than the interval between frames.
 func EventOf(e *node.Event, early bool) (Event, bool) {
 	out := Event{Time: e.Time.UTC().Truncate(time.Millisecond), Kind: e.Kind, Member: e.Member, Text: e.Text}
 	if e.Kind == "order" && e.Status != "" {

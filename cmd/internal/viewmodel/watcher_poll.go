@@ -112,7 +112,7 @@ func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
 	keep(func(l *Responses) { l.Explain = x })
 }
 
-// poll repeatedly queries the most overdue member.
+// poll queries members one at a time. It always picks the member whose query is most overdue.
 func (w *Watcher) poll(ctx context.Context) error {
 	var queries sync.WaitGroup
 	defer queries.Wait()
@@ -148,7 +148,7 @@ type lastQuery struct {
 	text string
 }
 
-// overdue returns the most overdue member, or nil if none is due.
+// overdue returns the member whose query is most overdue, or nil if no query is due.
 func overdue(f *Frame, queried map[string]lastQuery, p pollIntervals, now time.Time) (next *Member) {
 	most, open := 1.0, f.open()
 	for _, m := range f.Members {

@@ -26,8 +26,8 @@ func product(a, b uint64) *big.Int {
 }
 
 // RankSum returns the p-value of the one-sided exact Mann-Whitney test (1947), with mid-ranks for
-// ties. It is the probability that a random subset of x and y ranks at least as high as x. Each
-// group must have 1 to MaxGroup values.
+// ties. This is the probability that len(x) values, drawn at random from x and y together, have a
+// rank sum at least as high as that of x. Each group must have 1 to MaxGroup values.
 func RankSum(x, y []int64) Chance {
 	all := slices.Concat(x, y)
 	for i, v := range all {

@@ -18,8 +18,8 @@ type Voters struct {
 	keys    []ed25519.PrivateKey
 }
 
-// Begin creates a genesis signed by operator. start supplies the generation number and the initial
-// state, and roles the signing keys.
+// Begin creates a genesis signed with the operator's key. The argument start supplies the
+// generation number and the initial state. The argument roles supplies the signing keys.
 func Begin(operator ed25519.PrivateKey, roles order.Roles, start order.Order, reason string) *Voters {
 	start.Format, start.Level, start.Time = order.Format, order.Level, 1
 	start.Electorate = order.Electorate{Version: 1}
@@ -34,8 +34,9 @@ func Begin(operator ed25519.PrivateKey, roles order.Roles, start order.Order, re
 	return v
 }
 
-// Certify returns the genesis order moved to index, modified by change (if not nil), and signed by
-// the given number of voters.
+// Certify returns a certified copy of the genesis order with the given index. If the function
+// change is not nil, it modifies the copy before signing. The argument voters is the number of
+// voters that sign.
 func (v *Voters) Certify(index uint64, voters int, change func(*order.Order)) order.Proven {
 	o := v.Genesis.Order
 	o.Index, o.Parent = index, v.Sealed.Digest()

@@ -101,7 +101,8 @@ type adversary struct {
 	oldOrders []byte // the metadata reply that answerStale replays; nil until it is fetched
 }
 
-// Run misbehaves as cfg.Lie describes until ctx ends. It returns the number of lies.
+// Run misbehaves as cfg.Lie describes until ctx ends. It returns the number of times that it
+// misbehaved.
 func Run(ctx context.Context, cfg Config) (lies int, err error) {
 	v := &adversary{Config: cfg, rng: rand.New(rand.NewChaCha8(cfg.Seed))}
 	err = v.run(ctx, misbehaviours[cfg.Lie.How])
@@ -191,7 +192,8 @@ func (v *adversary) listen(ctx context.Context, silent bool) (err error) {
 	return err
 }
 
-// p2p starts a libp2p host on addr. port selects the matching address of a peer.
+// p2p starts a libp2p host on addr. The function given as port selects which of a peer's addresses
+// this host dials.
 func (v *adversary) p2p(ctx context.Context, addr string, port func(Peer) string) (*p2p.Host, error) {
 	l, err := v.Host.Listen(ctx, addr)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// forceDecisions proposes unauthorized decisions. It uses Raft directly while it is the leader, and
-// otherwise sends them to the voters.
+// forceDecisions proposes unauthorized decisions. While the adversary is the leader, it submits
+// them directly to Raft. Otherwise it sends them to the voters.
 func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 	led := false
 	repeat(ctx, lieEvery/2, func() {
@@ -87,7 +87,8 @@ func (v *adversary) start(o *order.Order) *rollout.Start {
 	return &rollout.Start{Intent: in.Seal().Sign(v.key).Encode(), Plan: sealed.Encode(), Release: r.Encode(), Extract: x}
 }
 
-// evidence returns forged reports that all other robots in the open batch are healthy.
+// evidence returns forged health reports for the other robots in the open batch. Each report claims
+// that the robot is healthy.
 func (v *adversary) evidence(o *order.Order) (list [][]byte) {
 	for _, i := range o.Rollout.Open.All() {
 		if len(list) == rollout.MaxObserved {

@@ -21,9 +21,9 @@ type server struct {
 	m *manifest.Manifest
 }
 
-// servePieces returns a setup function that makes an adversary serve image pieces. The function
-// wrong handles the fraction Lie.Rate of the requests, and the remaining requests get correct
-// responses.
+// servePieces returns a setup function that makes an adversary serve image pieces. A fraction of
+// the requests, Lie.Rate, goes to the faulty handler given as wrong. The remaining requests get
+// correct responses.
 func servePieces(wrong func(*server, wire.Ask) error) func(*adversary) {
 	return func(v *adversary) {
 		v.bulk.Handle(artifacts.Protocol, func(ctx context.Context, s *p2p.Stream) {
@@ -76,7 +76,8 @@ func (v *adversary) serve(s *p2p.Stream, wrong func(*server, wire.Ask) error) er
 	}
 }
 
-// chunks sends the requested chunks, passing each through the function bend first.
+// chunks sends the requested chunks. The function given as bend may modify each chunk before it is
+// sent.
 func (s *server) chunks(a wire.Ask, bend func([]byte) []byte) error {
 	for _, k := range a.Chunks.All() {
 		n := s.m.Pieces()[a.Piece].First + k

@@ -26,7 +26,8 @@ const (
 
 var errLie = errors.New("netsim: there is no better answer")
 
-// answerStale responds to metadata requests with the orders from the time of the compromise.
+// answerStale responds to metadata requests with outdated orders, which were saved when the
+// adversary took over the machine.
 func answerStale(v *adversary) {
 	v.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, callTimeout, func(context.Context, envelope.Key, []byte) ([]byte, error) {
 		v.mu.Lock()
@@ -40,7 +41,7 @@ func answerStale(v *adversary) {
 }
 
 // announceFuture saves the current orders for answerStale. It then announces orders that do not
-// exist, so that peers request metadata from it.
+// exist, so that peers request metadata from the adversary.
 func announceFuture(ctx context.Context, v *adversary) error {
 	for v.oldOrders == nil { // no other goroutine writes it
 		old := v.fetchOrders(ctx)
@@ -87,9 +88,9 @@ func forgeHealth(ctx context.Context, v *adversary) error {
 	return nil
 }
 
-// oppositeReport returns a health report that contradicts the real state of a payload. It is about
-// the release of the last rollout if that is for the payload's component, and otherwise about the
-// committed release.
+// oppositeReport returns a health report that contradicts the real state of a payload. If the last
+// rollout is for the payload's component, the report is about that rollout's release. Otherwise it
+// is about the payload's committed release.
 func (v *adversary) oppositeReport(p Payload) *member.Health {
 	about, o := p.Committed, v.World.Order()
 	if o != nil && o.Rollout != nil && o.Rollout.Component == p.Component {

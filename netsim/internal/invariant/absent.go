@@ -19,10 +19,11 @@ type rolloutRobot struct {
 	runs    bool // has committed the release and is healthy
 }
 
-// waitsForAbsent reports whether a rollout is blocked only by absent robots, which are revoked or
-// have been offline since before the plan was made. That is the case if some online robots have not
-// been in a batch yet, and every robot that has been in a batch is absent or runs the release.
-// Waiting for a robot that went offline later, or is still updating, is allowed.
+// waitsForAbsent reports whether a rollout is blocked only by absent robots. A robot is absent if
+// it is revoked or has been offline since before the plan was made. The result is true if three
+// conditions hold: some robot is absent, some online robot has not been in a batch yet, and every
+// robot that has been in a batch is absent or runs the release. A rollout may wait for a robot that
+// went offline later or is still updating.
 func waitsForAbsent(robots []rolloutRobot) bool {
 	absent, next := false, false
 	for _, r := range robots {
@@ -109,9 +110,9 @@ func (c *Checker) longOffline() (names []string) {
 	return names
 }
 
-// absentCanaries checks the canaries of a rollout's first batch. It returns a finding for each
-// canary that has been offline for a long time although an online robot of the same model could
-// have been selected. It does not check canaries that the operator has named.
+// absentCanaries checks the canaries of a rollout's first batch. It returns a finding for a canary
+// that has been offline for a long time, if an online robot of the same model could have been
+// selected instead. If the operator has named the canaries, it checks nothing.
 func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
 	plan := c.planOf(r)
 	if plan == nil || r.Stage != order.Canary || r.Batch != 1 || len(plan.plan.Choice.First) > 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// OnHarm records that a robot was hit by a fault that its node cannot distinguish from a bad
-// release. Such a robot may report a good release as failed.
+// OnHarm records that a fault has hit a robot, and that the robot's node cannot distinguish this
+// fault from a bad release. Such a robot is allowed to report a good release as failed.
 func (c *Checker) OnHarm(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -102,7 +102,7 @@ func (c *Checker) historyOf(p *Payload) *payloadHistory {
 	return h
 }
 
-// OnCommit checks a commit. was is the state of the payload before it.
+// OnCommit checks a commit. The argument was holds the state of the payload before the commit.
 func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	now := c.now()
 	c.mu.Lock()
@@ -134,8 +134,8 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 	return early
 }
 
-// leastTrial returns the shortest allowed trial of a release. That is the minimum of the nodes'
-// default and the settings of all plans for the release. The caller holds mu.
+// leastTrial returns the shortest allowed trial of a release. That is the lowest minimum healthy
+// time among the nodes' default and all plans for the release. The caller holds mu.
 func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 	least := c.cfg.MinHealthy
 	for _, s := range c.plans {
@@ -146,8 +146,8 @@ func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 	return least
 }
 
-// OnStart checks the start of a payload after a restart of its node. was is the state before the
-// start.
+// OnStart checks the start of a payload after a restart of its node. The argument was holds the
+// state of the payload before the start.
 func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 	list := slotFindings(p, p.Verify(what))
 	c.mu.Lock()
@@ -189,7 +189,7 @@ func (c *Checker) Step() {
 const snapshotsEvery = 30 * time.Second
 
 // samplingInterval returns how often to run a check whose cost is quadratic in the size of the
-// swarm. It lengthens the base interval, every, as the swarm grows.
+// swarm. The argument every is the base interval, which is lengthened as the swarm grows.
 func (c *Checker) samplingInterval(every time.Duration) time.Duration {
 	return every * time.Duration(1+len(c.live.core)/16)
 }

@@ -26,9 +26,10 @@ type candidate struct {
 	rank    [sha256.Size]byte
 }
 
-// candidates returns the robots of a roster for which a release has a variant, except for
-// hardware-in-the-loop benches. They are sorted by the SHA-256 of the plan digest, the plan's seed
-// and their key, with the robots in Choice.Last at the end.
+// candidates returns the robots of a roster for which a release has a variant. It omits
+// hardware-in-the-loop benches, revoked robots and robots that the plan does not select. The sort
+// key is a SHA-256 hash over the plan's digest, the plan's seed and the robot's key. The robots in
+// Choice.Last come after all others.
 func candidates(p *rollout.Plan, plan manifest.Digest, rel *manifest.Release, r *member.Roster, votes func(member.Index) bool) []candidate {
 	var list []candidate
 	for i := range r.Members {
@@ -49,8 +50,8 @@ func candidates(p *rollout.Plan, plan manifest.Digest, rel *manifest.Release, r 
 	return list
 }
 
-// canaryShares divides total canaries among the variants by the largest remainder method. Every
-// variant gets at least one.
+// canaryShares divides the total number of canaries among the variants by the largest remainder
+// method. Every variant gets at least one canary.
 func canaryShares(total int, list []candidate) map[string]int {
 	robots := map[string]int{}
 	for _, a := range list {
@@ -74,7 +75,9 @@ func canaryShares(total int, list []candidate) map[string]int {
 	return seats
 }
 
-// plannedCohorts computes the cohorts and floors of a plan for a roster and its voters.
+// plannedCohorts computes, for a roster and its voters, which robots belong to each stage of a plan
+// (the cohorts). It also finds the robots that each of the plan's floors covers. A floor is a
+// minimum number of robots with a given label that must stay in service.
 func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, r *member.Roster, e *order.Electorate) *signedPlan {
 	list := candidates(p, digest, rel, r, e.Has)
 	s := &signedPlan{plan: p, floors: make([]member.Set, len(p.Floors)), cohorts: expectedCohorts(p, list), voters: e.Version, variants: map[int]string{}, off: map[*Machine]int{}}
@@ -121,7 +124,7 @@ func expectedCohorts(p *rollout.Plan, all []candidate) []member.Set {
 	return out
 }
 
-// permilleOf returns share thousandths of n, rounded up.
+// permilleOf returns n*share/1000, rounded up.
 func permilleOf(n int, share uint16) int { return (n*int(share) + 999) / 1000 }
 
 // drawnCanaries selects the canaries of a plan that does not name them.

@@ -27,9 +27,10 @@ func claimOf(r *node.RolloutView) completionClaim {
 	return completionClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
 }
 
-// unfounded returns a description of the error if f implies that the robot has the release,
-// although the robot has never committed it. Otherwise it returns "". runs is true if the release
-// is the robot's committed release now, and ran is true if it ever was.
+// unfounded checks the claim f against one robot. If f implies that the robot has the release, but
+// the robot has never committed it, unfounded describes that error. Otherwise it returns "". The
+// argument runs is true if the release is the robot's committed release now, and ran is true if it
+// ever was.
 func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	switch {
 	case runs || ran:
@@ -41,8 +42,9 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	return ""
 }
 
-// outdated returns a description of the error if f does not match the robot's current state, and ""
-// otherwise. runs is true if the release is the robot's committed release now.
+// outdated checks the claim f against a robot's current state. It describes the mismatch, or
+// returns "" if there is none. The argument runs is true if the release is the robot's committed
+// release now.
 func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
 	case f.done && !runs:
@@ -57,10 +59,10 @@ func (f completionClaim) outdated(robot string, runs bool) string {
 	return ""
 }
 
-// checkCompletionClaims checks that the status of a completed rollout is accurate on operators and
-// voters, which receive reports from all robots. Each node is queried as soon as it learns of the
-// completion. After that the nodes are queried one at a time, because the cost of computing a
-// status grows with the number of robots.
+// checkCompletionClaims checks that operators' nodes and voters show an accurate status for a
+// completed rollout. These nodes receive reports from all robots. Each node is queried as soon as
+// it learns of the completion. After that the nodes are queried one at a time, because the cost of
+// computing a status grows with the number of robots.
 func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
 	turn := int(now / livenessEvery)
 	var hear []*Machine
@@ -88,8 +90,9 @@ func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
 	return list
 }
 
-// wrongClaim describes an error in the rollout status that the node of m reports, given its view v.
-// It returns "" if the status is as accurate as that node can know.
+// wrongClaim checks the rollout status that the node of m reports. The argument said is that
+// status, and v is the node's view. It describes the first error, or returns "" if the status is as
+// accurate as the node's information allows.
 func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *node.RolloutView) (wrong string) {
 	r := v.Order.Rollout
 	rel := c.release(r.Release.Digest)
@@ -116,7 +119,8 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 	return wrong
 }
 
-// hasCommitted reports whether a robot has a release committed now, and whether it ever had.
+// hasCommitted reports whether a release is a robot's committed release now, and whether it ever
+// was.
 func (c *Checker) hasCommitted(r *Machine, component string, release manifest.Ref) (now, ever bool) {
 	for _, p := range r.Payloads {
 		if p.Component == component {

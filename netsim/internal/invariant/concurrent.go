@@ -19,9 +19,9 @@ func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
 	return a != b && a.generation == b.generation && (o.Level < rollout.ChoiceLevel || a.component == b.component)
 }
 
-// startedDuring reports whether rollout c started while the earlier rollout in the argument was
-// still in progress. If c replaces that rollout, the start of c ends it, which does not count as an
-// overlap.
+// startedDuring reports whether rollout c started while an earlier rollout, given as the argument,
+// was still in progress. If c replaces the earlier rollout, starting c ends that rollout, so the
+// two do not overlap.
 func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 	if c.replaces == was.id {
 		return was.unfinished >= c.start
@@ -42,9 +42,9 @@ func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHi
 	return last
 }
 
-// ended reports whether c can have ended before o, a later order that does not contain it. That is
-// the case if c was seen to end or was replaced, if its release is active or quarantined, if its
-// plan has expired, or if the generation has changed.
+// ended reports whether rollout c can have ended before o, a later order that no longer contains c.
+// Any of these signs is enough: c was seen to end or was replaced, its release is active or
+// quarantined, its plan has expired, or the generation has changed.
 func (b *orders) ended(c *rolloutHistory, o *order.Order) bool {
 	r := c.last.Rollout
 	active := slices.ContainsFunc(o.Components, func(x order.Component) bool { return x.Active.Digest == r.Release.Digest })
@@ -73,9 +73,9 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 }
 
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
-// That is allowed if the robot is pinned to the release. It is also allowed if the release is not
-// quarantined and came from the robot's most recent rollout that completed, expired or was
-// replaced. The caller holds mu.
+// There are two such cases. In the first, the robot is pinned to the release. In the second, the
+// release is not quarantined and came from the robot's last ended rollout. Only rollouts that
+// completed, expired or were replaced count as ended here. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {
@@ -98,8 +98,8 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	return last != nil && last.last.Rollout.Release == runs && !o.Quarantined(runs.Digest)
 }
 
-// IsAhead reports whether a robot may run a release that is not active, because the release is
-// rolling out or the robot may keep it.
+// IsAhead reports whether a robot may run a release that is not the active release. That is allowed
+// if the release is rolling out, or if the robot may keep it permanently (see mayKeep).
 func (c *Checker) IsAhead(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,7 +125,8 @@ func (c *Checker) OnSkip(id uint64, set member.Set) {
 	c.skipped[id] = c.skipped[id].Union(set)
 }
 
-// UnderWay returns the rollouts that have not ended as of o, as last seen, oldest first.
+// UnderWay returns the rollouts that have not ended as of order o, oldest first. Each is in the
+// state in which the Checker last saw it.
 func (c *Checker) UnderWay(o *order.Order) (list []*order.Rollout) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

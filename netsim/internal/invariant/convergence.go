@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// unsettled describes why a payload is not settled, or returns "" if it is. A settled payload is
-// not on trial and runs its committed release. If wanted is true, that release must also be the
-// active release. active reports whether it is, and want is the active release's name for the
-// message.
+// unsettled describes why a payload is not settled, or returns "" if it is settled. A settled
+// payload is not on trial and runs its committed release. If the argument wanted is true, the
+// payload must also run the active release, and the argument active says whether it does. The
+// argument want is the name of the active release, for use in the message.
 func unsettled(s PayloadState, active, wanted bool, want string) string {
 	switch {
 	case s.Trial || s.OutOfService:
@@ -87,9 +87,9 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
 }
 
-// allReachable reports whether all robots that have been in a batch and run the rollout's release
-// are in the core, the largest connected group (see Core). If not, a gate is allowed to wait for
-// the unreachable robots.
+// allReachable reports whether the updated robots of a rollout are all in the largest connected
+// group (see Core). A robot counts as updated if it has been in a batch and runs the rollout's
+// release. If any such robot is unreachable, the stage's gate is allowed to wait for it.
 func (c *Checker) allReachable(r *order.Rollout) bool {
 	in := map[*Machine]bool{}
 	for _, m := range c.live.core {
@@ -110,9 +110,9 @@ func (c *Checker) allReachable(r *order.Rollout) bool {
 }
 
 // transferLimit returns a generous time limit for a robot to download an image and get permission
-// to switch. It allows three times as long as all robots in the largest connected group would need
-// to download the image over one shared radio. It adds time for trials, because only a few robots
-// may catch up at once.
+// to switch. It estimates how long all robots in the largest connected group would need to download
+// the image over one shared radio, and triples that time. It then adds time for trials, because
+// only a few robots may catch up at once.
 func (c *Checker) transferLimit(p *Payload) time.Duration {
 	var bytes int64
 	for _, r := range c.built() {

@@ -17,7 +17,8 @@ import (
 
 // This file checks events: new orders, switches and operator commands.
 
-// slotFindings converts the result of verifying a slot that is about to run into findings.
+// slotFindings converts a verification error of a slot into findings. The slot is verified just
+// before its release starts to run.
 func slotFindings(p *Payload, wrong error) []finding {
 	switch {
 	case wrong == nil:
@@ -85,7 +86,8 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	return list
 }
 
-// checkPassedStage checks that the gate of a finished stage was really met. The caller holds mu.
+// checkPassedStage checks that a stage that the rollout has left really met its gate, the plan's
+// conditions for moving on. The caller holds mu.
 func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Rollout, s stageRecord) []finding {
 	gate, has := gateOf(plan.plan, s.stage)
 	if !has || c.resumed[r.ID] {
@@ -141,8 +143,8 @@ func cohortAt(s stageRecord) int {
 	return 0
 }
 
-// OnActivate checks a switch at the moment that it happens. was is the state before the switch, and
-// back is true for a rollback.
+// OnActivate checks a switch at the moment that it happens. The argument was holds the state before
+// the switch, and the argument back is true for a rollback.
 func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, back bool) {
 	list := slotFindings(p, p.Verify(to))
 	c.mu.Lock()
@@ -230,9 +232,9 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 // under the previous order.
 const ackWindow = 2 * time.Second
 
-// noVoterReachable checks that some other voter could have permitted the switch that robot m has
-// just made. That requires a reachable voter whose order is not newer than the robot's order. It
-// returns "" if there is such a voter, and a description of the violation otherwise. The caller
+// noVoterReachable checks that a voter other than robot m could have permitted the switch that m
+// has just made. That requires a reachable voter whose order is not newer than the robot's order.
+// It returns "" if there is such a voter, and a description of the violation otherwise. The caller
 // holds mu.
 func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	if v.Order == nil || v.Roster == nil || len(v.Electorate.Voters) == 1 {

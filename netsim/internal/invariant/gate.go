@@ -23,8 +23,9 @@ type robotResult struct {
 // recently may still be counted in its previous state.
 const reportDelay = 5 * time.Second
 
-// gateNotMet describes why the real results cannot have passed gate g, or returns "". robots is the
-// size of the cohort.
+// gateNotMet compares the robots' real results in a stage with the stage's gate g. It describes why
+// the results cannot have met the gate, or returns "" if they can have. The argument robots is the
+// number of robots in the stage.
 func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	soak := time.Duration(g.SoakSeconds) * time.Second
 	var bad, soaked, took int
@@ -57,8 +58,8 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	return ""
 }
 
-// offlineCount counts the robots that activated the release and are now offline. Only the swarm
-// knows whether they left cleanly or count as lost.
+// offlineCount counts the robots that activated the release and are now offline. The checker cannot
+// tell whether the swarm treats such a robot as cleanly shut down or as lost.
 func offlineCount(results []robotResult) (n int) {
 	for _, t := range results {
 		if t.activated && !t.present && !t.reverted {

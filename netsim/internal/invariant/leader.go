@@ -9,8 +9,8 @@ type leaderTerm struct {
 // leaderships maps each term to its leader.
 type leaderships map[leaderTerm]string
 
-// secondLeader records who as the leader of a term, and returns a finding if the term already has
-// another.
+// secondLeader records the named machine as the leader of a term. It returns a finding if the term
+// already has a different leader.
 func (l leaderships) secondLeader(r leaderTerm, who string) []finding {
 	first, known := l[r]
 	if !known {

@@ -40,9 +40,10 @@ func limitsOf(profile string, n int) limits {
 // An overdueTimer records since when each liveness condition has been false.
 type overdueTimer map[string]time.Duration
 
-// overdue reports whether a liveness condition has been false for too long. what is the name of the
-// condition, so is its current value, and within is the time limit. Time before the instant since
-// does not count. The timer restarts whenever overdue returns true.
+// overdue reports whether a liveness condition has been false for too long. The argument what names
+// the condition, the argument so is its current value, and the argument within is the time limit.
+// Time before the instant given as since does not count. The timer restarts whenever overdue
+// returns true.
 func (s overdueTimer) overdue(what string, so bool, now, since, within time.Duration) bool {
 	from, late := s[what]
 	switch {
@@ -67,7 +68,8 @@ type coreMember struct {
 	alive []string // the members that it sees alive, sorted; nil if not queried
 }
 
-// outdated returns the newest order in the core and the machines that lack it.
+// outdated returns the newest order in the largest connected group (see Core), and the machines of
+// that group that lack this order.
 func outdated(core []coreMember) (newest order.Pointer, list []string) {
 	for _, m := range core {
 		if newest.Before(m.order) {
@@ -82,8 +84,8 @@ func outdated(core []coreMember) (newest order.Pointer, list []string) {
 	return newest, list
 }
 
-// membershipProblem describes the first machine whose list of alive members differs from want, or
-// returns "".
+// membershipProblem compares each machine's list of alive members with the expected list, want. It
+// describes the first machine whose list differs, or returns "" if all match.
 func membershipProblem(core []coreMember, want []string) string {
 	for _, m := range core {
 		if m.alive != nil && !slices.Equal(m.alive, want) {
@@ -111,8 +113,8 @@ func difference(a, b []string) []string {
 	return out
 }
 
-// stallLimit returns how long a running rollout may go without a new order while all robots that
-// run its release are reachable.
+// stallLimit returns how long a running rollout may go without a new order. The limit applies only
+// while all robots that run the rollout's release are reachable.
 func stallLimit(p *rollout.Plan) time.Duration {
 	soak := max(p.CanaryGate.SoakSeconds, p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds)
 	exposure := max(p.CanaryGate.ExposureSeconds, p.WaveGate.ExposureSeconds, p.SoakGate.ExposureSeconds)

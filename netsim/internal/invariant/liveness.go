@@ -179,8 +179,8 @@ func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 	return newest
 }
 
-// connectedVoters returns the voters in the core that have two-way connectivity with all other
-// voters in the core.
+// connectedVoters returns the voters in the largest connected group (see Core) that have two-way
+// connectivity with all other voters in that group.
 func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machine) {
 	var voters []*Machine
 	for _, m := range c.live.core {

@@ -14,7 +14,8 @@ type highWatermark struct {
 	snapshot, timestamp uint64
 }
 
-// regressions describes each counter that is lower in now than in h.
+// regressions compares the current counters, given as now, with the earlier counters in h. It
+// describes each counter that has decreased.
 func (h highWatermark) regressions(now highWatermark) []string {
 	var list []string
 	fell := func(what string, from, to uint64) {

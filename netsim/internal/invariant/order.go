@@ -74,8 +74,8 @@ type proof struct {
 	newest  order.Proven
 }
 
-// quorumOf returns the number of signatures needed from n voters, if fewer than a third of them are
-// Byzantine.
+// quorumOf returns the number of signatures needed from n voters. It assumes that fewer than a
+// third of the voters are Byzantine.
 func quorumOf(n int) int {
 	hostile := (n - 1) / 3
 	for q := 1; ; q++ {
@@ -96,8 +96,8 @@ func signers(c *order.Certificate, e *order.Electorate) int {
 	return len(good)
 }
 
-// check verifies the chain of electorates from the genesis to the newest order, and returns the
-// first error. It is deliberately independent of order.Ledger.
+// check verifies the chain of voter sets (electorates) from the genesis to the newest order, and
+// returns the first error. It is deliberately independent of order.Ledger.
 func (p *proof) check() error {
 	voters, parent := p.genesis.Order.Electorate, p.digest
 	proven := func(o *order.Order, c *order.Certificate, by *order.Electorate) error {
@@ -136,8 +136,9 @@ func (p *proof) check() error {
 	return proven(o, p.newest.Certificate, &voters)
 }
 
-// learn checks and records an order that a node has verified. who is the name of that node. over
-// lists the rollout stages that had not finished in earlier orders but have finished in this order.
+// learn checks and records an order that a node has verified. The argument who is the name of that
+// node. The result over lists the rollout stages that this order shows as finished for the first
+// time.
 func (b *orders) learn(who string, p *proof, now time.Duration) (findings []finding, over []stageRecord) {
 	o := p.newest.Order
 	at, d := o.Pointer(), decided{order: o.Digest(), who: who}
@@ -188,9 +189,10 @@ func (b *orders) checkGenesis(who string, p *proof) []finding {
 	return nil
 }
 
-// checkRollout records the rollout in order o, and checks that it does not overlap a rollout with
-// which it must not run concurrently. Two rollouts overlap if the earlier rollout is still
-// unfinished at the log index just before the later rollout starts, or at any higher index.
+// checkRollout records the rollout in order o. Some pairs of rollouts must not run concurrently,
+// and it checks that this rollout does not overlap the other rollout of such a pair. Two rollouts
+// overlap if the earlier rollout is still unfinished at the log index just before the later rollout
+// starts, or at any higher index.
 func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageRecord) {
 	r := o.Rollout
 	c := b.rollouts[r.ID]
@@ -223,7 +225,8 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 	return findings, over
 }
 
-// enterStage records the stage in a newer order, and returns the stages that have thereby finished.
+// enterStage records the stage that rollout r shows in a newer order. It returns the earlier stages
+// that the rollout has now finished.
 func (c *rolloutHistory) enterStage(r *order.Rollout) (over []stageRecord) {
 	n := len(c.stages)
 	if n > 0 && c.stages[n-1].stage == r.Stage && c.stages[n-1].wave == r.Wave {

@@ -35,8 +35,9 @@ func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
 	return list
 }
 
-// noteReachable records the current time for each robot that is waiting for permission to switch
-// and can reach a voter that could grant it. Such a voter has no newer order than the robot.
+// noteReachable records when each robot that is waiting for permission to switch could last reach a
+// voter able to grant it. A voter can grant permission if its order is not newer than the robot's
+// order.
 func (c *Checker) noteReachable(now time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -38,8 +38,10 @@ func (p *signedPlan) batchLimit() int {
 	return max(limit, 1)
 }
 
-// tooManyOut describes how the robots in out, which are between two releases, exceed the plan's
-// batch limit or one of its floors. It returns "" if they do not.
+// tooManyOut checks the set of robots that are out of service because they are between two
+// releases. It describes a violation of the plan's batch limit or of a floor, which is a minimum
+// number of robots with a given label that must stay in service. It returns "" if there is no
+// violation.
 func (p *signedPlan) tooManyOut(out member.Set) string {
 	together := out.Minus(p.plan.Choice.Together).Count() == 0
 	if n, limit := out.Count(), p.batchLimit(); n > limit && !together {
@@ -59,8 +61,9 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 	return ""
 }
 
-// quorumAtRisk describes how the robots in out break the quorum, or returns "". One voter may
-// always be out, so that a swarm without a spare voter can update too.
+// quorumAtRisk checks that a quorum of voters remains while the given robots are out of service. It
+// describes the violation, or returns "". One voter may always be out of service, so that a swarm
+// without a spare voter can update too.
 func quorumAtRisk(e *order.Electorate, out member.Set) string {
 	n, away := len(e.Voters), 0
 	for _, v := range e.Voters {

@@ -62,7 +62,7 @@ func messageSizes(report, meta int) []size {
 }
 
 // filesOf measures the files in a state directory, except for images, slots and the reserve file.
-// half counts the unfinished temporary files.
+// The result half is the number of unfinished temporary files.
 func filesOf(dir string) (list []size, half int, err error) {
 	all, audited := 0, 0
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

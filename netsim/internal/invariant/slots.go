@@ -57,9 +57,10 @@ func (p *payloadHistory) endCommit(d manifest.Digest, now time.Duration) {
 	}
 }
 
-// switchProblem checks that a robot keeps an intact copy of its committed release when it switches
-// to the slot into. It returns a description of the violation, or "". intact is the error from
-// verifying the slot of the committed release, or nil.
+// switchProblem checks that a robot keeps an intact copy of its committed release during a switch.
+// It returns a description of the violation, or "". The argument into is the slot that the robot
+// switches to. The argument intact is the error from verifying the slot of the committed release,
+// or nil if that slot is intact.
 func (p *payloadHistory) switchProblem(robot string, was PayloadState, into update.Slot, intact error) string {
 	switch {
 	case was.Committed.IsZero():
@@ -80,8 +81,8 @@ func (p *payloadHistory) rollbackProblem(robot string, to manifest.Ref) string {
 	return fmt.Sprintf("%s goes back to %s, which it never committed", robot, to)
 }
 
-// bootProblem describes a start of a release that was never committed and is not on trial, or
-// returns "".
+// bootProblem checks that a release that starts has been committed before or is on trial. It
+// describes the violation, or returns "".
 func (p *payloadHistory) bootProblem(robot string, was PayloadState, what manifest.Ref) string {
 	onTrial := was.Trial && len(was.Ran) > 0 && was.Ran[len(was.Ran)-1] == what.Digest
 	if onTrial || slices.Contains(p.good, what.Digest) {
@@ -90,8 +91,8 @@ func (p *payloadHistory) bootProblem(robot string, was PayloadState, what manife
 	return fmt.Sprintf("%s starts %s, which it never committed", robot, what)
 }
 
-// stuckReason describes a payload that has run an uncommitted release for longer than deadline, or
-// returns "". at is the time of the machine's last start.
+// stuckReason checks that a payload has not run an uncommitted release for longer than deadline. It
+// describes the violation, or returns "". The argument at is the time of the machine's last start.
 func (p *payloadHistory) stuckReason(robot string, s PayloadState, now, at, deadline time.Duration) string {
 	if s.Committed.IsZero() || (!s.Trial && (s.Running == s.Committed || s.Running.IsZero())) {
 		p.wrongSince = 0

@@ -67,8 +67,8 @@ func (s *switching) forbidden() string {
 	return ""
 }
 
-// isRollback reports whether a halted robot is leaving a release that the swarm has rolled back. A
-// halt does not prevent that.
+// isRollback reports whether the switch takes a robot off a release that the swarm has rolled back,
+// while updates are halted. A halt does not forbid such a switch.
 func (s *switching) isRollback() bool {
 	return s.stopped == underHalt && s.order != nil && rollout.TargetOf(s.order, s.me, s.component, s.from.Digest).Cause == rollout.GoingBack
 }
@@ -92,8 +92,8 @@ func (s *switching) ignoredHalt() string {
 	return ""
 }
 
-// downgrade describes an unauthorized switch to a release with a lower counter, or returns "". An
-// operator's rollback is authorized through the order.
+// downgrade describes an unauthorized switch to a release with a lower counter, or returns "". A
+// rollback that an operator has requested is not a violation, because the order authorizes it.
 func (s *switching) downgrade() string {
 	if s.from.IsZero() || s.to.Counter >= s.from.Counter || s.order == nil {
 		return ""

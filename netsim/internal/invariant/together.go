@@ -38,10 +38,10 @@ func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open tim
 	return others, c.orders.rollouts[r.ID].openedAt
 }
 
-// outOfStep checks the first switch in a group of robots that must switch together. The other
-// robots must be ready to switch, unless half the install deadline has passed. It returns a
-// description of the violation, or "". It also records the ready robots, which must switch soon
-// afterwards. The caller holds mu.
+// outOfStep checks the first switch in a group of robots that must switch together. Until half the
+// install deadline has passed, that switch is allowed only if the other robots are ready to switch.
+// outOfStep returns a description of the violation, or "". It also records the ready robots, which
+// must switch soon afterwards. The caller holds mu.
 func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	others, open := c.groupOf(p, s)
 	now, release := c.now(), s.to.Digest
@@ -68,7 +68,8 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	return fmt.Sprintf("%s activates %s, and %s, which should switch together with it, could not", s.robot, s.to, strings.Join(late, ", "))
 }
 
-// checkGroupsFollow checks that the ready members of a group switch soon after the first.
+// checkGroupsFollow checks the groups of robots that must switch together. After the first robot of
+// a group has switched, the other robots that were ready must switch soon.
 func (c *Checker) checkGroupsFollow(now time.Duration) (list []finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

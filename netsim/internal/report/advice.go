@@ -32,10 +32,10 @@ type Tried struct {
 	subjects map[string]string // maps each finding that needs confirmation to its text without figures
 }
 
-// Confirm compares t with other, the result of trying the same change with another seed. It moves
-// the findings that other does not share to t.Unsure. This is needed because any change also alters
-// the random canaries and packet losses, which by itself can speed up a run. A finding about a
-// violated invariant is never moved.
+// Confirm compares t with a second result, given as other, from trying the same change with another
+// seed. Findings that appear only in t are moved to t.Unsure. This is needed because any change
+// also alters the random choice of canaries and lost packets, and that alone can speed up a run. A
+// finding about a violated invariant is never moved.
 func (t *Tried) Confirm(other Tried) {
 	keep := func(found, again []string) []string {
 		return slices.DeleteFunc(found, func(f string) bool {
@@ -50,9 +50,9 @@ func (t *Tried) Confirm(other Tried) {
 	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
 }
 
-// addFinding formats a finding and appends it to t.Better if better is true, or else to t.Worse if
-// worse is true. The part of format before ", not " becomes the finding's subject, which Confirm
-// uses to match findings between runs.
+// addFinding formats a finding. If the argument better is true, it appends the finding to t.Better.
+// Otherwise, if the argument worse is true, it appends the finding to t.Worse. The part of format
+// before ", not " becomes the finding's subject, which Confirm uses to match findings between runs.
 func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	finding := fmt.Sprintf(format, args...)
 	if better {
@@ -63,7 +63,8 @@ func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	t.subjects[finding], _, _ = strings.Cut(format, ", not ")
 }
 
-// Alternatives returns changes to s that might improve the last rollout of r, a run of s.
+// Alternatives returns changes to scenario s that might improve its last rollout. r is the report
+// of a run of s.
 func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	if len(r.Rollouts) == 0 {
 		return nil
@@ -110,9 +111,9 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	return list
 }
 
-// keepOperator changes scenario c so that operators stay until it is safe to leave the release to
-// the swarm. shipped is the index of the story step that starts the rollout. Earlier steps are not
-// changed.
+// keepOperator changes scenario c so that operators stay online until the swarm can distribute the
+// release without them. The argument shipped is the index of the story step that starts the
+// rollout. Earlier steps are not changed.
 func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
 	for i := shipped; i < len(c.Story); i++ {
@@ -129,7 +130,8 @@ func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	}
 }
 
-// addBase adds a base machine. The first is placed at the laptop's position.
+// addBase adds a base machine to scenario c. If c has none yet, the machine is placed at the
+// position of the first operator's laptop.
 func addBase(c *scenario.Scenario) {
 	if o := c.Operators[0]; c.Base.Count == 0 {
 		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}}
@@ -141,16 +143,16 @@ func addBase(c *scenario.Scenario) {
 // differences arise from different random canaries and packet losses.
 const noticeable = 0.1
 
-// keepsBelow reports whether the alternative sets the batch size to a number less than robots. Only
-// such a change reliably reduces the number of robots that are out of service. With any other
-// change, a lower number means only that switches happened not to overlap.
+// keepsBelow reports whether the alternative sets the batch size below the given number of robots.
+// Only such a change reliably reduces the number of robots that are out of service at once. If
+// another change reduces that number, the switches merely happened not to overlap.
 func (a Alternative) keepsBelow(robots int) bool {
 	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
 	return err == nil && batch < robots
 }
 
-// Compare lists what is better and worse in tried, the run of the alternative, than in the original
-// run r.
+// Compare lists what the alternative makes better and what it makes worse. r is the report of the
+// original run, and tried is the report of the run with the alternative.
 func (a Alternative) Compare(r, tried *Report) Tried {
 	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
 	say := t.addFinding

@@ -29,8 +29,8 @@ type CurvePoint struct {
 	Robots  int     `json:"robots"`
 }
 
-// complete computes Curve, Completion and Completed from Switches. goals and whole are
-// Facts.Targets and Facts.Downloaded.
+// complete computes the fields Curve, Completion and Completed from Switches. The argument goals is
+// Facts.Targets, and the argument whole is Facts.Downloaded.
 func (r *Report) complete(goals map[string]map[string]bool, whole map[string]map[string]float64) {
 	r.Curve, r.Completion = []CurvePoint{}, []Completion{}
 	has := map[string]string{}              // committed release, by robot and component
@@ -83,7 +83,8 @@ func (r *Report) complete(goals map[string]map[string]bool, whole map[string]map
 	}
 }
 
-// lastOf returns the latest time of the given robots, or nil if one of them has none.
+// lastOf looks up each of the given robots in the map of times, and returns the latest time. It
+// returns nil if any robot is missing from the map.
 func lastOf(robots map[string]bool, at map[string]float64) *float64 {
 	var last *float64
 	for robot := range robots {

@@ -19,7 +19,7 @@ const (
 	sentOften = 1.5
 )
 
-// hints returns suggestions for the operator that the run gives evidence for.
+// hints returns suggestions for the operator, based on what happened in the run.
 func (r *Report) hints(f Facts) (list []string) {
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]

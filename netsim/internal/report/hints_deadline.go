@@ -18,7 +18,7 @@ import (
 const stepResolution = 1
 
 // batchWindow returns the first period in which a robot was in an open batch. Both results are 0 if
-// it never was.
+// the robot was never in an open batch.
 func (x *RolloutResult) batchWindow(robot string) (from, until float64) {
 	open := false
 	for _, s := range x.Steps {
@@ -48,8 +48,8 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 }
 
 // enoughTime suggests an install deadline. It returns twice the longest time that any robot took
-// from the opening of its batch to its switch, rounded up to minutes. The argument but lists robots
-// to ignore.
+// from the opening of its batch to its switch, rounded up to minutes. Robots named in the optional
+// arguments are ignored.
 func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
 	for robot, at := range r.switchedAt(x) {
@@ -61,8 +61,8 @@ func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 }
 
 // hintDeadlineTooShort returns a hint about robots that were still downloading when their install
-// deadline passed, or "". whole maps each robot to the time at which its download completed, and
-// omits robots that restarted.
+// deadline passed, or "". The argument whole maps each robot to the time at which its download
+// completed. That map omits robots that restarted.
 func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole map[string]float64) string {
 	var late []string
 	for _, robot := range slices.Sorted(maps.Keys(whole)) {
@@ -77,8 +77,9 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 		x.Release, format.Names(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
-// shorterDeadline returns an install deadline that would greatly shorten the wait for the robots in
-// off and still suffice for all others. It returns 0 if there is none.
+// shorterDeadline returns an install deadline that would greatly shorten the wait for the given
+// offline robots, and would still be long enough for all other robots. It returns 0 if there is no
+// such deadline.
 func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.Duration) time.Duration {
 	enough := r.enoughTime(x, off...)
 	for _, robot := range off {
@@ -89,7 +90,8 @@ func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.D
 	return 0
 }
 
-// armed computes RolloutResult.Armed from Facts.Reached.
+// armed returns the robots that were ready to switch before their batch closed. It computes
+// RolloutResult.Armed from Facts.Reached.
 func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (robots []string) {
 	for c, at := range reached {
 		if c.Event != member.Armed.String() || string(c.Release) != x.Release {

@@ -139,8 +139,8 @@ func frames(r *Report) (list []template.HTML) {
 	return list
 }
 
-// frame draws one map. Machines are coloured by island, and operators and base machines are
-// squares.
+// frame draws one map. Each connected group of machines has its own colour. Operators and base
+// machines are drawn as squares.
 func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 	d := newDrawing(200, 1)
 	const edge = 10.0

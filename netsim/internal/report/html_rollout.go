@@ -106,7 +106,8 @@ type span struct {
 	text     string
 }
 
-// spans returns the states of one robot with respect to a rollout's release.
+// spans returns the periods that one robot spent in each state of its update to a rollout's
+// release.
 func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 	close := func(at float64) {
 		if n := len(list); n > 0 && list[n-1].to == 0 {

@@ -34,7 +34,9 @@ type stretch struct {
 	streams map[string]int
 }
 
-// stretches computes the traffic since s, grouped by the roles that machines have at the end.
+// stretches computes the traffic in the last period of a run. s holds the counters at the start of
+// that period. The traffic is grouped by each machine's role at the end of the run: member, voter
+// or leader.
 func (r *Report) stretches(s stretch) []Stretch {
 	list := []Stretch{}
 	if s.at == 0 {

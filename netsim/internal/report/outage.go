@@ -43,9 +43,9 @@ func (x *RolloutResult) notableDelay() float64 {
 	return max(time.Minute.Seconds(), (x.ended()-x.began())/20)
 }
 
-// waitedForOffline returns how long batches stayed open only for robots that were still offline
-// when the batch closed, and names those robots. It returns nothing if the total is below
-// notableDelay.
+// waitedForOffline returns how long batches stayed open only to wait for offline robots, and the
+// names of those robots. A robot counts only if it was still offline when its batch closed. If the
+// total is below notableDelay, the results are 0 and nil.
 func (r *Report) waitedForOffline(x *RolloutResult) (waited float64, robots []string) {
 	committed, off := map[string]float64{}, map[string]bool{}
 	for _, s := range r.firstCommits(x) {

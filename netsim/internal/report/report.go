@@ -151,8 +151,8 @@ func (r *Report) Kind() string {
 }
 
 // End is like Kind, but for an unmet expectation it adds the final status of each rollout and the
-// number of unfinished story steps. Two runs failed in the same way only if their End is equal. It
-// is empty if the run passed.
+// number of unfinished story steps. Two runs failed in the same way only if End returns the same
+// text for both. The text is empty if the run passed.
 func (r *Report) End() string {
 	if r.Died != "" || len(r.Violations) > 0 || len(r.Unmet) == 0 {
 		return r.Kind()

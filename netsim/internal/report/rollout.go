@@ -72,7 +72,8 @@ type Switch struct {
 	Did     string  `json:"did"` // Activated, Committed or WentBack
 }
 
-// restarted computes RolloutResult.Restarted.
+// restarted returns the robots whose node restarted between the operator's command and their
+// commit. It computes RolloutResult.Restarted.
 func (r *Report) restarted(x *RolloutResult, f Facts) (names []string) {
 	committed, operators := map[string]float64{}, f.Scenario.Who(scenario.Term{Key: scenario.Operators})
 	for _, s := range r.firstCommits(x) {
@@ -98,7 +99,8 @@ func (r *Report) rolloutOf(release string) *RolloutResult {
 	return nil
 }
 
-// began returns the time of the operator's command, or of the first step if that is unknown.
+// began returns the time of the operator's command. If that time is unknown, it returns the time of
+// the rollout's first recorded step.
 func (x *RolloutResult) began() float64 {
 	if x.Asked > 0 || len(x.Steps) == 0 {
 		return x.Asked

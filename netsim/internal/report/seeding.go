@@ -38,7 +38,7 @@ func (r *Report) seedingOf(release string) *Seeding {
 	return nil
 }
 
-// sentence describes how long the laptop was needed.
+// sentence describes how long the operator's laptop was needed to seed the release.
 func (s *Seeding) sentence() string {
 	if s.CutOff != nil {
 		return s.need() + "; it reached no robot after " + formatSince(s.CutOff, &s.Shipped)

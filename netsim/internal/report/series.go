@@ -51,9 +51,9 @@ func (s *Series) text(b *strings.Builder) {
 	fmt.Fprintf(b, "  at most %d robots out of service at once in any run\n", worst)
 }
 
-// textRanges writes, for each release, the shortest and longest time over all runs until the
-// operator could safely leave. For a release that missed some robots, it also writes the shortest
-// and longest time until the remaining robots had committed it.
+// textRanges writes, for each release, how long it took until the operator could safely leave. Each
+// time is written as a range from the fastest run to the slowest. If a release did not reach all
+// robots, it also writes how long the other robots took to commit it.
 func (s *Series) textRanges(b *strings.Builder) {
 	took := map[string][]float64{}
 	for _, r := range s.Runs {
@@ -82,7 +82,8 @@ type miss struct {
 	runs int
 }
 
-// missed returns all misses, the most frequent first.
+// missed returns the story steps and faults that did not take effect in some runs, the most
+// frequent first.
 func (s *Series) missed() (list []miss) {
 	for _, r := range s.Runs {
 		for _, what := range slices.Concat(r.Untold, r.Idle) {
@@ -105,7 +106,8 @@ type Finish struct {
 	P50, P90, Worst float64
 }
 
-// Spread returns a Finish for each release that was rolled out to all robots in at least one run.
+// Spread returns percentiles of the rollout duration for each release that reached all robots in at
+// least one run.
 func (s *Series) Spread() (list []Finish) {
 	took := map[string][]float64{}
 	var names []string

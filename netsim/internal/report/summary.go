@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// answers summarizes each rollout: whether and when it completed, which robots are missing, and
-// when the operator could leave. Times count from the operator's command.
+// answers summarizes each rollout: whether and when it completed, which robots lack the release,
+// and when the operator could leave. Times are measured from the operator's command.
 func (r *Report) answers() []string {
 	list := []string{}
 	for i := range r.Rollouts {
@@ -50,8 +50,8 @@ func (r *Report) restartedNote(x *RolloutResult) []string {
 	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, format.Names(well))}
 }
 
-// withDefaultSoak estimates the duration of a completed rollout with the default soak times, if
-// those add at least an hour.
+// withDefaultSoak estimates how long a completed rollout would have taken with the default soak
+// times. It returns nil if the default soak times would add less than an hour.
 func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 	if x.plan == nil || x.Status != statusDone {
 		return nil
@@ -74,7 +74,7 @@ func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 		x.Release, format.Seconds(all), about(last), about(x.ended()+usualAll-all))}
 }
 
-// roughly formats an estimate. From one hour on, it rounds to ten minutes.
+// roughly formats an estimated duration. A duration of one hour or more is rounded to ten minutes.
 func roughly(seconds float64) string {
 	if seconds >= time.Hour.Seconds() {
 		seconds = 600 * math.Round(seconds/600)
@@ -83,7 +83,7 @@ func roughly(seconds float64) string {
 }
 
 // soakSeconds returns how much soak time plan p would require for this rollout's canaries and
-// waves. before is the soak time until the last wave opens, and all is the total.
+// waves. The first result is the soak time until the last wave opens, and the second is the total.
 func (x *RolloutResult) soakSeconds(p *rollout.Plan) (before, all float64) {
 	if n := len(x.Canaries); n > 0 {
 		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
@@ -138,8 +138,8 @@ func (r *Report) completionOf(release string) Completion {
 	return Completion{}
 }
 
-// firstCommits returns each robot's first commit of the rollout's release. It ignores commits after
-// a rollback from a later release.
+// firstCommits returns each robot's first commit of the rollout's release. It ignores repeated
+// commits, which happen when a robot rolls back from a later release.
 func (r *Report) firstCommits(x *RolloutResult) (out []Switch) {
 	has := map[string]bool{}
 	for _, s := range r.Switches {
@@ -150,7 +150,8 @@ func (r *Report) firstCommits(x *RolloutResult) (out []Switch) {
 	return out
 }
 
-// lastCommit returns the time of the last of firstCommits, or 0 if there is none.
+// lastCommit returns the time of the latest commit that firstCommits returns, or 0 if there is
+// none.
 func (r *Report) lastCommit(x *RolloutResult) (at float64) {
 	for _, s := range r.firstCommits(x) {
 		at = s.At
@@ -222,9 +223,9 @@ func (x *RolloutResult) missing() (list []string) {
 	return list
 }
 
-// shortfall describes the last release that did not reach all its robots, even if the scenario has
-// no expectation about it. It ignores releases that the scenario expects to be rolled back, and
-// returns "" if no release fell short.
+// shortfall describes the last release that did not reach all its robots, or returns "" if there is
+// none. The scenario need not have an expectation about that release. Releases that the scenario
+// expects to be rolled back are ignored.
 func (r *Report) shortfall() string {
 	for i := range slices.Backward(r.Rollouts) {
 		x := &r.Rollouts[i]

@@ -101,7 +101,8 @@ func (d *drawing) timeAxis(y float64) {
 	}
 }
 
-// countAxis draws a vertical axis from 0 to top. low is the y coordinate of 0.
+// countAxis draws a vertical axis for the values from 0 to top. The argument low is the y
+// coordinate of the value 0.
 func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
 	for n := 0; n <= top; n += max((top+3)/4, 1) {
 		d.line(plotLeft, y(float64(n)), plotWidth-plotRight, y(float64(n)), "grid")
@@ -110,7 +111,7 @@ func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
 	d.line(plotLeft, low, plotWidth-plotRight, low, "axis")
 }
 
-// svg returns the finished image. about is its accessible label.
+// svg returns the finished image. The argument about is the image's label for screen readers.
 func (d *drawing) svg(about string) template.HTML {
 	return template.HTML(fmt.Sprintf(`<div class="plot"><svg viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">%s</svg></div>`,
 		plotWidth, d.height, escape(about), d.b.String())) // all text has been escaped

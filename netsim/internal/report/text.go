@@ -228,8 +228,8 @@ func orNothing(s string) string {
 	return s
 }
 
-// formatSince formats the duration between two times, at minus from. It returns "-" if at is nil,
-// and formats at itself if from is nil.
+// formatSince formats the time elapsed from its second argument to its first. It returns "-" if the
+// first is nil. If the second is nil, it formats the first unchanged.
 func formatSince(at, from *float64) string {
 	switch {
 	case at == nil:

@@ -50,8 +50,8 @@ func (t *Timeline) RecordVoters(now time.Duration, voters []string) {
 	t.voters = append(t.voters, Electorate{now.Seconds(), append([]string{}, voters...)})
 }
 
-// RecordRollout records the state of a rollout if it has changed. open names the robots in the
-// open batch.
+// RecordRollout records the state of a rollout if it has changed. The argument open lists the
+// robots in the open batch.
 func (t *Timeline) RecordRollout(now time.Duration, r *order.Rollout, open []string) {
 	s := Step{At: now.Seconds(), Status: r.Status.String(), Stage: format.Stage(r), Open: open, Reason: r.Reason}
 	list := t.steps[r.ID]
@@ -83,8 +83,8 @@ func (t *Timeline) RecordTraffic(now time.Duration, traffic fabric.Traffic, mach
 	}
 }
 
-// RecordSample calls take and stores the result if a sample is due. The argument of take says
-// whether the sample should include positions.
+// RecordSample stores a new sample if one is due. It obtains the sample from the given function,
+// whose argument specifies whether to include positions.
 func (t *Timeline) RecordSample(now time.Duration, take func(places bool) Sample) {
 	if now < t.nextSample {
 		return

@@ -57,8 +57,8 @@ type Driver struct {
 	changed chan struct{}     // signalled by each start and stop; capacity 1
 }
 
-// New returns a driver whose slots are named root/a and root/b. If behaves is nil, every release is
-// healthy.
+// New returns a driver whose slots are named root/a and root/b. The callback behaves returns the
+// Behaviour of each release. If the callback is nil, every release is healthy.
 func New(root string, behaves func(manifest.Ref) Behaviour) *Driver {
 	if behaves == nil {
 		behaves = func(manifest.Ref) Behaviour { return Behaviour{} }
@@ -177,9 +177,9 @@ func (d *Driver) PowerOff() {
 	d.found.Stopped = ""
 }
 
-// ByHand simulates a user who starts the current slot's payload (on is true) or stops it. It
-// returns when the node has received the resulting Turn or ctx is cancelled. Pass a context with a
-// deadline, because ByHand blocks if no node is running.
+// ByHand simulates a user who starts or stops the current slot's payload. The parameter on is true
+// for a start. ByHand returns when the node has received the resulting Turn or ctx is cancelled.
+// Pass a context with a deadline, because ByHand blocks if no node is running.
 func (d *Driver) ByHand(ctx context.Context, on bool) {
 	t := install.Turn{On: on, Reason: install.ByHand + ": start it when you are out of the arm"}
 	d.mu.Lock()
@@ -200,7 +200,7 @@ func (d *Driver) ByHand(ctx context.Context, on bool) {
 // Turns reports the calls of ByHand.
 func (d *Driver) Turns() <-chan install.Turn { return d.turns }
 
-// Allow clears a stop by ByHand.
+// Allow clears the manual stop that ByHand has simulated.
 func (d *Driver) Allow(context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -225,7 +225,8 @@ func (d *Driver) Kill(reason string) {
 	d.notify()
 }
 
-// Reconsider makes the driver reread the running release's Behaviour after it has changed.
+// Reconsider makes the driver reread the running release's Behaviour. Call it after changing that
+// Behaviour.
 func (d *Driver) Reconsider() { d.notify() }
 
 // Running returns the running payload, if there is one.
@@ -287,7 +288,8 @@ func (d *Driver) Run(ctx context.Context) error {
 	}
 }
 
-// due returns when the running payload will exit, its epoch, and whether it will exit at all.
+// due returns the time at which the running payload will exit, the driver's current epoch, and
+// whether the payload will exit at all.
 func (d *Driver) due() (time.Time, int, bool) {
 	d.mu.Lock()
 	p, at, epoch, running := d.payload, d.at, d.epoch, d.found.Running

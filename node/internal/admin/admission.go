@@ -51,12 +51,12 @@ func (ad *Service) recordRefusal(name string, why join.Refusal) {
 	ad.History.Record(model.Event{Kind: "not-let-in", Member: name, Text: text})
 }
 
-// awaitAdmission delays a successful reply until the voters have decided on a roster that contains
-// the robot. Until then other members would reject the robot, and a concurrent roster from another
-// operator could win.
+// awaitAdmission delays a successful reply to a join request until the voters have decided on a
+// roster that contains the robot. Before that decision, other members would reject the robot, and a
+// concurrent roster from another operator could replace this node's roster.
 //
-// Before the first generation there are no voters to wait for. On a timeout the reply makes the
-// robot retry, which is idempotent.
+// Before the first generation there are no voters to wait for. If the wait times out, the reply
+// makes the robot retry. A retry is safe, because joining is idempotent.
 func (ad *Service) awaitAdmission(ctx context.Context, robot envelope.Key, r join.Reply) join.Reply {
 	if r.Refusal != join.None {
 		return r

@@ -23,8 +23,8 @@ import (
 )
 
 // Begin bootstraps generation 1 with the given number of voters, which may be fewer than the usual
-// four. They are the eligible robots that are online, and this operator's node if one voter is
-// missing.
+// four. The voters are chosen from the eligible robots that are online. If those robots are one too
+// few, this operator's node also becomes a voter.
 func (ad *Service) Begin(ctx context.Context, voters int) error {
 	ad.awaitFounders(ctx, voters)
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
@@ -42,9 +42,10 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 	})
 }
 
-// awaitFounders waits until gossip reports want eligible robots as alive, or all of them if there
-// are fewer. A robot that has just joined takes a moment to appear. It gives up after Timing.Call
-// or when ctx ends.
+// awaitFounders waits until gossip reports the wanted number of eligible robots as alive. If the
+// roster has fewer eligible robots, it waits for all of them. The wait is needed because a robot
+// that has just joined takes a moment to appear in gossip. It ends after Timing.Call or when ctx
+// ends.
 func (ad *Service) awaitFounders(ctx context.Context, want int) {
 	timeout := time.NewTimer(ad.Cluster.Timing.Call)
 	defer timeout.Stop()
@@ -108,8 +109,9 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 	})
 }
 
-// chooseVoters returns the voters for a manual bootstrap: the first eligible robots that are
-// online, and this node if one voter is missing.
+// chooseVoters returns the voters for a manual bootstrap. It chooses the first eligible robots in
+// the roster that are online. If they are too few and also fewer than electorate.InitialVoters, it
+// adds this node.
 func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, error) {
 	members := ad.Cluster.Members()
 	seats := founders(v, members, voters)
@@ -142,8 +144,9 @@ func (ad *Service) probeFounder(ctx context.Context, seat order.Voter) {
 	async.Signal(ad.responses)
 }
 
-// founders returns up to want robots that may vote and that gossip reports as alive, in roster
-// order. They are the voters of a generation that an operator starts manually.
+// founders returns the robots that may vote and that gossip reports as alive, in roster order. The
+// parameter want limits their number. These robots become the voters of a generation that an
+// operator starts manually.
 func founders(v *verified.View, members map[member.Index]gossip.Member, want int) []order.Voter {
 	var out []order.Voter
 	for _, m := range v.Roster.Members {

@@ -60,7 +60,8 @@ func newFounding(steady time.Duration) *founding {
 	return &founding{steady: steady, robots: map[member.Index]presence{}}
 }
 
-// seen records a sign of life. probed is true for the response to a probe.
+// seen records that member i was online at the time now. The parameter probed is true if the member
+// responded to a probe.
 func (f *founding) seen(now time.Time, i member.Index, probed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,8 +109,9 @@ func (f *founding) candidates(now time.Time, v *verified.View, members map[membe
 	return out
 }
 
-// chooseFounders returns the first InitialVoters qualified candidates. If there are too few, it
-// returns the candidates that are worth probing instead.
+// chooseFounders returns the first InitialVoters qualified candidates as the voters. If too few
+// candidates are qualified, it returns no voters, and the second result lists the candidates that
+// are worth probing.
 func chooseFounders(all []candidate) (voters, probe []order.Voter) {
 	for _, c := range all {
 		if c.qualified {
@@ -128,8 +130,9 @@ func chooseFounders(all []candidate) (voters, probe []order.Voter) {
 	return nil, probe[:min(len(probe), maxFounderProbes)]
 }
 
-// describe returns a status text that names the robots that the bootstrap is waiting for. It
-// returns "" if fewer candidates are online than the first generation needs as voters.
+// describe returns a status text that names the robots that the bootstrap is waiting for. If there
+// are fewer online candidates than the number of voters that the first generation needs, it returns
+// "".
 func (f *founding) describe(all []candidate) string {
 	if len(all) < electorate.InitialVoters {
 		return ""

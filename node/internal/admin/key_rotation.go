@@ -107,7 +107,8 @@ func isValidHalt(sealed []byte, v *verified.View) bool {
 	return err == nil
 }
 
-// verifyHandover verifies a Handover against root alone, as a node without any state would.
+// verifyHandover verifies a Handover, trusting only the given root digest, as a node without any
+// state would.
 func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
 	docs, err := join.DecodeMetaReply(h.Documents)
 	if err != nil {
@@ -116,9 +117,9 @@ func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.
 	return verified.Read(swarm, root, docs)
 }
 
-// rotatedRoster returns the roster that follows the one in v after a key rotation. It adds a new
-// gossip key to docs if a member is newly revoked, or if the gossip key's sequence number had to be
-// reset (see nextCounter).
+// rotatedRoster returns the roster that replaces v's roster after a key rotation. If a member is
+// newly revoked, or if the gossip key's sequence number had to be reset (see nextCounter), it also
+// adds a new gossip key to docs.
 func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
 	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)

@@ -32,9 +32,10 @@ var errCounterExhausted = fmt.Errorf("%w: an operator's key has signed the highe
 	"who holds that key: starling key rotate operator --stolen", model.ErrRequest)
 
 // nextCounter returns the next value of a counter whose current value is n and whose maximum is
-// limit. That is normally n+1. void means that the key that signed n is not valid under the trust
-// root of version root. If void is set and n is above half of limit, an attacker may have chosen n,
-// so the counter is reset to root*rootStride.
+// limit. The next value is normally n+1. The parameter root is the version of the trust root. The
+// parameter void is true if the key that signed n is not valid under that trust root. If void is
+// true and n is above half of limit, an attacker may have chosen n, so the counter is reset to
+// root*rootStride.
 func nextCounter(n, limit uint64, void bool, root uint64) (uint64, error) {
 	switch {
 	case void && n > limit/2:
@@ -45,9 +46,9 @@ func nextCounter(n, limit uint64, void bool, root uint64) (uint64, error) {
 	return n + 1, nil
 }
 
-// nextHaltCounter returns the counter to use when the freeze token in v is signed again because its
-// signing key has become invalid. That is normally counter+1. An implausibly high counter is
-// replaced by one that is based on the current time.
+// nextHaltCounter returns the counter for a re-signed freeze token. The token in v must be signed
+// again when its signing key has become invalid. The result is normally counter+1. If counter is
+// implausibly high, the result is based on the current time instead.
 func nextHaltCounter(v *verified.View, counter uint64, stolen bool) uint64 {
 	if counter > math.MaxInt64 || stolen && counter > halt.CounterAt(time.Now().Add(maxHaltAhead)) {
 		return max(halt.CounterAt(time.Now()), halt.Ceiling(v.SealedHalt, v.Swarm, v.Trust)+1)
@@ -55,10 +56,10 @@ func nextHaltCounter(v *verified.View, counter uint64, stolen bool) uint64 {
 	return counter + 1
 }
 
-// resetHostileValues removes values from a new generation's initial state that an attacker may have
-// set and that no rollout could repair. Those are an unsupported feature level, components that the
-// owners never signed, and a security floor (the lowest release counter that may run) above the
-// counter of every signed release.
+// resetHostileValues corrects values in a new generation's initial state that an attacker may have
+// set and that no rollout could repair. It lowers an unsupported feature level and removes
+// components that the owners never signed. It also lowers a security floor (the lowest release
+// counter that may run) that is above the counter of every signed release.
 func resetHostileValues(o *order.Order, v *verified.View) {
 	o.Level, o.Halt = min(o.Level, order.Level), v.HaltCounter
 	newest := map[string]uint64{}

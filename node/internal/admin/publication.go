@@ -98,10 +98,11 @@ func (ad *Service) storePublished(v *verified.View, p *Publication) error {
 	return nil
 }
 
-// TakeTrust verifies and stores new trust metadata, which the publisher then proposes. It waits
-// until the voters have decided on it or ctx ends, and reports whether they have.
+// TakeTrust verifies and stores new trust metadata, which the publisher then proposes to the
+// voters. TakeTrust waits until the voters have decided on the metadata or ctx ends, and reports
+// whether they have decided.
 //
-// If another laptop published first, the error wraps ErrOvertaken and describes the unpublished
+// If another operator published first, the error wraps ErrOvertaken and describes the unpublished
 // changes. Other errors come from package trust.
 func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool, err error) {
 	if !ad.Cluster.OperatorNode {

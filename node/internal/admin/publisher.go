@@ -110,7 +110,8 @@ func (pb *publisher) dependsOnUnpublished(v *verified.View, x *rollout.Extract) 
 }
 
 // publishOnce proposes the local roster and trust metadata if the voters have not decided on them
-// yet. It does so only if they are based on the decided documents in v.
+// yet. It proposes them only if they are based on the documents that, according to v, the voters
+// last decided on.
 func (pb *publisher) publishOnce(ctx context.Context, v *verified.View) error {
 	if !pb.hasUnpublished(v) {
 		return nil
@@ -155,8 +156,9 @@ func (pb *publisher) joinPause(v *verified.View) time.Duration {
 	return time.Duration(len(v.Roster.Members)) * time.Second / 50
 }
 
-// mayWait reports whether publishing the roster in v may be delayed to collect more joins. That is
-// the case if it is the roster that the voters have decided on, or only adds robots to that roster.
+// mayWait reports whether publishing the roster in v may be delayed to collect more joins. A delay
+// is allowed if that roster equals the roster that the voters have decided on, or differs from it
+// only by added robots.
 func (pb *publisher) mayWait(v *verified.View) bool {
 	p := pb.joinsOnly.Load()
 	return v.Order != nil && (v.RosterRef == v.Order.Roster || p != nil && *p == v.RosterRef.Digest)

@@ -32,8 +32,8 @@ func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request 
 	return []byte(id), err
 }
 
-// rename signs a roster that gives name to the member with this key. It adds a numeric suffix if
-// the name is taken.
+// rename signs a roster in which the member with the given key has the given name. If the name is
+// taken, it adds a numeric suffix.
 func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
 	if !manifest.ValidName(name) {
 		return "", fmt.Errorf("%w: name %q", model.ErrRequest, name)

@@ -32,16 +32,17 @@ func RenewalReason(v *verified.View) string {
 	return ""
 }
 
-// reclaimable reports whether a renewal would free the roster slot of m.
+// reclaimable reports whether starting a new generation with Renew would free the roster index of
+// m.
 func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) }
 
-// Renew starts the next generation with the current voters. That is needed because one generation
-// allows only consensus.MaxChain changes of voters. Renew also frees the roster slots of revoked
-// members.
+// Renew starts the next generation with the current voters. Renewal is needed because one
+// generation allows only consensus.MaxChain changes of voters. Renew also frees the roster indexes
+// of revoked members.
 //
 // First, a quorum of voters must confirm that this node knows all their decisions. They give this
-// confirmation to only one operator at a time. If two operators each started the same generation,
-// every robot would suspend updates.
+// confirmation to only one operator at a time. Otherwise two operators could each start the same
+// generation, which would make every robot suspend updates.
 func (ad *Service) Renew(ctx context.Context) error {
 	if err := ad.requireDecidedRoster(ctx); err != nil {
 		return err

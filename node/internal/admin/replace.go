@@ -94,12 +94,12 @@ func inheritedLabels(labels map[string]string) map[string]string {
 	return out
 }
 
-// allocateReplacementSlot is like allocateSlot, for a computer that takes over the name id from a
-// revoked member. The caller must ensure that no active member has that name. An empty id replaces
-// no member.
+// allocateReplacementSlot is like allocateSlot, for a computer that takes over the name of a
+// revoked member. The parameter id is that name, or empty if no member is replaced. The caller must
+// ensure that no active member has the name.
 //
-// The revoked member is renamed, and its new name is returned in former. Its roster slot is reused
-// only if no other slot is free, and former is then empty.
+// The revoked member is renamed, and the result former is its new name. If no other roster index is
+// free, the revoked member's index is reused instead, and the result former is empty.
 func allocateReplacementSlot(r *member.Roster, id member.ID) (slot member.Index, former member.ID, ok bool) {
 	old := model.RosterEntry(r, id)
 	if old == nil {

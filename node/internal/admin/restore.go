@@ -120,8 +120,9 @@ func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
 	return me, nil
 }
 
-// writeRestoredState writes the documents to the state directory. It writes the membership last.
-// Without that file the directory belongs to no swarm, so an interrupted Restore can be repeated.
+// writeRestoredState writes the documents to the state directory. It writes the membership file
+// last. Without that file the directory belongs to no swarm, so an interrupted Restore can be
+// repeated.
 func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaReply) error {
 	if h.Replaces != "" {
 		if err := statedir.Save(d.Path("replaces"), h.Replaces); err != nil {
@@ -183,8 +184,8 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 }
 
 // takeOver signs the roster changes for finishRestore. It first downloads the newest metadata from
-// another member, and does nothing if that fails. A roster that is based on an outdated roster
-// would be superseded.
+// another member. If the download fails, takeOver does nothing, because changes that are based on
+// an outdated roster would be superseded.
 func (ad *Service) takeOver(ctx context.Context, lost member.ID) (err error) {
 	if !ad.pullFromAnyMember(ctx) {
 		return nil

@@ -24,11 +24,12 @@ import (
 const maxRosterAttempts = 6
 
 // changeRoster makes a roster change take effect even if other operators change the roster
-// concurrently. It calls sign to create a roster, and calls sign again if the voters choose another
-// operator's roster instead. hasChange reports whether a roster contains the change.
+// concurrently. It calls the function sign to create a roster. If the voters choose another
+// operator's roster that lacks the change, it calls sign again. The function hasChange reports
+// whether a roster contains the change.
 //
-// If the voters decide nothing within Timing.Call, changeRoster returns nil. If the roster is
-// superseded after that, the node shows a warning.
+// If the voters decide nothing within Timing.Call, changeRoster returns nil. If another roster
+// supersedes this node's roster later, the node shows a warning.
 func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
 	for range maxRosterAttempts {
 		if err := sign(); err != nil {
@@ -61,8 +62,8 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 	}
 }
 
-// hasOtherOperator reports whether the swarm has another node that may sign rosters. It counts such
-// a node even if gossip shows it as offline, because the node may still reach the voters.
+// hasOtherOperator reports whether the swarm has another node that may sign rosters. A node counts
+// even if gossip shows it as offline, because that node may still be able to reach the voters.
 func hasOtherOperator(v *verified.View) bool {
 	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
 		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && m.Labels[cluster.SpareLabel] == ""
@@ -89,7 +90,7 @@ func freeName(r *member.Roster, requested string) member.ID {
 	}
 }
 
-// SignRoster signs and stores next as the successor of the roster in v.
+// SignRoster signs the roster given as next and stores it as the successor of the roster in v.
 func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *member.Roster) error {
 	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
 		return errCounterExhausted

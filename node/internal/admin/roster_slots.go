@@ -11,11 +11,11 @@ import (
 // a revoked member keeps its slot until the next generation starts. Its JoinedAt is then set to 0,
 // and the slot can be reused.
 
-// isFreeSlot reports whether the slot of m may be reused.
+// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member.
 func isFreeSlot(m *member.Member) bool { return m.Revoked && m.JoinedAt == 0 }
 
-// allocateSlot finds a free slot in a draft roster and clears it. It returns false if the roster is
-// full.
+// allocateSlot finds a free position (slot) in a draft roster, clears that position and returns its
+// index. It returns false if the roster is full.
 func allocateSlot(r *member.Roster) (member.Index, bool) {
 	for i := range r.Members {
 		if isFreeSlot(&r.Members[i]) {
@@ -30,8 +30,8 @@ func allocateSlot(r *member.Roster) (member.Index, bool) {
 	return member.Index(len(r.Members) - 1), true
 }
 
-// freeSlots frees the slots of revoked members. Call it only right after a new generation has
-// started.
+// freeSlots makes the roster positions (slots) of revoked members available for reuse. Call it only
+// right after a new generation has started.
 func (ad *Service) freeSlots(ctx context.Context, v *verified.View) error {
 	next, freed := nextRoster(v.Roster), false
 	for i := range next.Members {

@@ -100,8 +100,8 @@ func (ad *Service) Protocols() []rpc.Protocol {
 }
 
 // Run serves join requests and operator commands, publishes signed documents, and finishes a
-// restore. These run in separate goroutines, because publishing blocks without a quorum and serving
-// must not.
+// restore. These tasks run in separate goroutines, because publishing blocks while there is no
+// quorum, and requests must still be served during that time.
 func (ad *Service) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return ad.serve(ctx) })
@@ -110,9 +110,9 @@ func (ad *Service) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// serve admits robots and runs the jobs from Do. On the founder's node it also bootstraps the first
-// generation when enough robots are online. All rosters are signed in this goroutine, one at a
-// time.
+// serve admits robots and runs the functions that are passed to Do. On the node that founded the
+// swarm, it also bootstraps the first generation once enough robots are online. All rosters are
+// signed in this goroutine, one at a time.
 func (ad *Service) serve(ctx context.Context) error {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
@@ -161,7 +161,8 @@ func (ad *Service) serve(ctx context.Context) error {
 	}
 }
 
-// Do runs do in the serve goroutine with the newest view, and returns its error.
+// Do calls the given function in the serve goroutine, passes it the newest view, and returns the
+// function's error.
 func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verified.View) error) error {
 	if !ad.Cluster.OperatorNode {
 		return model.ErrNotOperator

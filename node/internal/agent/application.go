@@ -63,6 +63,6 @@ func checkSupervised(program string) error {
 	}
 }
 
-// Shutdown records a clean shutdown. It resets the boot counters of both slots, so that a skipped slot
-// is tried again.
+// Shutdown records a clean shutdown. It resets the boot counters of both slots, so that Boot
+// retries a slot that it has skipped after too many failed starts.
 func (d *Driver) Shutdown() error { return d.cfg.ResetBootCounters(update.A, update.B) }

@@ -80,9 +80,10 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Boot replaces this process with the agent version that should run, by calling become, which must
-// behave like execve(2). Boot returns only if the current binary, the rescue binary that is
-// installed on the system, should run itself.
+// Boot replaces this process with the version of Starling's binary (or of the embedding
+// application) that should run. To do so it calls the function become, which must behave like
+// execve(2). The calling process is the rescue binary, which is the version installed on the
+// system. Boot returns only if the rescue binary itself should run.
 func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 	committed, marked := h.link("committed")
 	var turns []update.Slot
@@ -108,9 +109,9 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 
 // countStart increments a slot's boot counter, or returns an error if the slot must be skipped.
 //
-// A power loss must not count against an agent version that is already committed. The counter of a
-// committed agent is therefore reset at each boot of the machine, and a committed agent starts even
-// if the counter cannot be written.
+// A power loss must not count against a version that is already committed. The counter of a
+// committed version is therefore reset at each boot of the machine, and a committed version starts
+// even if its counter cannot be written.
 func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 	path, limit := h.path(bootCounterFile+s.String()), update.MaxAttempts
 	was, _, err := statedir.Load[bootCounter](path)

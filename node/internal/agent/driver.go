@@ -67,8 +67,8 @@ type links interface {
 	Switch(update.Slot) error
 }
 
-// New creates the slot directories. On first use it also writes an update record that makes the
-// rescue binary the rollback target.
+// New returns a Driver and creates the slot directories. On first use it also writes an update
+// record whose rollback target is the rescue binary, which is the version installed on the system.
 func New(cfg Config) (*Driver, error) {
 	state := cfg.Dir.Path("state", cfg.component())
 	if err := os.MkdirAll(state, 0o700); err != nil {
@@ -98,7 +98,8 @@ func (d *Driver) Capabilities() install.Capabilities {
 	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: d.cfg.Application == "", SpaceFactor: 1}
 }
 
-// Output returns the command that shows the agent's output.
+// Output returns the command that shows the output of the program that updates itself through this
+// driver.
 func (d *Driver) Output() string {
 	if d.cfg.Application != "" {
 		return ""
@@ -108,15 +109,16 @@ func (d *Driver) Output() string {
 
 func (d *Driver) runs(s update.Slot) bool { return d.cfg.program(s) == d.cfg.Program }
 
-// Find reads the slot links. The current slot counts as running if this process is its program.
+// Find reads the slot symlinks. It reports the current slot as running if this process was started
+// from that slot's executable.
 func (d *Driver) Find(ctx context.Context) (install.Found, error) {
 	f, err := d.links.Find(ctx)
 	f.Running = f.Linked && d.runs(f.Link)
 	return f, err
 }
 
-// Start starts nothing, because only Boot can start an agent. It returns nil if this process is
-// already the agent in p's slot, and errSkipped otherwise.
+// Start starts nothing, because only Boot can start a version of this program. It returns nil if
+// this process already runs from p's slot, and errSkipped otherwise.
 func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	if !d.runs(p.Slot) {
 		return errSkipped
@@ -124,8 +126,9 @@ func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	return nil
 }
 
-// Activate points the link "current" to p's slot and restarts this process to run that agent. In a
-// rollback, it skips the restart if this process is already the agent in p's slot.
+// Activate points the symlink "current" to p's slot and restarts this process, so that the version
+// in that slot runs. If this is a rollback and the process already runs from p's slot, Activate
+// skips the restart.
 func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) error {
 	if !back {
 		if err := d.checkSwitch(ctx, p.Slot); err != nil {
@@ -152,8 +155,9 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	return nil
 }
 
-// checkSwitch verifies that both the old and the new agent accept the configuration and the state.
-// If the old agent rejects them, the update is deferred, because the new agent is not at fault.
+// checkSwitch verifies that both the running version and the new version accept the configuration
+// and the state. If the running version rejects them, the update is deferred, because the new
+// version is not at fault.
 func (d *Driver) checkSwitch(ctx context.Context, to update.Slot) error {
 	if d.cfg.CheckProgram != nil {
 		return d.cfg.CheckProgram(d.cfg.program(to))
@@ -177,8 +181,9 @@ type deferredError string
 func (l deferredError) Error() string { return string(l) }
 func (l deferredError) Unwrap() error { return install.ErrLater }
 
-// check runs the program with --check. It also rejects a starlingd that does not support the
-// StartedBy flag, because that version would run but its update would never be committed.
+// check runs the program with --check and returns an error if that fails. It also rejects a
+// starlingd that does not support the StartedBy flag. Such a version would run, but its update
+// would never be committed.
 func (d *Driver) check(ctx context.Context, program string) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -196,11 +201,12 @@ func (d *Driver) check(ctx context.Context, program string) error {
 	return errors.New(strings.ReplaceAll(said, filepath.Dir(d.cfg.File)+"/", ""))
 }
 
-// Exited returns a channel that receives an Exit if a rollback fails because the agent version to
-// roll back to cannot start either.
+// Exited returns a channel that reports a failed rollback. The channel receives an Exit if the
+// version to roll back to cannot start either.
 func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
-// Run resets this process's boot counter after it has run for stableAfter.
+// Run waits for the duration stableAfter, and then resets the boot counter of the slot that this
+// process runs from.
 func (d *Driver) Run(ctx context.Context) error {
 	if !async.Sleep(ctx, stableAfter) {
 		return nil

@@ -61,9 +61,9 @@ type Tracker struct {
 	overflow   int
 }
 
-// New returns a Tracker with the given timing. told holds the alerts that were notified before a
-// restart, as returned by the previous Tracker's Notified method, so that they are not notified
-// again.
+// New returns a Tracker with the given timing. The parameter told lists the alerts for which
+// notices were sent before a restart, as returned by the previous Tracker's Notified method. The
+// new Tracker does not send those notices again.
 func New(pace Timing, told []Alert) *Tracker {
 	t := &Tracker{timing: pace, entries: map[Key]*entry{}, ended: map[Key]ended{}, lastNotice: map[topic]time.Time{}}
 	for _, a := range told[:min(len(told), Max)] {
@@ -73,9 +73,9 @@ func New(pace Timing, told []Alert) *Tracker {
 	return t
 }
 
-// Step advances the tracker to now and returns the notices to send. holding lists all conditions
-// that are currently true. For each tracked condition that is not in holding, Step calls standing
-// to find out why it is absent. now must never decrease.
+// Step advances the tracker to the time now, which must never decrease, and returns the notices to
+// send. The parameter holding lists all conditions that are currently true. If a tracked condition
+// is missing from that list, Step calls the function standing to find out why.
 func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Evaluation) []Notice {
 	seen := make(map[Key]bool, len(holding))
 	t.overflow = 0
@@ -190,9 +190,8 @@ func (t *Tracker) Active() []Alert {
 	return t.list(func(e *entry) bool { return e.phase == due || e.phase == firing })
 }
 
-// Notified returns the alerts for which a firing notice has been sent, but no notice that they have
-// ended. The caller must persist them across restarts. The set changes only when Step returns a
-// notice.
+// Notified returns the alerts that have been announced as firing but not yet as ended. The caller
+// must persist these alerts across restarts. The set changes only when Step returns a notice.
 func (t *Tracker) Notified() []Alert { return t.list(func(e *entry) bool { return e.phase >= firing }) }
 
 // Overflow returns how many conditions the last Step could not track, because the limit Max was

@@ -46,7 +46,7 @@ func channelsOf(c *Config) (all []channel) {
 	return all
 }
 
-// logMessage writes a message to the log, which receives every message.
+// logMessage writes an alert message to the log. Every alert message is logged.
 func logMessage(log *slog.Logger, m *api.AlertMessage) {
 	args := []any{"text", m.Text}
 	if m.Next != "" {

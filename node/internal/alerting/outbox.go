@@ -128,8 +128,9 @@ func (o *outbox) first(i int) *api.AlertMessage {
 	return nil
 }
 
-// recordAttempt records the result of an attempt to deliver the message id through channel i. It
-// removes the message from that channel's queue, unless again is set to request a retry.
+// recordAttempt records the result of an attempt to deliver the message with the given ID through
+// channel i. If the parameter again is set, the message stays queued for a retry. Otherwise the
+// message is removed from that channel's queue.
 func (o *outbox) recordAttempt(i int, id string, err error, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

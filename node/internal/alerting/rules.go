@@ -71,8 +71,8 @@ type evaluation struct {
 
 const anyName = "*"
 
-// evaluate applies the named rules to all members if swarm is set, and otherwise to this member
-// only.
+// evaluate applies the named rules. If the parameter swarm is set, the rules apply to all members.
+// Otherwise they apply only to this member.
 func evaluate(l snapshot, cfg *config.Alerts, names []string, swarm bool) *evaluation {
 	v := &evaluation{snapshot: l, cfg: cfg, rules: names, watched: map[string]bool{}, unknown: map[alert.Key]bool{}}
 	for i := range l.nodes {
@@ -88,8 +88,8 @@ func evaluate(l snapshot, cfg *config.Alerts, names []string, swarm bool) *evalu
 	return v
 }
 
-// holds records that the rule being evaluated has detected a problem. The alert fires once the
-// problem has lasted for the duration after.
+// holds records that the rule being evaluated has detected a problem. The parameter after is how
+// long the problem must last before the alert fires.
 func (v *evaluation) holds(member, name string, after time.Duration, w alert.Description) {
 	w = alert.Description{Text: human.OneLine(w.Text, maxText), Next: human.OneLine(w.Next, maxText), Over: human.OneLine(w.Over, maxText)}
 	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: human.OneLine(name, maxName)}, Description: w, For: after})
@@ -113,8 +113,8 @@ func (v *evaluation) classify(k alert.Key) alert.Evaluation {
 	return alert.Healthy
 }
 
-// fromWarning records the first status warning with this code as a condition, and reports whether
-// there was one.
+// fromWarning finds the first status warning with the given code and records it as an alert
+// condition. It reports whether such a warning exists.
 func (v *evaluation) fromWarning(code, member, name string, after time.Duration, over string) bool {
 	for _, w := range v.status.Warnings {
 		if w.Code == code {
@@ -125,8 +125,8 @@ func (v *evaluation) fromWarning(code, member, name string, after time.Duration,
 	return false
 }
 
-// isolated reports whether this node reaches no other member. It then knows nothing about the
-// swarm.
+// isolated reports whether this node cannot reach any other member. An isolated node knows nothing
+// about the state of the swarm.
 func (v *evaluation) isolated() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
 
 func silent(v *evaluation) {

@@ -36,7 +36,8 @@ type pollResult struct {
 	before   []node.MetricTrouble // the breaches of the previous response
 }
 
-// newPollResult builds the result for response m. last is the previous result.
+// newPollResult builds the poll result for the response m. The parameter last is the result of the
+// previous poll.
 func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResult {
 	fresh := func(name string) float64 {
 		if x, ok := m.Metric(name); ok && x.AgeSeconds < int64(maxValueAge/time.Second) {
@@ -51,7 +52,8 @@ func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResu
 	}
 }
 
-// measured returns the latest result of an online member, or unknown values.
+// measured returns a member's latest poll result. If the member is offline or has no result, the
+// returned values are NaN.
 func (v *evaluation) measured(w *node.NodeView) pollResult {
 	if a := v.metrics[string(w.ID)]; a.known && w.Online() {
 		return a

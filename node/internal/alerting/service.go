@@ -162,8 +162,8 @@ func (s *Service) step(ctx context.Context, n Node) {
 	s.self.Store(l.status)
 }
 
-// pollResults returns the latest metrics of the online members. It adds the members whose metrics
-// are not available to the API document shown.
+// pollResults returns the latest metrics of the online members. It also updates the API document
+// given as shown, by listing the members whose metrics are not available.
 func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]pollResult {
 	if !s.needsMetrics() {
 		return nil
@@ -191,8 +191,9 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 
 func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }
 
-// save writes the notified alerts and the message queue to disk. It also saves the messages in
-// more, which the caller is about to queue. Notifications are sent even if saving fails.
+// save writes the notified alerts and the message queue to disk. The parameter more holds messages
+// that the caller is about to queue, which are saved too. Notifications are sent even if saving
+// fails.
 func (s *Service) save(more []queuedMessage) {
 	letters := append(s.out.waiting(), more...)
 	m := savedState{stateFormat, s.self.Load().Swarm, s.tracker.Notified(), letters[max(0, len(letters)-maxQueued):], s.goodbyes}

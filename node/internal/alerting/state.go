@@ -26,8 +26,8 @@ type savedState struct {
 	Goodbyes map[string]bool `json:"goodbyes"`
 }
 
-// loadState reads the file. The state is empty after an error, or if the file belongs to another
-// swarm.
+// loadState reads the saved alert state from path. It returns an empty state after an error, or if
+// the file belongs to another swarm.
 func loadState(path, swarm string) (savedState, error) {
 	m, found, err := statedir.Load[savedState](path)
 	if found && m.Format != stateFormat {
@@ -51,8 +51,8 @@ func (m *savedState) save(path string) error {
 }
 
 // cleanShutdowns returns the offline members that announced their shutdown. The parameter before is
-// the previous result. It supplies the value for members that have not been seen since this process
-// started.
+// the result of the previous call. A member that has not been seen since this process started keeps
+// its value from that result.
 func cleanShutdowns(nodes []node.NodeView, before map[string]bool) map[string]bool {
 	out := map[string]bool{}
 	for i := range nodes {

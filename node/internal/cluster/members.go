@@ -21,8 +21,8 @@ func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoV
 
 func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
 
-// ReportRecipients returns the other voters, and the other operators that are alive or suspect in
-// gossip.
+// ReportRecipients returns the members to send reports to: all other voters, plus the other
+// operators' nodes that are alive or suspect in gossip.
 func (cl *State) ReportRecipients() []envelope.Key {
 	v := cl.View()
 	var out []envelope.Key
@@ -75,9 +75,9 @@ func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 	return members > 0 && (alive == 0 || (any && alive < members))
 }
 
-// Candidates lists the members to send a request to. Operators come first, because they are the
-// original source of releases. The other live members follow, nearest first, and members that
-// gossip marks as suspect come last. Suspect members are included because a node suspects healthy
+// Candidates lists the members to send a request to, in order of preference. Operators come first,
+// because they are the original source of releases. The other live members follow, nearest first.
+// Members that gossip marks as suspect come last. They are included because a node suspects healthy
 // members after an outage of its own link, and clearing the suspicion takes several probe
 // intervals.
 func (cl *State) Candidates() []envelope.Key {

@@ -62,16 +62,17 @@ func (cl *State) SetMembership(m statedir.Membership) {
 	cl.name.Store(&m.ID)
 }
 
-// Loaded is closed when Keeper is set.
+// Loaded returns a channel that is closed once the field Keeper is set.
 func (cl *State) Loaded() <-chan struct{} { return cl.loaded }
 
-// MarkLoaded closes Loaded.
+// MarkLoaded closes the channel that Loaded returns.
 func (cl *State) MarkLoaded() { close(cl.loaded) }
 
-// Ready is closed when all fields are set and the node takes part in the swarm.
+// Ready returns a channel that is closed once all fields are set and the node takes part in the
+// swarm.
 func (cl *State) Ready() <-chan struct{} { return cl.ready }
 
-// MarkReady closes Ready.
+// MarkReady closes the channel that Ready returns.
 func (cl *State) MarkReady() { close(cl.ready) }
 
 // View returns the newest verified metadata. Keeper must be set.

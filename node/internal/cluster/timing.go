@@ -89,8 +89,9 @@ func TimingOf(profile string) (Timing, error) {
 }
 
 // IdleTimeout returns how long unused connections of a traffic class stay open. In a large swarm, a
-// robot sends its reports to each voter in turn, so control connections stay open for longer than
-// one such cycle takes. Otherwise every second report during a rollout would need a new handshake.
+// robot sends its reports to each voter in turn. The timeout of control connections is therefore
+// longer than one cycle through all voters. Otherwise every second report during a rollout would
+// need a new handshake.
 func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	if class != pace.Control {
 		return t.idle
@@ -98,5 +99,6 @@ func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	return max(t.idle, (order.MaxVoters+1)*RolloutRecipientRounds*t.Report)
 }
 
-// HedgeDelay is how long a request waits for one member before it is also sent to the next.
+// HedgeDelay returns how long to wait for a member's response before sending the same request to
+// the next member as well.
 func (t Timing) HedgeDelay() time.Duration { return t.Call / 10 }

@@ -85,8 +85,8 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 }
 
 // reportStatus makes the node send a health report with a new status. If only the download progress
-// has changed, reports are rate-limited. Each report is signed and sent to all voters and
-// operators, and so competes with the download for bandwidth.
+// has changed, it limits the rate of reports. The limit is needed because each report is signed and
+// sent to all voters and operators, and so competes with the download for bandwidth.
 func (r *Runner) reportStatus(s update.Status) {
 	was := r.reported
 	was.Progress, was.Healthy = s.Progress, s.Healthy
@@ -101,8 +101,8 @@ func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
 	return install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
 }
 
-// hook runs the hooks at point p for the release ref. The parameter to is the slot that the release
-// is installed in.
+// hook runs the hooks of the hook point p for the given release. The parameter to is the slot in
+// which the release is installed.
 func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref manifest.Ref) error {
 	s := r.Status()
 	in := install.HookInput{
@@ -163,8 +163,8 @@ func (r *Runner) checkVariant(v manifest.Variant) error {
 	return nil
 }
 
-// checkSlot applies checkVariant to the content of a slot. The download method makes the same
-// check, but does not run if the slot already holds the image from an earlier release.
+// checkSlot applies checkVariant to the content of a slot. The method download makes the same
+// check, but that method is skipped if the slot already holds the image from an earlier release.
 func (r *Runner) checkSlot(c update.SlotRecord) (err error) {
 	rel := r.env.Releases.Get(c.Release.Digest)
 	if rel == nil {
@@ -287,7 +287,8 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	return e
 }
 
-// switchStopped switches to a slot without starting it, because a user has stopped the program.
+// switchStopped switches to a slot without starting the slot's program. It is used when a user has
+// stopped the program.
 func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Event {
 	d, ok := r.cfg.Installer.(install.Mover)
 	if !ok {
@@ -326,9 +327,10 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 	return update.CommitDone{Op: a.Op}
 }
 
-// startProbes starts the probes if they are not running and the state machine knows that the
-// program is up. If the probes started earlier, the state machine would drop their first result,
-// and the next result may take minutes. Only the event loop may call startProbes and stopProbes.
+// startProbes starts the probes once the state machine knows that the program is up. It does
+// nothing if the probes are already running. If the probes started earlier, the state machine would
+// drop their first result, and the next result may take minutes. Only the event loop may call
+// startProbes and stopProbes.
 func (r *Runner) startProbes(ctx context.Context, g *errgroup.Group) {
 	if r.cancelProbes != nil || r.busy || !r.current.Load().Up {
 		return

@@ -21,7 +21,7 @@ const (
 )
 
 // fetchFromPeers downloads the rest of an image from other members. If no member has the missing
-// pieces, it reports that in the robot's status.
+// pieces, the robot's status reports that they are unavailable.
 func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress func(permille int)) error {
 	during, cancel := context.WithCancel(ctx)
 	var watch sync.WaitGroup

@@ -19,9 +19,10 @@ const WaitingPrefix = "waits with fetching: "
 // errConditions cancels a download whose conditions have stopped holding.
 var errConditions = errors.New("node: the conditions of transfer do not hold any more")
 
-// underConditions runs fetch while the download conditions of the release hold. It cancels fetch
-// when they stop holding and resumes it when they hold again, keeping the downloaded data. It
-// returns the error of fetch or ctx.
+// underConditions calls the function fetch, and lets it run only while the release's download
+// conditions are met. If a condition is no longer met, the download is cancelled. When all
+// conditions are met again, the download resumes and keeps its data. underConditions returns the
+// error of fetch or ctx.
 func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, fetch func(context.Context) error) error {
 	lacks := func() string { return r.node.UnmetCondition(release) }
 	for {

@@ -13,10 +13,13 @@ import (
 
 // Details returns the component's details for the member view. It has no side effects.
 //
-// The download progress (pieces) in the result refers to one image, the first of these that is
-// available: the image being downloaded, the image of the release given in rolling (which may be
-// zero), and the image of the latest release. The function version formats a release for display.
-// If why is set, the result includes probe failure messages.
+// The download progress (pieces) in the result refers to a single image. During a download, Details
+// prefers the image being downloaded. Otherwise it prefers the image of the release given as
+// rolling, which may be zero. If no slot holds the preferred image, it uses the image of the latest
+// release.
+//
+// The function version formats a release for display. If the parameter why is set, the result
+// includes the messages of failed probes.
 func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
 	s := r.current.Load()
 	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}
@@ -49,7 +52,8 @@ func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string
 	return p
 }
 
-// imageOf returns the image of a release if a slot holds it, even partially, or nil.
+// imageOf returns the image of a release if a slot holds all or part of that image. Otherwise it
+// returns nil.
 func (r *Runner) imageOf(s *Snapshot, release manifest.Ref) *store.Image {
 	for i := range s.record.Slots {
 		slot, img := &s.record.Slots[i], r.images.At(update.Slot(i))

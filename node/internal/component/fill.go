@@ -14,10 +14,9 @@ import (
 var errImported = errors.New("node: the image was imported")
 
 // fill completes an image in its slot from these sources, in order: the other slot, the local
-// cache, a delta pack, and other members.
-//
-// An import, for example from a USB stick, interrupts the download or the wait for its conditions.
-// The imported image is then copied instead.
+// cache, a delta pack, and other members. If the image is imported meanwhile, for example from a
+// USB stick, fill stops downloading or waiting for the download conditions, and copies the imported
+// image instead.
 func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
 	r.images.CopyFrom(slot.Other(), img)
 	for {

@@ -54,7 +54,8 @@ func (i *probeFailure) unhealthy() bool {
 	return i != nil && i.last.Sub(i.first) >= i.after && !planted.Is("ignore-illness")
 }
 
-// trackHealth updates the failure period of the running program with a probe result.
+// trackHealth uses a probe result to update the record of how long the running program has been
+// failing its probes.
 func (r *Runner) trackHealth(e update.Event) {
 	p, ok := e.(update.Probe)
 	was, now := r.failure.Load(), time.Now()
@@ -92,14 +93,14 @@ func (r *Runner) trackHealth(e update.Event) {
 
 // Status returns the component's current state.
 //
-// A committed release that is unhealthy is reported as failed, which counts against the health
-// gates of its rollout. If its probes have not yet failed long enough to make it unhealthy, only
-// the probe's message is reported. The health of a release that is still on trial is evaluated by
-// the state machine instead.
+// If a committed release is unhealthy, it is reported as failed, which counts against the health
+// gates of its rollout. If its probes are failing but have not failed long enough to make it
+// unhealthy, only the probe's message is reported. These rules do not apply to a release on trial,
+// whose health the state machine evaluates.
 //
-// After a rollback, the status describes the release that was rolled back. It describes the running
-// release instead once the swarm has blocked the rolled-back release and the running release is
-// unhealthy.
+// After a rollback, the status normally describes the release that was rolled back. If the swarm
+// has blocked that release and the running release is unhealthy, the status describes the running
+// release instead.
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
 	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {

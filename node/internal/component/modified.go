@@ -74,7 +74,8 @@ func (r *Runner) watchImage(ctx context.Context) error {
 	}
 }
 
-// noteModified logs the modified files in names that are not yet in known, and adds them to known.
+// noteModified logs each modified file in the list names that is not yet in the list known. It then
+// adds those files to the list known.
 func (r *Runner) noteModified(version string, known *[]string, names []string, kind, what, then string) {
 	names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(*known, n) })
 	if len(names) == 0 {

@@ -29,10 +29,10 @@ const (
 // errStalled means that no piece of a pack has arrived for a long time.
 var errStalled = errors.New("node: nobody sends the pack")
 
-// patch builds as much of img as possible from the installed image and a delta pack, if the
-// operator has signed a pack that leads from the installed image to img. Patching is only an
-// optimization: errors are logged, and the caller downloads what is still missing. The result later
-// reports whether a pack may still become available.
+// patch builds as much of img as possible by applying a delta pack to the installed image. This
+// requires that the operator has signed a pack from the installed image to img. Patching is only an
+// optimization: errors are logged, and the caller downloads what is still missing. The return value
+// reports whether a pack may still become available later.
 func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update.Slot, img *store.Image, progress func(permille int)) (later bool) {
 	old := r.images.At(into.Other())
 	_, missing := img.Missing()
@@ -75,8 +75,8 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	return false
 }
 
-// awaitPack waits for a new delta pack and reports whether it would shorten the remaining download.
-// It returns false if no pack appears.
+// awaitPack waits for a new delta pack and reports whether using that pack would shorten the
+// remaining download. If no pack appears, awaitPack returns false.
 func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Image) bool {
 	old := r.images.At(into.Other())
 	if old == nil {

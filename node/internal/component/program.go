@@ -18,8 +18,9 @@ import (
 const stopPollInterval = 20 * time.Millisecond
 
 // Stop stops the program until Start is called or the machine reboots. It returns when the program
-// has fully exited. Set the parameter only if this is the robot's only component. The restart
-// command that the status suggests then omits the component's name.
+// has fully exited. The status then suggests a command to restart the program. If this is the
+// robot's sole component, set the parameter named only, so that the suggested command omits the
+// component's name.
 func (r *Runner) Stop(ctx context.Context, only bool) error {
 	reason := install.ByHand + ": starling program start"
 	if !only {
@@ -61,8 +62,8 @@ func (r *Runner) Start(ctx context.Context) error {
 	return r.Dispatch(ctx, update.StartAsked{})
 }
 
-// Dispatch sends an event to the state machine and waits until it is processed. To wait, it then
-// sends a Tick, which the event loop accepts only after it has handled e.
+// Dispatch sends the event e to the state machine and waits until e has been processed. It waits by
+// sending a Tick after e, because the event loop accepts the Tick only after handling e.
 func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
 	for _, e := range []update.Event{e, update.Tick{}} {
 		select {
@@ -83,9 +84,9 @@ type stopMarker struct {
 
 func (r *Runner) stopMarkerPath() string { return filepath.Join(r.env.Dir, "stopped") }
 
-// applyStopMarker returns found, the state that the driver found at startup, updated with any
-// manual stop that a stopMarker records. It removes the marker if the program has been started
-// since.
+// applyStopMarker adds a manual stop to the state that the driver found at startup, if a stopMarker
+// records such a stop. It returns the resulting state. If the program has been started since the
+// stop, applyStopMarker removes the marker instead.
 func (r *Runner) applyStopMarker(found install.Found) install.Found {
 	w, ok, err := statedir.Load[stopMarker](r.stopMarkerPath())
 	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {

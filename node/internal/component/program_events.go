@@ -54,8 +54,9 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 }
 
 // onProbe converts a probe result into an event. A program that is being stopped may close its port
-// long before it exits, which makes its probes fail. So if a failure could end a trial or reset the
-// healthy time, onProbe checks whether a stop is in progress, and if so ignores the failure.
+// long before it exits, which makes its probes fail. Before a failure can end a trial or reset the
+// healthy time, onProbe therefore checks whether the program is being stopped. If it is, the
+// failure is ignored.
 func (r *Runner) onProbe(ctx context.Context, p update.Probe) update.Event {
 	d, ok := r.cfg.Installer.(install.Attended)
 	if s := r.Status(); p.OK || !ok || (s.Phase != member.Trial && s.Healthy == 0) {

@@ -40,9 +40,9 @@ func (r *Runner) reconcile(ctx context.Context) error {
 	}
 }
 
-// desired returns the event that tells the state machine the component's desired state according to
-// v. It may have to wait for documents. A freeze of updates takes effect at once, and cancels that
-// wait.
+// desired returns the event that passes the component's desired state, according to v, to the state
+// machine. It may have to wait for documents to be fetched. A freeze of updates takes effect at
+// once, and cancels that wait.
 func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, error) {
 	if v.Frozen() && !r.MustRollBack(v) {
 		return r.desiredWhileFrozen(v), nil
@@ -71,9 +71,9 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 }
 
 // keepConcurrentRollout keeps this component's download or trial going during concurrent rollouts.
-// While the swarm's decided state (the order) shows another component's rollout, the event e would
-// cancel this component's update. In that case keepConcurrentRollout returns a replacement event or
-// nil. Otherwise it returns e.
+// An order names only one rollout. While the order names another component's rollout, the event e
+// may wrongly cancel this component's update. If e would do so, keepConcurrentRollout returns a
+// replacement event or nil. Otherwise it returns e.
 func (r *Runner) keepConcurrentRollout(v *verified.View, e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok {
 		r.lastWanted = w
@@ -93,8 +93,8 @@ func (r *Runner) keepConcurrentRollout(v *verified.View, e update.Event) update.
 	return e
 }
 
-// withDefaultHealthTimes applies the health check durations from the component's configuration to
-// e, if no rollout plan sets them for the release's trial.
+// withDefaultHealthTimes returns e with default health check durations. If no rollout plan sets the
+// durations for the release's trial, they are taken from the component's configuration.
 func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok && w.MinHealthy == 0 {
 		w.MinHealthy, w.HealthyDeadline = r.cfg.MinHealthy, r.cfg.HealthyDeadline
@@ -120,9 +120,9 @@ func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 }
 
 // awaitRollbackTurn waits for permission to roll back to the software that ran before the swarm's
-// first release. It waits only if the robot is a voter and has a slot to roll back to. The state
-// machine cannot request the permission itself, because such a rollback skips the arming phase, in
-// which a normal update requests permission to switch.
+// first release. It waits only if the robot is a voter and has a slot to roll back to. A normal
+// update requests permission to switch in the arming phase. This kind of rollback skips that phase,
+// so the state machine cannot request the permission itself.
 func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error {
 	s := r.Status()
 	whole := s.Filled[0] && s.Filled[1] && s.Phase == member.Committed

@@ -25,9 +25,9 @@ const (
 	repairTimeout = 5 * time.Minute
 )
 
-// repair verifies the image of a program that fails repeatedly, before the next start, and
-// downloads damaged chunks from other members. It is called only as part of a start, and starts
-// never overlap.
+// repair runs before a program is started. If the program has failed repeatedly, repair verifies
+// its image and downloads damaged chunks from other members. Calls never overlap, because repair is
+// called only as part of a start, and starts never overlap.
 func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotRecord) {
 	v := r.node.View()
 	if r.fails.Load() < repairAfterFailures || c.State != update.Whole || c.Manifest.IsZero() || v == nil || v.Frozen() || time.Since(r.verifiedAt) < repairInterval {

@@ -260,10 +260,10 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	r.publish()
 }
 
-// failPoints triggers the crash-test hooks (fail points) after the update phase has changed. It
-// first triggers those of any preparation phases that the state machine passed through in the same
-// step, and then that of the new phase. At this point the update record is on disk, and no action
-// of the new phase has started.
+// failPoints triggers the crash-test hooks (fail points) after the update phase has changed. One
+// step of the state machine may pass through several preparation phases. The fail points of these
+// phases are triggered first, followed by the fail point of the new phase. When failPoints runs,
+// the update record is on disk, and no action of the new phase has started.
 func (r *Runner) failPoints() {
 	to := r.u.Status().Phase
 	if to == r.phase {

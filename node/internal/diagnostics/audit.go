@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// Audit returns a page of a member's audit records. An operator node may query any member, and
-// other nodes only themselves. The records are not verified.
+// Audit returns a page of a member's audit records. An operator's node may query any member. Other
+// nodes may query only themselves. The records are not verified.
 func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 	if !rd.Cluster.IsReady() {
 		return nil, model.ErrNotReady

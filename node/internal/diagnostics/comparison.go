@@ -31,7 +31,8 @@ type comparisonMessage struct {
 	Comparison *rollout.Comparison `cbor:"2,keyasint"`
 }
 
-// handleComparison responds with the comparison from this voter's replicated state.
+// handleComparison responds with a rollout's metric comparison, taken from this voter's replicated
+// state.
 func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	var m comparisonMessage
 	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", comparisonFormat, &m); err != nil {

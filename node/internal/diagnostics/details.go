@@ -17,11 +17,11 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Own returns the details that only a member itself knows. An empty id selects this machine, which
-// works before the node is ready, uses no network and has no side effects. The reason for a failed
-// probe may contain secrets, so other members send it only to an operator node. Disk usage is
-// included only if the machine sets Measure.Root. Errors wrap model.ErrNotReady, model.ErrNoMember,
-// model.ErrNotSpoken or model.ErrNoAnswer.
+// Own returns the details of a member that only the member itself knows. An empty id selects this
+// machine. Such a local query works before the node is ready, uses no network and has no side
+// effects. The reason for a failed probe may contain secrets, so other members send that reason
+// only to an operator's node. Disk usage is included only if the machine sets Measure.Root. Errors
+// wrap model.ErrNotReady, model.ErrNoMember, model.ErrNotSpoken or model.ErrNoAnswer.
 func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	v := ip.Cluster.ReadyView()
 	if id == "" || id == ip.Cluster.ID() {
@@ -95,8 +95,8 @@ func displayVersion(r manifest.Ref) string {
 	return model.ReleaseByRef("", r).String()
 }
 
-// addLinks adds to o this node's links to the live members that have responded to a ping or
-// exchanged image pieces with it.
+// addLinks adds this node's network links to o. It includes a link for each live member that has
+// responded to a ping or has exchanged image pieces with this node.
 func (ip *Inspector) addLinks(v *verified.View, o *own.View) {
 	for _, m := range ip.Cluster.Gossip.Members() {
 		key := v.KeyOf(m.Index)

@@ -103,9 +103,9 @@ func (ip *Inspector) requestDiskSpace(ctx context.Context, to envelope.Key, q di
 	return &a, nil
 }
 
-// handleDiskSpace responds with the result of the disk space check that a download of the image
-// would run now. It handles one request at a time from each member, because the check is expensive:
-// it scans the files that would be replaced.
+// handleDiskSpace checks whether the disk has space for an image, and responds with the result. The
+// check is the same that a download of the image would run now. It is expensive, because it scans
+// the files that would be replaced, so each member may have only one request in progress.
 func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var q diskSpaceRequest
 	if err := canonical.DecodeFormat(request, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &q); err != nil {

@@ -29,9 +29,9 @@ type (
 	EvidencePiece = spool.Piece
 )
 
-// Evidence returns a piece of a machine's signed evidence: its documents, history, metrics and
-// complete logs at the time of the first request. An operator node may query any member, and other
-// nodes only themselves.
+// Evidence returns one part of a machine's signed evidence. The evidence consists of the machine's
+// documents, history, metrics and complete logs at the time of the first request. An operator's
+// node may query any member. Other nodes may query only themselves.
 func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidencePiece, error) {
 	if !rd.Cluster.IsReady() {
 		return nil, model.ErrNotReady

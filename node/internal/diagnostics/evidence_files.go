@@ -35,8 +35,8 @@ type evidenceWriter struct {
 	v       *verified.View
 }
 
-// writeAll writes all evidence files. They normally describe this node. If the parameter of names
-// another member, they hold this node's records of that member instead.
+// writeAll writes all evidence files. The files normally describe this node. If the parameter "of"
+// names another member, the files hold this node's records about that member instead.
 func (w evidenceWriter) writeAll(ctx context.Context, request, of string) {
 	self := string(w.v.ID)
 	of = cmp.Or(of, self)

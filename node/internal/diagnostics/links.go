@@ -49,9 +49,9 @@ type Link struct {
 	Down int64 `json:"down,omitempty"`
 }
 
-// Links returns the measurements of a member's network links, which it requests from that member.
-// If the request fails, the result holds only this machine's measurement of its link to the member,
-// and Unavailable holds the reason. Errors wrap ErrNoMember.
+// Links requests the measurements of a member's network links from that member. If the request
+// fails, the result holds only this machine's measurement of its own link to the member, and the
+// field Unavailable holds the reason. Errors wrap ErrNoMember.
 func (ip *Inspector) Links(ctx context.Context, id member.ID) (*Links, error) {
 	v := ip.Cluster.ReadyView()
 	if v == nil || v.Roster == nil || v.Roster.ByID(id) == nil {
@@ -152,7 +152,7 @@ func (lm linkMeter) measure(peer member.Index, key envelope.Key) own.Measurement
 	return m
 }
 
-// measureAll returns the measurements of all members for which there are any.
+// measureAll returns this node's link measurements for every member that has been measured.
 func (lm linkMeter) measureAll(v *verified.View) *own.Measurements {
 	all := &own.Measurements{}
 	if v != nil && v.Roster != nil {

@@ -57,7 +57,7 @@ type Metrics struct {
 }
 
 // OpenMetrics returns a Metrics with the values that were stored on disk. It takes no measurements
-// yet: they begin when the node runs and when the components' programs start.
+// yet. Measuring begins when the node runs and when the components' programs start.
 func OpenMetrics(cfg MetricsConfig) *Metrics {
 	mt := &Metrics{MetricsConfig: cfg, switched: make(chan struct{}, 1)}
 	var err error
@@ -110,9 +110,10 @@ func (mt *Metrics) Run(ctx context.Context) error {
 	return mt.Board.Run(ctx, names)
 }
 
-// Record stores current values of this machine's metrics, by name, for rollouts to compare and for
-// users to view. It may be called at any time after OpenMetrics. Valid values are stored even if
-// others are invalid. The error wraps model.ErrRequest and names the invalid ones.
+// Record stores current values of this machine's metrics, keyed by metric name. Rollouts compare
+// these values, and users can view them. Record may be called at any time after OpenMetrics. If
+// some values are invalid, the valid values are still stored, and the error wraps model.ErrRequest
+// and names the invalid values.
 func (mt *Metrics) Record(values map[string]float64) error {
 	var errs []error
 	now := time.Now()

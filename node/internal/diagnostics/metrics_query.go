@@ -83,8 +83,9 @@ func (v *MetricsView) Metric(name string) (MetricView, bool) {
 	return MetricView{}, false
 }
 
-// View returns a member's metrics. An empty id selects this machine, which works at any time after
-// OpenMetrics. Without day, the response is a few hundred bytes. Errors wrap model.ErrNotReady,
+// View returns a member's metrics. An empty id selects this machine, which can be queried at any
+// time after OpenMetrics. If the parameter day is set, the result also covers the last 24 hours.
+// Otherwise the response is only a few hundred bytes. Errors wrap model.ErrNotReady,
 // model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
 func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
 	detail := measure.Now

@@ -47,8 +47,8 @@ func (rd *Records) Protocols() []rpc.Protocol {
 // Close removes the evidence that is being served.
 func (rd *Records) Close() { rd.spools.Close() }
 
-// authorizedTarget returns the member with the given name, or an error if this node may not request
-// sensitive data from it. It returns nil for this node itself.
+// authorizedTarget returns the member with the given name, or nil if the name refers to this node.
+// It returns an error if this node is not allowed to request sensitive data from that member.
 func (rd *Records) authorizedTarget(name string) (*member.Member, error) {
 	if name == "" || name == string(rd.Cluster.ID()) {
 		return nil, nil

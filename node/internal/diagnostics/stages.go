@@ -38,10 +38,10 @@ type courseMessage struct {
 	Course  *rollout.Course `cbor:"2,keyasint"`
 }
 
-// Course returns the stages of a rollout. A voter reads them from its own state, and other nodes
-// request them from a voter. Voters keep the newest rollout, even after it has ended, and all
-// unfinished ones. Errors wrap model.ErrNotReady, model.ErrNoRollout, model.ErrNotSpoken or
-// model.ErrNoAnswer.
+// Course returns the stages of a rollout. A voter reads the stages from its own state, and other
+// nodes request them from a voter. Voters keep the stages of all unfinished rollouts, and of the
+// newest rollout even after it has ended. Errors wrap model.ErrNotReady, model.ErrNoRollout,
+// model.ErrNotSpoken or model.ErrNoAnswer.
 func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	v := ro.Cluster.ReadyView()
 	if v == nil {

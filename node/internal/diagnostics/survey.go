@@ -39,8 +39,8 @@ type survey struct {
 	request func(context.Context, *member.Member)
 }
 
-// surveyRobots calls request for each of the robots that is alive in gossip. The only error is
-// ctx.Err().
+// surveyRobots calls the given function for each robot in the list that is alive in gossip. The
+// only possible error is ctx.Err().
 func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, request func(context.Context, *member.Member)) error {
 	var online []*member.Member
 	for i, m := range robots {

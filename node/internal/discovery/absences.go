@@ -53,10 +53,10 @@ func (a *Absences) Open(path string) error {
 	return err
 }
 
-// Observe records which members are offline on the day that contains now. The map there holds the
-// members' gossip states, and began is the time at which this node started. A member that is
-// unknown to gossip counts as offline since that time. Observe does nothing if no other member is
-// alive.
+// Observe records which members are offline on the current day. The map given as "there" holds the
+// members' gossip states. The parameter began is the time at which this node started. A member that
+// is unknown to gossip counts as offline since that time. If no other member is alive, Observe does
+// nothing.
 func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[member.Index]gossip.Member) {
 	if v.Roster == nil || !anyAlive(v, there) {
 		return

@@ -78,13 +78,15 @@ func (ds *Service) Host() string {
 	return ""
 }
 
-// chooseAddress selects the address to advertise from own, which lists this machine's addresses,
-// most likely first. For each local address, seen counts the members that are connected to it, and
-// routed counts the routes to known members that use it as their source.
+// chooseAddress selects the address to advertise. The list own holds this machine's addresses, most
+// likely to be reachable first. For each local address, the map seen counts the members that are
+// connected to that address. The map routed counts the routes to known members that use the address
+// as their source.
 //
-// chooseAddress prefers the address with the highest count in seen or, if there is none, in routed.
-// It keeps the old address as long as that has a nonzero count in the deciding map, or if no
-// address has a count. It returns the zero Addr if there is no address.
+// If any address has a count in the map seen, that map decides. Otherwise the map routed decides.
+// The old address is kept if it has a nonzero count in the deciding map, or if no address has a
+// count in either map. Otherwise the address with the highest count is selected. If there is no
+// address, chooseAddress returns the zero Addr.
 func chooseAddress(old netip.Addr, own []netip.Addr, seen, routed map[netip.Addr]int) netip.Addr {
 	candidates := slices.Clone(own)
 	if lo := netip.MustParseAddr(loopbackHost); seen[lo]+routed[lo] > 0 { // there are members on this machine
@@ -139,7 +141,7 @@ func (ds *Service) connectionsByAddress() map[netip.Addr]int {
 const maxRoutes = 32
 
 // routesByAddress looks up the route to each known address of the members and of the operator's
-// node. For each local address, it returns how many of these routes use it as their source.
+// node. It returns the number of these routes for each local source address.
 func (ds *Service) routesByAddress() map[netip.Addr]int {
 	to := slices.Clone(ds.Cluster.Membership.Addrs)
 	for _, a := range ds.Book.upTo(maxRoutes) {
@@ -225,8 +227,9 @@ func (ds *Service) AnnounceAddress(ctx context.Context) error {
 	}
 }
 
-// closeStaleConnections closes the connections whose local address this machine has lost. It keeps
-// them if the machine has no address at all, because the link may return with the same one.
+// closeStaleConnections closes the connections whose local address this machine has lost. If the
+// machine has no address at all, the connections stay open, because the link may return with the
+// same address.
 func (ds *Service) closeStaleConnections() {
 	own := ds.ownAddresses()
 	if len(own) == 0 {

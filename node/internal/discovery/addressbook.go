@@ -41,8 +41,8 @@ func OpenAddressBook(path string) (*AddressBook, error) {
 	return b, err
 }
 
-// Learn records a member's address. If first is true, it records the address only if none is known
-// for that member yet.
+// Learn records a member's address. If the parameter first is set, Learn does not replace an
+// address that is already known for that member.
 func (b *AddressBook) Learn(a join.Address, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,9 +145,9 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 }
 
 // Resolve returns the addresses at which to reach a member for the given traffic class (bulk or
-// control). They are the address that the member advertises, and the addresses from which it is
-// connected. The latter are included because a member with two interfaces advertises only one,
-// which may be unreachable while the other works.
+// control). The result holds the address that the member advertises, and the addresses from which
+// the member is connected. A member with two interfaces advertises only one address, which may be
+// unreachable while the other address works.
 func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 	k := ds.Cluster.Keeper
 	if k == nil {

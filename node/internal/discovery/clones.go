@@ -43,7 +43,7 @@ func (c *Clones) add(x gossip.Conflict) bool {
 	return news
 }
 
-// Recent returns the conflicts of the last cloneWarningTime.
+// Recent returns the identity conflicts that are no older than cloneWarningTime.
 func (c *Clones) Recent() []gossip.Conflict {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -25,9 +25,9 @@ type Reached struct {
 	Text    string `json:"text"`
 }
 
-// Reach joins the gossip through the member at address, which is a host, or a host and its gossip
-// port. One member is enough to find all others. Errors wrap model.ErrNotReady, model.ErrRequest or
-// model.ErrNobodyThere.
+// Reach joins the gossip through the member at the given address. The address is a host, optionally
+// with its gossip port. One member is enough to find all others. Errors wrap model.ErrNotReady,
+// model.ErrRequest or model.ErrNobodyThere.
 func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) {
 	if !ds.Cluster.IsReady() {
 		return nil, model.ErrNotReady

@@ -66,10 +66,10 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 	return nil
 }
 
-// gossipSeeds returns the addresses that gossip tries when it rejoins the swarm: those in the
-// address book, and the operator node's addresses from the invite. It also adds neighbours on the
-// local network: in every round if all other members are offline, and once per
-// neighbourSearchInterval rounds if only some are.
+// gossipSeeds returns the addresses that gossip tries when it rejoins the swarm. These are the
+// addresses in the address book, and the addresses of the operator's node from the invite. If all
+// other members are offline, every call also adds neighbours on the local network. If only some
+// members are offline, one in every neighbourSearchInterval calls does so.
 func (ds *Service) gossipSeeds(ctx context.Context) []string {
 	var out []string
 	v := ds.Cluster.View()

@@ -58,8 +58,9 @@ func (ds *Service) Open() {
 	}
 }
 
-// StartGossip creates the gossip membership, which needs the gossip key. meta returns this node's
-// gossip metadata, and admit decides which members gossip accepts.
+// StartGossip creates the gossip membership. The node must already have the gossip key. The
+// function meta returns this node's gossip metadata, and the function admit decides which members
+// gossip accepts.
 func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) gossip.Meta, admit func(member.Index, string) bool) (err error) {
 	ds.updateHost()
 	v := ds.Cluster.View()

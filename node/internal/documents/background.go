@@ -16,9 +16,9 @@ type wantedDocument struct {
 	digest manifest.Digest
 }
 
-// Want requests a document in the background, so that a check that needs it can pass the next time.
-// Repeated requests for a document fetch it once. Want reports false if it has not queued the
-// request, for example because the queue is full.
+// Want queues a background fetch of a document, so that a check that needs the document can pass on
+// its next attempt. Repeated requests for the same document cause only one fetch. Want returns
+// false if the request was not queued, for example because the queue is full.
 func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
 	if onlooker.Looks() {
 		return false
@@ -59,10 +59,11 @@ type manifestHint struct {
 	image manifest.Digest
 }
 
-// ExpectImage queues a hint that the operator's node from is about to roll out an image.
-// PrefetchManifests then fetches the image's manifest while the voters decide on the rollout, which
-// also opens the bulk connection to that node. The hint is dropped if another hint is already
-// queued, or if this node may not spend extra packets to save time (see cluster.State.IsEager).
+// ExpectImage queues a hint that an operator's node is about to roll out an image. The parameter
+// from is the key of that node. PrefetchManifests then fetches the image's manifest while the
+// voters decide on the rollout. The fetch also opens the bulk connection to that node. If another
+// hint is already queued, or if this node may not send extra packets to reduce latency (see
+// cluster.State.IsEager), the hint is dropped.
 func (df *Fetcher) ExpectImage(from envelope.Key, image manifest.Digest) {
 	v := df.Cluster.View()
 	if m := v.Member(from); m == nil || m.Role != member.Operator || from == df.Cluster.Key() || !df.Cluster.IsEager(v) {
@@ -74,9 +75,10 @@ func (df *Fetcher) ExpectImage(from envelope.Key, image manifest.Digest) {
 	}
 }
 
-// PrefetchManifests follows the hints of ExpectImage. It requests a manifest only from the sender
-// of the hint, because the release may not have been imported anywhere else yet. A manifest is
-// stored under its digest and has no effect until a signed release names it.
+// PrefetchManifests fetches the manifests of the images that ExpectImage has queued as hints. It
+// requests each manifest only from the sender of the hint, because the release may not have been
+// imported anywhere else yet. A manifest is stored under its digest and has no effect until a
+// signed release names it.
 func (df *Fetcher) PrefetchManifests(ctx context.Context) error {
 	for {
 		select {

@@ -63,8 +63,8 @@ func (df *Fetcher) Protocols() []rpc.Protocol {
 }
 
 // handleDocument responds to a request for one document. In a large swarm, a voter that is still
-// fetching the document delays its response briefly, so that the fetch can finish. It responds at
-// once if the requester is also a voter, because two voters might otherwise wait for each other.
+// fetching the document delays its response briefly, so that the fetch can finish. If the requester
+// is also a voter, there is no delay, because two voters might otherwise wait for each other.
 func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeDocumentRequest(request)
 	if err != nil {
@@ -141,8 +141,8 @@ func (df *Fetcher) Manifest(ctx context.Context, d manifest.Digest) (*manifest.M
 }
 
 // Sources lists the members to request a document from. In a large swarm the voters come before the
-// operators, and each robot starts at a different voter. The voters have the document or are
-// fetching it, and the operator node would otherwise receive all requests at once.
+// operators, because the operator's node would otherwise receive all requests at once. The voters
+// either have the document or are fetching it, and each robot starts with a different voter.
 func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 	all := df.Cluster.Candidates()
 	if !df.Cluster.IsLarge(v) || v.Electorate == nil || v.IsVoter() {

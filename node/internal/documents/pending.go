@@ -17,7 +17,7 @@ type pendingDocuments struct {
 	done map[manifest.Digest]chan struct{} // closed when the first fetch of the document returns
 }
 
-// begin marks a document as being fetched until end is called.
+// begin marks a document as being fetched until the returned function is called.
 func (c *pendingDocuments) begin(d manifest.Digest) (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,7 +37,8 @@ func (c *pendingDocuments) begin(d manifest.Digest) (end func()) {
 	}
 }
 
-// await waits until a document is not being fetched, but for no longer than most.
+// await waits until a document is no longer being fetched. The parameter most is the longest time
+// to wait.
 func (c *pendingDocuments) await(ctx context.Context, d manifest.Digest, most time.Duration) {
 	c.mu.Lock()
 	done := c.done[d]

@@ -162,8 +162,9 @@ func (s *Snapshot) robotEligibleSoon(remove *member.Index, why Cause) bool {
 	return len(soon) > 0 && soon[0].Role != member.Operator
 }
 
-// cause returns why the voter remove may be replaced now or, if remove is nil, why a voter should
-// be added. The error explains why the change is not allowed.
+// cause returns the reason for a change of the voter set. The parameter remove is the voter to
+// replace, or nil if a voter is only added. If the change is not allowed now, the error explains
+// why.
 func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	seats := s.State.Electorate.Voters
 	if remove == nil {
@@ -206,7 +207,7 @@ func (s *Snapshot) rolloutActive() bool {
 	return s.State.Rollout != nil && !s.State.Rollout.Status.Final()
 }
 
-// revoked reports whether either roster has revoked or replaced the voter's key.
+// revoked reports whether the voter's key is revoked or replaced in s.Roster or in s.Newest.
 func (s *Snapshot) revoked(v order.Voter) bool {
 	for _, r := range []*member.Roster{s.Roster, s.Newest} {
 		if m := r.At(v.Member); m == nil || m.Key != v.Key {
@@ -216,10 +217,10 @@ func (s *Snapshot) revoked(v order.Voter) bool {
 	return false
 }
 
-// voter returns the entry that m would have in the next voter set. Its Raft server ID consists of
-// m's name and the next version of the voter set, so that the new replica cannot be mistaken for an
-// earlier one. A current voter may already have that ID, because a new generation keeps the voters
-// but resets the version. In that case the new ID gets a suffix.
+// voter returns the entry that m would have in the next voter set. The entry's Raft server ID
+// consists of m's name and the next version of the voter set, so that the new replica cannot be
+// mistaken for an earlier replica. If a current voter already has that ID, the new ID gets a
+// suffix. This can happen because a new generation keeps the voters but resets the version.
 func (s *Snapshot) voter(m *member.Member) order.Voter {
 	e := &s.State.Electorate
 	id := fmt.Sprintf("%s-v%d", m.ID, e.Version+1)

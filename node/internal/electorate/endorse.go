@@ -10,8 +10,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// checkEligible returns an error if the candidate in is not allowed to replace the voter remove, or
-// to be added if remove is nil. It does not consider whether the candidate is available.
+// checkEligible returns an error if the candidate, given as "in", is not allowed to become a voter.
+// The parameter remove is the voter that the candidate would replace, or nil if a voter is only
+// added. checkEligible does not consider whether the candidate is available.
 func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause) error {
 	m, n := s.Roster.At(in.Member), s.Newest.At(in.Member)
 	switch {
@@ -30,10 +31,10 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 	return (&rollout.SetVoters{Remove: remove, Add: &in}).Endorsable(s.State)
 }
 
-// operatorEligible reports whether the operator's node in may become a voter. Such a node is
-// usually a laptop and often offline. It may therefore be added only if the quorum size stays the
-// same, and may replace another voter only if fewer than InitialVoters robots would remain as
-// voters.
+// operatorEligible reports whether an operator's node, given as "in", may become a voter. Such a
+// node is usually a laptop and often offline. It may therefore be added only if the quorum size
+// stays the same. It may replace another voter only if fewer than InitialVoters robots would remain
+// as voters, and never if that voter is being replaced merely for being an operator's node.
 func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why Cause) bool {
 	seats := s.State.Electorate.Voters
 	switch {
@@ -53,8 +54,9 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 	return others < InitialVoters
 }
 
-// CheckChange returns why this voter does not endorse the change, or nil if it does. answers holds
-// fresh responses from the new voter and from the members that BetterCandidates returns.
+// CheckChange returns nil if this voter endorses the change, and otherwise an error that explains
+// why not. The map answers holds fresh responses from the proposed voter and from the members that
+// BetterCandidates returns.
 func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Response) error {
 	if c.Add == nil {
 		return errors.New("a seat goes away only if another takes it")
@@ -81,12 +83,12 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 	return nil
 }
 
-// BetterCandidates returns the candidates that rank above the proposed voter, best first and at most
-// maxCandidateQueries. They must have been online for twice the required time, because voters see a
-// member come online at different times.
+// BetterCandidates returns at most maxCandidateQueries candidates that rank above the proposed
+// voter, best first. These candidates must have been online for twice the usual minimum uptime,
+// because each voter sees a member come online at a different time.
 //
-// Online status comes from gossip. A false report that a member is dead gives the leader more
-// choice, but only among members that the roster allows to vote.
+// Online status comes from gossip. If gossip falsely reports a member as dead, the leader can
+// choose a lower-ranked candidate, but only among the members that the roster allows to vote.
 func (s *Snapshot) BetterCandidates(c *rollout.SetVoters) []*member.Member {
 	if c.Add == nil {
 		return nil

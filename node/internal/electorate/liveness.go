@@ -29,12 +29,13 @@ type voterState struct {
 	lost     bool
 }
 
-// NewLiveness returns an empty Liveness. every is the interval between probes.
+// NewLiveness returns an empty Liveness. Its argument is the interval between probes.
 func NewLiveness(every time.Duration) *Liveness {
 	return &Liveness{Interval: every, seats: map[envelope.Key]voterState{}}
 }
 
-// Reset discards all observations. Those from an earlier period as a voter are stale.
+// Reset discards all observations, because observations from this node's earlier period as a voter
+// are stale.
 func (r *Liveness) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

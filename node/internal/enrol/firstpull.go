@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// FirstPull waits until this node has the trust metadata, the gossip key and a roster that contains
-// it. A node that joined earlier already has them, unless its disk lost them.
+// FirstPull waits until this node has the trust metadata, the gossip key and a roster that lists
+// this node. A node that joined earlier already has all three, unless they were lost from its disk.
 func (jn *Joiner) FirstPull(ctx context.Context) error {
 	for {
 		v := jn.Cluster.View()
@@ -100,9 +100,9 @@ func (jn *Joiner) pullFromAnyMember(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// unverifiedKeys returns the members' keys from any roster on disk, even one that cannot be
-// verified without trust metadata. That is safe, because the keys only select the peers to pull
-// from, and the responses are verified.
+// unverifiedKeys returns the members' keys from any roster on disk, even if the roster cannot be
+// verified because the trust metadata is missing. This is safe, because the keys only select the
+// peers to pull from, and the responses are verified.
 func (jn *Joiner) unverifiedKeys() map[member.Index]envelope.Key {
 	out := map[member.Index]envelope.Key{}
 	add := func(data []byte) {

@@ -91,10 +91,10 @@ func (jn *Joiner) Join(ctx context.Context) error {
 	}
 }
 
-// requestJoin sends the join request to each address of the invite, until one responds. If search
-// is true, it also searches the local network for members, because the operator's node may have
-// changed its address. It tries those members only if no address of the invite responds. A "busy"
-// error counts as a response.
+// requestJoin sends the join request to each address in the invite, until it gets a response. A
+// "busy" error counts as a response. If the parameter search is set, requestJoin also searches the
+// local network for members, because the operator's node may have changed its address. The members
+// found are tried only if no address in the invite responds.
 func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
 	var found []network.Neighbour
 	var searching sync.WaitGroup

@@ -20,9 +20,9 @@ const (
 	overruledFile = "overruled"
 )
 
-// KeepName renames this node in the roster if its configured name has changed since it joined. A
-// node that has replaced another member keeps that member's name, until its configured name differs
-// from the one that it joined with.
+// KeepName renames this node in the roster if the configured name has changed since the node
+// joined. A node that has replaced another member keeps that member's name until the configured
+// name is changed.
 func (jn *Joiner) KeepName(ctx context.Context) error {
 	switch requested, ok, err := statedir.Load[string](jn.Cluster.Dir.Path(overruledFile)); {
 	case err != nil:
@@ -55,9 +55,9 @@ func (jn *Joiner) KeepName(ctx context.Context) error {
 	return nil
 }
 
-// saveRequestedName stores the name that this node requested when it joined, if it was instead
-// assigned the name of the member that it replaces. KeepName reads the stored name. In all other
-// cases, saveRequestedName removes any stored name.
+// saveRequestedName stores or removes the name that this node requested when it joined. If the node
+// was instead assigned the name of a member that it replaces, the requested name is stored for
+// KeepName to read. Otherwise any stored name is removed.
 func saveRequestedName(d statedir.Dir, requested string, got member.ID) error {
 	if !manifest.ValidName(requested) || admin.HasName(got, requested) {
 		return statedir.Remove(d.Path(overruledFile))

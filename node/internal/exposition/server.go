@@ -120,8 +120,8 @@ func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 	return errors.Join(srv.Serve(l), srv.Close())
 }
 
-// handler returns the handler for /metrics. If the server listens on loopback, the handler rejects
-// requests whose Host header is neither "localhost" nor an IP address, to prevent DNS rebinding.
+// handler returns the handler for /metrics. If the server listens on loopback, the handler accepts
+// only requests whose Host header is "localhost" or an IP address. This prevents DNS rebinding.
 func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
@@ -150,7 +150,7 @@ func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler
 	})
 }
 
-// page returns the cached page, or renders a new one if that has expired.
+// page returns the cached page. If the cached page has expired, it renders a new page first.
 func (s *Server) page(ctx context.Context, n Node, alerts api.Alerter) ([]byte, error) {
 	last := <-s.last
 	defer func() { s.last <- last }()

@@ -20,7 +20,8 @@ type page struct {
 	seen     map[string]bool // label sets of the last family
 }
 
-// family starts a gauge, or a counter if the name ends in _total.
+// family starts a new metric family. If the name ends in _total, the family is a counter. Otherwise
+// it is a gauge.
 func (p *page) family(name, help string) {
 	kind := dto.MetricType_GAUGE
 	if strings.HasSuffix(name, "_total") {
@@ -30,8 +31,9 @@ func (p *page) family(name, help string) {
 	p.seen = map[string]bool{}
 }
 
-// add adds a sample to the last family. labels alternates names and values. A sample with the same
-// labels as an earlier one is dropped.
+// add adds a sample to the most recently started metric family. The arguments in labels alternate
+// between label names and values. If an earlier sample has the same labels, the new sample is
+// dropped.
 func (p *page) add(value float64, labels ...string) {
 	m := &dto.Metric{Gauge: &dto.Gauge{Value: &value}, Counter: &dto.Counter{Value: &value}} // the family's type selects one
 	key := ""

@@ -14,10 +14,11 @@ import (
 // receive buffer.
 const burst = 32
 
-// Broadcast sends a token to the freeze services of all members, and resends it to those that do not
-// respond, until ctx ends. The local service listens on host, as in Config. heard is called once
-// with the name of each member that acknowledges the token. If a member presents a newer valid
-// token, the error wraps halt.ErrOld and includes its counter.
+// Broadcast sends a freeze token to the freeze services of all members. Until ctx ends, it resends
+// the token to members that do not respond. The parameter host is where the local service listens,
+// as in Config. The function heard is called once for each member that acknowledges the token, with
+// the member's name. If a member presents a newer valid token, the error wraps halt.ErrOld and
+// includes that token's counter.
 func (s *Swarm) Broadcast(ctx context.Context, host string, sealed []byte, heard func(name string)) error {
 	t, err := s.Open(sealed)
 	if err != nil {

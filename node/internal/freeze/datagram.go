@@ -80,7 +80,7 @@ func send(conn *net.UDPConn, datagram []byte, to netip.AddrPort) error {
 	return err
 }
 
-// listen passes the messages that arrive within the given duration to hear.
+// listen receives messages for the given duration, and passes each message to the callback.
 func (s *Swarm) listen(conn *net.UDPConn, buf []byte, while time.Duration, hear func(*message, netip.AddrPort)) error {
 	if err := conn.SetReadDeadline(time.Now().Add(while)); err != nil {
 		return err

@@ -73,9 +73,10 @@ func (f *file) write(sealed []byte) error {
 	return nil
 }
 
-// toWrite returns the offsets of the blocks that must be overwritten with the block next, in write
-// order. was is the file's current content. If its two blocks differ from each other, the block
-// that readers use is written last.
+// toWrite returns the offsets of the file's blocks that must be overwritten, in write order. The
+// parameter was is the file's current content, and the parameter next is the new content of a
+// block. If the file's two blocks differ from each other, the block that readers use is written
+// last.
 func toWrite(was, next []byte) []int {
 	order := []int{0, blockBytes}
 	if _, whole := parseBlock(was); whole && !bytes.Equal(was[:blockBytes], was[blockBytes:]) {

@@ -106,9 +106,9 @@ func (s *Swarm) Open(sealed []byte) (*halt.Token, error) {
 	return halt.Open(sealed, s.name, s.trust.Roles())
 }
 
-// clampToken lowers the counter of a previously verified token to halt.Ceiling, which applies once
-// the token's signing keys are revoked. If it lowers the counter, it returns nil in place of
-// sealed.
+// clampToken limits the counter of a previously verified token to halt.Ceiling. That limit applies
+// once the token's signing keys are revoked. clampToken returns the token and its signed bytes. If
+// the counter was lowered, the returned bytes are nil.
 func (s *Swarm) clampToken(t halt.Token, sealed []byte) (halt.Token, []byte) {
 	if ceiling := halt.Ceiling(sealed, s.name, s.trust); t.Counter > ceiling {
 		t.Counter, sealed = ceiling, nil

@@ -59,8 +59,8 @@ type Log struct {
 func New(log *slog.Logger) *Log { return &Log{log: log, changes: async.NewBroadcast(), next: 1} }
 
 // Open loads the newest events from the file at path, and appends the events that were added before
-// Open. Those of them that name no member are attributed to self. After an error the log still
-// keeps events in memory.
+// Open. If such an early event names no member, it is attributed to the member given as self. After
+// an error the log still keeps events in memory.
 func (hl *Log) Open(path string, self member.ID) error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
@@ -77,8 +77,8 @@ func (hl *Log) Open(path string, self member.ID) error {
 	return errors.Join(err, hl.writeErr)
 }
 
-// RetryWrite tests whether the file is writable again after a failed write, and returns the error
-// if it is not.
+// RetryWrite tests whether the file is writable again after a failed write. If the file is still
+// not writable, RetryWrite returns the error.
 func (hl *Log) RetryWrite() error {
 	hl.mu.Lock()
 	defer hl.mu.Unlock()
@@ -260,8 +260,8 @@ func (hl *Log) NotifyChange() { hl.changes.Wake() }
 // Changed returns a channel that is closed at the next NotifyChange.
 func (hl *Log) Changed() <-chan struct{} { return hl.changes.Next() }
 
-// RecordPhase records that a component has entered another phase. Progress within a phase only
-// notifies the watchers.
+// RecordPhase records that a component has entered another phase. If the component has only
+// progressed within its phase, RecordPhase notifies the watchers without recording an event.
 func (hl *Log) RecordPhase(self member.ID, component string, s update.Status) {
 	ev := model.Event{
 		Kind: "phase", Member: string(self), Component: component, Release: s.Release.Version, Digest: s.Release.Digest.String(),

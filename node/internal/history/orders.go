@@ -14,8 +14,8 @@ import (
 )
 
 // RecordOrders adds events for the swarm's decisions as k verifies them, until ctx ends. It calls
-// the function after once for each new view. The first comparison is against the view was, so all
-// changes made while the node was offline are recorded together.
+// the callback once for each new view. The first new view is compared with the view given as "was",
+// so all changes made while the node was offline are recorded together.
 func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verified.View, after func()) error {
 	latest := map[uint64]string{} // text by rollout, because orders alternate between concurrent rollouts
 	for {

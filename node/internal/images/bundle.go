@@ -30,10 +30,11 @@ func (s *Cache) SpaceNeeded(b *bundle.Bundle) (need int64, err error) {
 	return need, nil
 }
 
-// ImportPacks imports and serves the bundle's delta packs that lead to its release. As with packs
-// from a member, each needs an operator's signature that is valid under this node's trust metadata.
-// It returns the number of packs that are available, and errors for the others. These errors are
-// not fatal, because packs are only an optimization. The caller must hold the lock.
+// ImportPacks imports and serves the delta packs in a bundle that produce images of the bundle's
+// release. Like a pack from a member, each pack needs an operator's signature that is valid under
+// this node's trust metadata. ImportPacks returns the number of packs that are now available, and
+// an error for each remaining pack. These errors are not fatal, because packs are only an
+// optimization. The caller must hold the lock.
 func (s *Cache) ImportPacks(ctx context.Context, v *verified.View, b *bundle.Bundle) (here int, not []error) {
 	taken := map[manifest.Digest]bool{} // count duplicates once
 	for i, p := range b.Packs() {
@@ -47,8 +48,9 @@ func (s *Cache) ImportPacks(ctx context.Context, v *verified.View, b *bundle.Bun
 	return len(taken), not
 }
 
-// importPack imports a pack unless the cache has one between the same images. It returns the digest
-// of the pack in the cache.
+// importPack imports a delta pack and returns the digest of the cached pack. If the cache already
+// has a complete pack with the same source and target images, importPack imports nothing and
+// returns that pack's digest.
 func (s *Cache) importPack(ctx context.Context, v *verified.View, rel *manifest.Release, p *bundle.Pack) (d manifest.Digest, err error) {
 	if v.Trust == nil {
 		return d, errNoTrust

@@ -85,7 +85,8 @@ func (s *Cache) Lock(ctx context.Context) (done func(), err error) {
 	}
 }
 
-// Watch calls tell whenever the image with this digest is added, until done is called.
+// Watch calls the callback whenever the image with digest d is added to the cache. Call the
+// returned function to stop watching.
 func (s *Cache) Watch(d manifest.Digest, tell func()) (done func()) {
 	w := &watcher{d, tell}
 	s.mu.Lock()
@@ -117,7 +118,8 @@ func (s *Cache) At(d manifest.Digest) *store.Image {
 	return s.all[d].img
 }
 
-// swap stops serving the image with digest d and replaces it with next, unless next is zero.
+// swap stops serving the image with digest d. If the image given as next is not zero, it takes the
+// old image's place.
 func (s *Cache) swap(d manifest.Digest, next servedImage) error {
 	s.mu.Lock()
 	old := s.all[d]

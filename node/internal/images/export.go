@@ -24,8 +24,9 @@ type Export struct {
 	releases []func() // release the references to the images
 }
 
-// OpenExport opens all images of a release, from the slots or the cache. It returns ErrNotFound if any is
-// missing. If packs is set, it also opens the complete delta packs that lead to the release.
+// OpenExport opens all images of a release, from the slots or the cache. It returns ErrNotFound if
+// an image is missing. If the parameter packs is set, it also opens the complete delta packs that
+// produce the release's images.
 func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.Release, packs bool) (*Export, error) {
 	r := &Export{Images: map[manifest.Digest]bundle.Held{}}
 	var without []string
@@ -54,8 +55,8 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 }
 
 // openComplete opens a separate read-only handle on a complete image in the cache or a slot. If the
-// slot is later overwritten with another image, the handle stays open, and reads through it detect
-// that the data has changed.
+// slot is later overwritten with another image, the handle stays open, but later reads detect that
+// the data has changed.
 func (s *Cache) openComplete(d manifest.Digest) (*store.Image, error) {
 	if img := s.At(d); img != nil && img.Complete() {
 		return s.Open(d)
@@ -72,8 +73,8 @@ func (s *Cache) reopen(img *store.Image) (*store.Image, error) {
 	return store.Open(store.Config{Dir: img.Dir(), Manifest: img.Manifest(), ReadOnly: true, Log: s.log})
 }
 
-// readPacks adds the packs that lead to the release. It skips unreadable packs, because the
-// bundle's recipient can download chunks instead.
+// readPacks adds to r the delta packs that produce the release's images. It skips unreadable packs,
+// because the bundle's recipient can download chunks instead.
 func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.Release, r *Export) error {
 	all, err := s.docs.All(join.DeltaDocument)
 	if err != nil {

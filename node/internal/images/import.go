@@ -14,7 +14,8 @@ import (
 )
 
 // Import copies the missing chunks of an image from a bundle into the cache, and serves the image.
-// progress receives the number of bytes that are present. The caller must hold the lock.
+// The callback progress receives the number of bytes that are present. The caller must hold the
+// lock.
 func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done int64)) error {
 	m := from.Manifest()
 	d := m.Digest()
@@ -83,8 +84,8 @@ func fill(ctx context.Context, dir string, img *store.Image, m *manifest.Manifes
 	return img.Seal(ctx)
 }
 
-// CopyTo copies chunks from the cached copy of an image, if there is one, into a slot. Errors are
-// only logged, because the caller downloads what is still missing.
+// CopyTo copies chunks from the cache into an image in a slot. It does nothing if the cache has no
+// copy of that image. Errors are only logged, because the caller downloads what is still missing.
 func (s *Cache) CopyTo(into *store.Image) {
 	from := s.At(into.Digest())
 	if from == nil {

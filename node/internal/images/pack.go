@@ -31,9 +31,9 @@ type Pack struct {
 	Text    string
 }
 
-// BuildPacks builds, signs and serves the delta packs from one release to another, one for each
-// variant of the newer release. It holds the lock only while it stores a finished pack. Calls must
-// not overlap. progress is reported separately for each variant.
+// BuildPacks builds, signs and serves the delta packs from one release to another. It builds a pack
+// for each variant of the newer release, and reports progress separately for each variant. It holds
+// the lock only while storing a finished pack. Calls must not overlap.
 func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to *manifest.Release, progress func(done, total int64)) ([]Pack, error) {
 	var out []Pack
 	for i := range to.Variants {
@@ -52,8 +52,8 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 	return out, nil
 }
 
-// variantBefore returns the variant of the old release that corresponds to v: the one with the same
-// name, or the only one.
+// variantBefore returns the variant of the old release that corresponds to v. This is the variant
+// with the same name as v or, if the old release has only one variant, that variant.
 func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant {
 	for i := range old.Variants {
 		if old.Variants[i].Name == v.Name || len(old.Variants) == 1 {
@@ -63,7 +63,8 @@ func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant
 	return nil
 }
 
-// makePack builds one pack and stores it, unless it saves too little.
+// makePack builds one delta pack. It stores the pack only if the pack reduces the download size
+// enough.
 func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to manifest.Digest, progress func(done, total int64)) (*Pack, error) {
 	if x, err := s.Notice(v, from, to); err == nil && s.servesPack(x.Pack) {
 		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: "the pack is here already"}, nil

@@ -13,7 +13,8 @@ type References struct {
 	counts map[manifest.Digest]int
 }
 
-// Hold protects an image from removal until done is called. done must be called only once.
+// Hold protects an image from removal until the returned function is called. That function must be
+// called only once.
 func (l *References) Hold(d manifest.Digest) (done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -30,8 +31,8 @@ func (l *References) Hold(d manifest.Digest) (done func()) {
 	}
 }
 
-// RemoveIfUnused calls remove if the image has no readers, and blocks new readers until remove returns. ok
-// reports whether remove was called.
+// RemoveIfUnused calls the function remove if the image has no readers, and blocks new readers
+// until that function returns. The result ok reports whether the function was called.
 func (l *References) RemoveIfUnused(d manifest.Digest, remove func() error) (ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

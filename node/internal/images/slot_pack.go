@@ -14,8 +14,9 @@ func (s *Slots) packDir() (dir, journal string) {
 	return filepath.Join(s.state, "pack"), filepath.Join(s.state, "pack.journal")
 }
 
-// OpenPack opens the component's pack directory for the pack with manifest m, which produces the
-// image into. It keeps existing data of that pack and removes anything else.
+// OpenPack opens the component's pack directory for the pack with manifest m. The parameter into is
+// the digest of the image that the pack produces. OpenPack keeps existing data of that pack and
+// removes everything else from the directory.
 func (s *Slots) OpenPack(m *manifest.Manifest, into manifest.Digest) (*store.Image, error) {
 	s.mu.Lock()
 	old := s.pack.img
@@ -56,8 +57,8 @@ func (s *Slots) releasePack() error {
 	return h.img.Close()
 }
 
-// DropPack removes the component's delta pack. It keeps the pack if the image that the pack
-// produces has the digest except.
+// DropPack removes the component's delta pack, unless the pack produces the image whose digest is
+// passed as the argument.
 func (s *Slots) DropPack(except manifest.Digest) error {
 	s.mu.Lock()
 	keep := s.pack.img != nil && s.into == except
@@ -74,7 +75,7 @@ func (s *Slots) removePack() error {
 	return errors.Join(store.Remove(dir), os.RemoveAll(journal))
 }
 
-// DropBadPack removes the pack and marks it as bad, so that it is not downloaded again.
+// DropBadPack removes the pack and marks it as bad, so that the same pack is not downloaded again.
 func (s *Slots) DropBadPack(pack manifest.Digest) error {
 	s.mu.Lock()
 	s.bad = pack
@@ -106,7 +107,8 @@ func (s *Slots) usedPack(d manifest.Digest) *store.Image {
 	return s.pack.img
 }
 
-// PackFor returns the pack that produces an image, complete or not, or nil.
+// PackFor returns the pack that produces the given image, even if the pack is incomplete. It
+// returns nil if there is no such pack.
 func (s *Slots) PackFor(image manifest.Digest) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()

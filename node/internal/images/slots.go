@@ -86,8 +86,8 @@ func (s *Slots) At(slot update.Slot) *store.Image {
 	return s.held[slot].img
 }
 
-// CopyFrom copies the chunks that into shares with the image in slot. Errors are only logged,
-// because the caller downloads what is still missing.
+// CopyFrom copies chunks from the image in the given slot to the image given as "into", if both
+// images contain them. Errors are only logged, because the caller downloads what is still missing.
 func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	old := s.At(slot)
 	if old == nil {
@@ -102,8 +102,9 @@ func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	}
 }
 
-// Resume serves the slots that the record marks as complete, after a restart. If a manifest is
-// missing, Resume requests it from other members and returns false, and the caller should retry.
+// Resume runs after a restart and serves the slots that the update record marks as complete. If a
+// manifest is missing, Resume requests the manifest from other members and returns false. The
+// caller should then retry.
 func (s *Slots) Resume(rec update.Record) (all bool) {
 	all = true
 	for slot, c := range rec.Slots {

@@ -65,9 +65,9 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 	return uses
 }
 
-// packUses records, through use, the name and the need of each delta pack between the releases from
-// and to. A pack is needed for the same reason as the release to. That need is never marked as
-// required, because a pack can be rebuilt.
+// packUses records the name of each delta pack between two releases, and why the pack is needed.
+// The function use returns the entry to fill in for a pack. A pack is needed for the same reason as
+// the release that it produces. A pack is never marked as required, because it can be rebuilt.
 func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *manifest.Release, use func(manifest.Digest) *Use) {
 	if from.Component != to.Component || from.Counter == to.Counter {
 		return
@@ -122,16 +122,18 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 	return Need{}
 }
 
-// isFallback reports whether the release from lists d as a fallback, that is, a release that robots
-// may roll back to. It also returns true if the document of from is not stored locally.
+// isFallback reports whether the given release lists d as a fallback, that is, as a release that
+// robots may roll back to. If the given release's document is not stored locally, isFallback
+// returns true.
 func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
 	rel := known.Get(from.Digest)
 	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })
 }
 
-// MissingRelease describes a release in the order whose document is missing, or returns "" if none is.
-// While a document is missing, any image might belong to that release. MissingRelease also requests the
-// missing documents.
+// MissingRelease checks that this node has the document of every release that the order o names. If
+// a document is missing, MissingRelease requests it and returns a description of the release.
+// Otherwise it returns "". While a release's document is missing, any image might belong to that
+// release.
 func (s *Cache) MissingRelease(o *order.Order) (why string) {
 	if o == nil {
 		return ""

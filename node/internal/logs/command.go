@@ -26,7 +26,7 @@ const (
 )
 
 // runLogCommand feeds the output of a log command to s, until the command exits or s rejects a
-// line. If mixed is set, s also receives standard error.
+// line. If the parameter mixed is set, s also receives standard error.
 func runLogCommand(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -49,7 +49,7 @@ func runLogCommand(ctx context.Context, l install.Log, s *splitter, mixed bool, 
 	return failure(l, said, err)
 }
 
-// lastLine returns a writer that stores its last line in *into.
+// lastLine returns a writer that stores the last line written to it in the given string variable.
 func lastLine(into *string) *splitter {
 	s := &splitter{max: MaxLineBytes / 8}
 	s.each = func() bool { *into = s.text(); return true }

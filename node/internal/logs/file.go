@@ -125,7 +125,8 @@ func (f file) rotated(h filePair) bool {
 // Where returns the file's path.
 func (f file) Where() string { return string(f) }
 
-// Export exports log first, because it is the most useful, and then log.1.
+// Export exports the current log file first, because it is the most useful, and then the rotated
+// file (log.1).
 func (f file) Export(_ context.Context, file func(string, func(io.Writer) error)) {
 	h, err := f.open()
 	if err != nil {

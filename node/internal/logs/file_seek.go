@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// start returns the position at which a page begins, and how much of the line there has been shown.
+// start returns the position at which a page of the log begins. It also returns how much of the
+// line at that position has already been shown.
 func (h filePair) start(p *page, cursor string, last int) (pos int64, line int, err error) {
 	if cursor == "" {
 		pos, err = h.lastLines(p, last)
@@ -66,7 +67,8 @@ const (
 	unsure  = "the log was rotated; lines may have been skipped"
 )
 
-// find returns the current position of a cursor, and a gap message if lines may be lost.
+// find returns the current position of a cursor. If lines may have been lost, it also returns a
+// message that describes the gap.
 func (h filePair) find(c fileCursor) (pos int64, lost string, err error) {
 	turned := c.rotatedAt != h.rotatedAt()
 	switch {
@@ -116,8 +118,8 @@ func rollingHash(data []byte) (s uint64) {
 	return s
 }
 
-// search counts the n-byte windows of data that have the hash want, and returns the end of the last
-// one.
+// search finds the n-byte windows of data whose hash equals the given hash. It returns the end
+// offset of the last matching window and the number of matches.
 func search(data []byte, n int, want uint64) (end, times int) {
 	leaving := uint64(1)
 	for range n {

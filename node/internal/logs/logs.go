@@ -189,8 +189,9 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 	return a
 }
 
-// fill reads one page. Each cursor starts with a hash of its source, because a program's output can
-// move, for example from a file to a container or between containers.
+// fill reads one page of the log from s. Each cursor starts with a hash of the source that it
+// belongs to, because a program's output can move, for example from a file to a container or
+// between containers.
 func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last int) {
 	l.Where = Sanitize(s.Where())
 	mark := manifest.Sum([]byte(l.Where)).Short() + " "

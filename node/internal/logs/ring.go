@@ -53,7 +53,7 @@ func (r *Ring) all() (lines []Line, first uint64) {
 	return slices.Clone(r.lines), r.first
 }
 
-// Where describes the location, which is not a file.
+// Where returns a description of the log's location, because the log has no file path.
 func (r *Ring) Where() string { return "the daemon's memory" }
 
 // Export exports the lines with their timestamps.

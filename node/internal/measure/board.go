@@ -105,7 +105,8 @@ func (b *Collector) add(now time.Time, name string, value float64) error {
 	return b.cfg.Series.Add(now, name, value)
 }
 
-// updateMonitors applies step to every threshold monitor and reports the resulting changes.
+// updateMonitors calls the given function on every threshold monitor, and reports the breaches that
+// start or end as a result.
 func (b *Collector) updateMonitors(step func(*monitor) (news string)) {
 	var notes []func()
 	b.mu.Lock()
@@ -126,8 +127,9 @@ func (b *Collector) updateMonitors(step func(*monitor) (news string)) {
 	}
 }
 
-// Problems returns the breached thresholds and the failing sources, the machine's own first. A
-// threshold whose metric has never had a value counts as a failing source.
+// Problems returns the breached thresholds and the failing metric sources. The machine's own
+// problems come before those of the components. If a threshold's metric has never had a value, the
+// threshold counts as a failing source.
 func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 	trouble := func(to []Problem, component, name, words string, since time.Time) []Problem {
 		if component != "" {

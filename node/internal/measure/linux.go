@@ -50,7 +50,8 @@ func (l *linux) glob(pattern string) []string {
 	return found
 }
 
-// lineAfter returns the rest of the first line that starts with begin.
+// lineAfter finds the first line of text that starts with the given prefix, and returns the rest of
+// that line.
 func lineAfter(text, begin string) string {
 	_, rest, _ := strings.Cut("\n"+text, "\n"+begin)
 	rest, _, _ = strings.Cut(rest, "\n")
@@ -163,8 +164,8 @@ func (l *linux) facts() map[string]string {
 	return out
 }
 
-// drivers lists the loaded out-of-tree and proprietary modules. The kernel release identifies the
-// others.
+// drivers lists the loaded out-of-tree and proprietary kernel modules. Other modules are omitted,
+// because the kernel release already identifies them.
 func (l *linux) drivers() string {
 	var all []string
 	modules := l.glob("sys/module/*")

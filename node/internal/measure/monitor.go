@@ -36,7 +36,8 @@ func newMonitors(now time.Time, all []manifest.Threshold, every time.Duration) (
 	return out
 }
 
-// firstValueTimeout returns how long the first value may take. A rate needs two readings.
+// firstValueTimeout returns how long to wait for the metric's first value. The timeout allows for a
+// rate, which needs two readings to produce a value.
 func (g *monitor) firstValueTimeout() time.Duration { return 3 * g.every }
 
 // observe processes a value. It returns a message if a breach starts or ends, and otherwise "".
@@ -58,8 +59,8 @@ func (g *monitor) observe(now time.Time, value float64) (news string) {
 	return g.describe()
 }
 
-// checkRecovery ends a breach whose values have been in range long enough, and then returns a
-// message.
+// checkRecovery ends a breach if the metric's values have been in range long enough. It returns a
+// message if the breach has ended.
 func (g *monitor) checkRecovery(now time.Time) (news string) {
 	if g.breached.IsZero() || g.insideSince.IsZero() || now.Sub(g.insideSince) < max(g.For, minRecovery) {
 		return ""
@@ -90,7 +91,8 @@ func (g *monitor) same(h *monitor) bool {
 	return g.Name == h.Name && g.Metric == h.Metric && g.For == h.For && g.Fails == h.Fails && equal(g.Above, h.Above) && equal(g.Below, h.Below)
 }
 
-// formatNumber formats x with six significant digits, or as an integer if it is larger.
+// formatNumber formats x with six significant digits. A number with more than six digits before the
+// decimal point is formatted as an integer.
 func formatNumber(x float64) string {
 	if a := math.Abs(x); a >= 1e5 && a < 1e18 {
 		return strconv.FormatFloat(x, 'f', 0, 64)

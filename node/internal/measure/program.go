@@ -16,8 +16,9 @@ import (
 const trialProbeInterval = time.Second
 
 // Program activates the thresholds of a component's release. Call it at each start of the program,
-// with a ctx that ends when the program stops. It returns probes for the thresholds that fail a
-// trial, and a function that reads the release's sources until ctx ends.
+// with a ctx that ends when the program stops. The first result holds the probes for those
+// thresholds whose breach fails a trial. The second result is a function that reads the release's
+// metric sources until ctx ends.
 func (b *Collector) Program(ctx context.Context, component string, d install.Driver) (probes []install.Watch, read func() error) {
 	var m install.Measures
 	var err error
@@ -41,8 +42,9 @@ func (b *Collector) Program(ctx context.Context, component string, d install.Dri
 	return probes, func() error { return b.runSources(ctx, component, s, m) }
 }
 
-// replace makes s the scope of a component. Unchanged thresholds keep their state. It returns the
-// monitors of breached thresholds that s no longer has.
+// replace makes s the component's scope, which holds its threshold monitors. Unchanged thresholds
+// keep their state. If s lacks thresholds that are currently breached, replace returns their
+// monitors.
 func (b *Collector) replace(ctx context.Context, component string, s *scope) (ended []*monitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,9 +72,9 @@ type trialProbe struct {
 	passed   bool       // the probe has passed at least once; owned by Probe
 }
 
-// Probe fails while a threshold is breached. At the start it returns install.ErrNotYet until each
-// metric has had an in-range value or has timed out. Otherwise a trial could pass before anything
-// was measured.
+// Probe returns an error while a threshold is breached. At the start it returns install.ErrNotYet,
+// until each metric has had an in-range value or has timed out. Without that wait, a trial could
+// pass before anything was measured.
 func (t *trialProbe) Probe(context.Context) error {
 	if t.loadErr != nil {
 		return t.loadErr

@@ -137,12 +137,14 @@ func (v Value) check() error {
 	return rollout.CheckMetricName(v.Name)
 }
 
-// age returns the seconds from then to now, or 0 if then is in the future.
+// age returns the number of seconds that have passed since the time given as "then". It returns 0
+// if that time is in the future.
 func age(now, then time.Time) uint32 {
 	return uint32(min(max(0, now.Sub(then)/time.Second), math.MaxUint32))
 }
 
-// dayOf summarizes the 24 hours before now. It returns nil if they have no values.
+// dayOf summarizes a metric over the 24 hours before now. It returns nil if the metric has no
+// values in that period.
 func dayOf(s *series.Store, name string, now time.Time) *Day {
 	points := s.Between(name, now.Add(-Hours*time.Hour), now)
 	if len(points) == 0 {

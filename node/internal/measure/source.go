@@ -141,9 +141,10 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 	return err
 }
 
-// isNew reports whether a file was written since it was last read. The initial content may be from
-// the previous release, so it counts only if it was written after the source started. Any change of
-// the modification time counts, because clocks can go backwards.
+// isNew reports whether the source's file has been written since the last read. The file's initial
+// content may come from the previous release, so that content counts as new only if it was written
+// after the source started. Afterwards any change of the modification time counts, because clocks
+// can go backwards.
 func (s *source) isNew(now, written time.Time) bool {
 	first, last := s.modTime.IsZero(), s.modTime
 	s.modTime = written

@@ -18,7 +18,7 @@ import (
 // Three goroutines keep a node up to date with the swarm's orders. They are separate so that a
 // request to an unreachable member in one of them does not delay the others.
 
-// AnnounceViews passes each new view on to gossip, and requests the documents that it names.
+// AnnounceViews passes each new view on to gossip, and requests the documents that the view names.
 func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 	var announced order.Pointer
 	var genesis manifest.Digest // the genesis of the announced order
@@ -51,8 +51,8 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 }
 
 // PullAnnounced pulls the orders that other members announce in gossip, normally one at a time. If
-// a pull is slow and the node may spend extra packets (see cluster.State.IsEager), it also starts a
-// pull from the next member that announces the order.
+// a pull is slow and this node may send extra packets to reduce latency (see
+// cluster.State.IsEager), a parallel pull starts from the next member that announces the order.
 func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 	var pulls errgroup.Group
 	pulls.SetLimit(rpc.HedgeWidth)
@@ -80,8 +80,9 @@ func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 	}
 }
 
-// pullPointer pulls an announced order unless this node has it. Gossip repeats a member's
-// announcement only after a long time, so a pull that fails during a link outage is retried here.
+// pullPointer pulls an announced order, unless this node already has that order. If the pull fails
+// during a link outage, pullPointer retries, because gossip repeats a member's announcement only
+// after a long time.
 func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	v := sy.Cluster.View()
 	since, key := v.Pointer(), v.KeyOf(h.From)

@@ -50,10 +50,10 @@ type Halting struct {
 	Apart []string `json:"apart,omitempty"`
 }
 
-// Halt stores a signed token that starts or ends a freeze, sends it to every reachable member, and
-// returns which members received it. It returns the errors of halt.Open, or halt.ErrOld if this
-// node or a recipient has a newer token. In that case the error states the counter that a new token
-// must exceed.
+// Halt stores a signed token that starts or ends a freeze, and sends the token to every reachable
+// member. The result lists the members that received the token. If this node or a recipient has a
+// newer token, the error wraps halt.ErrOld and states the counter that a new token must exceed.
+// Halt also returns the errors of halt.Open.
 func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	if !fz.Cluster.IsReady() {
 		return nil, model.ErrNotReady
@@ -96,9 +96,10 @@ func outdated(t *halt.Token, known uint64) error {
 	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
 }
 
-// newestCounter pulls from a few recipients of a token and returns the highest freeze counter that
-// this node then knows. This is needed because a member with a newer token silently ignores an
-// older one, and this node may have only just reconnected to the swarm.
+// newestCounter pulls from a few recipients of a freeze token, and returns the highest freeze
+// counter that this node then knows. The pull is needed because a member that has a newer token
+// silently ignores an older token. This node may have only just reconnected to the swarm, and so
+// may have missed the newer token.
 func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint64 {
 	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
 	var g errgroup.Group

@@ -14,8 +14,8 @@ import (
 // servicePollInterval is how often the node reads the token that the freeze service has stored.
 const servicePollInterval = time.Second
 
-// serviceToken returns the token that the freeze service has stored, or nil if there is none or v
-// already has it.
+// serviceToken returns the freeze token that the freeze service has stored. It returns nil if the
+// service has no token, or if v already contains the token.
 func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
 	if v.Halted && v.HaltCounter == 0 { // the node's token is lost; an older one would let any later unfreeze token count
 		return nil
@@ -54,8 +54,8 @@ func (fz *Freezes) WatchService(ctx context.Context) error {
 	}
 }
 
-// RunHooks runs a component's hooks for each freeze, unless a freeze service is running and does
-// so.
+// RunHooks runs a component's hooks for each freeze. If a freeze service is running, that service
+// runs the hooks instead.
 func (fz *Freezes) RunHooks(ctx context.Context, component string, hooks install.Hooks) error {
 	var last uint64
 	for {

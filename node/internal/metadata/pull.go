@@ -22,8 +22,9 @@ func (sy *Syncer) Pull(ctx context.Context, from envelope.Key, addr string) erro
 	return sy.pullSince(ctx, from, addr, sy.Cluster.View().Pointer())
 }
 
-// pullSince is like Pull, but requests the orders after since. If since is before this node's
-// newest order, the request also covers the proof of an order that this node already has.
+// pullSince is like Pull, but requests the orders that follow the position given as "since". If
+// that position is before this node's newest order, the request also covers the proof of an order
+// that this node already has.
 func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string, since order.Pointer) error {
 	v := sy.Cluster.View()
 	q := join.MetaRequest{Format: join.MetaFormat, Roster: v.RosterRef.Digest, Genesis: v.GenesisRef, Order: since, Halt: v.HaltCounter, Gossip: v.GossipKey}
@@ -110,9 +111,9 @@ func (sy *Syncer) catchUp(ctx context.Context) {
 const otherSourceInterval = 5
 
 // Sources lists the members to pull from. In a small swarm the operators come first, because they
-// have new metadata first. The same holds in a large swarm before the first order, when all
-// metadata comes from them. After that, the pulls would saturate the operators' links, so each
-// robot pulls from a nearby member.
+// are the first to have new metadata. In a large swarm they come first only until the first order
+// exists, because until then all metadata comes from them. Later, the pulls of a large swarm would
+// saturate the operators' links, so each robot pulls from a nearby member.
 func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 	all := sy.Cluster.Candidates()
 	if !sy.Cluster.IsLarge(v) || v.Order == nil {
@@ -128,8 +129,9 @@ func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 	return all
 }
 
-// UsualSource returns the member that a robot in a large swarm usually tries before Sources: a
-// nearby robot to which it is already connected. It returns the zero key if there is none.
+// UsualSource returns a nearby robot to which this node is already connected, or the zero key if
+// there is none. In a large swarm, a robot usually pulls from that robot before it tries the
+// members that Sources lists.
 func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 	if !sy.Cluster.IsLarge(v) || v.Order == nil || rand.IntN(otherSourceInterval) == 0 {
 		return envelope.Key{}
@@ -155,12 +157,12 @@ func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 const maxOfflinePulls = 3
 
 // pullFromMissing pulls from a member that gossip considers offline. The member may still be
-// reachable: robots that were disconnected together during a gossip key rotation can gossip only
-// with each other, and none of them has the new key.
+// reachable. For example, robots that were disconnected together during a gossip key rotation all
+// lack the new key, so they can gossip only with each other.
 //
-// A node to which most of the swarm appears offline is probably the isolated one, so it always
-// pulls. Other nodes pull with a probability equal to the share of offline members. Each offline
-// member thus gets only occasional requests, regardless of the swarm's size.
+// If most of the swarm appears offline, this node is probably the one that is isolated, so it
+// always pulls. Otherwise it pulls with a probability equal to the share of offline members. Each
+// offline member thus gets only occasional requests, regardless of the swarm's size.
 func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	v, all := sy.Cluster.View(), sy.Discovery.Book.All()
 	var missing []envelope.Key
@@ -187,8 +189,9 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	}
 }
 
-// findGossipKey pulls from every member in the address book, operators first, until this node has a
-// newer gossip key. Without that key, the members that use it appear dead in gossip.
+// findGossipKey pulls from each member in the address book, operators first, until this node has a
+// newer gossip key. While this node lacks the newer key, the members that use that key appear dead
+// in gossip.
 func (sy *Syncer) findGossipKey(ctx context.Context, v *verified.View) bool {
 	all := sy.Discovery.Book.All()
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })

@@ -76,7 +76,8 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 	}
 }
 
-// encodePush returns the push that this node must send for the change from before to v, or nil.
+// encodePush returns the push request that this node must send when its view changes to v. The
+// parameter before is the previous view. The result is nil if there is nothing to push.
 func (sy *Syncer) encodePush(before, v *verified.View) (request []byte, err error) {
 	p := OrderPush{Format: PushFormat}
 	switch {
@@ -105,7 +106,8 @@ func (sy *Syncer) encodePush(before, v *verified.View) (request []byte, err erro
 	return request, nil
 }
 
-// opensBatch reports whether next allows more robots to update than before.
+// opensBatch reports whether the second state of a rollout allows more robots to update than the
+// first state did.
 func opensBatch(before, next *order.Rollout) bool {
 	return before != nil && before.ID == next.ID && next.Opened.Count() > before.Opened.Count()
 }

@@ -64,7 +64,8 @@ func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
 	}
 }
 
-// addresses returns at most most member addresses: this node's first, then random others.
+// addresses returns this node's address, followed by the addresses of random other members. The
+// parameter most limits the total number.
 func (sy *Syncer) addresses(v *verified.View, most int) []join.Address {
 	out := []join.Address{}
 	if self, ok := sy.Discovery.Self(v); ok {

@@ -32,7 +32,7 @@ type Syncer struct {
 	newcomer chan struct{} // signals that gossip has seen a member that is not in the roster; capacity 1
 }
 
-// NewSyncer returns a Syncer. The node runs its loops when it is ready.
+// NewSyncer returns a Syncer. The node starts the Syncer's loops once the node is ready.
 func NewSyncer(cfg Config) *Syncer { return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1)} }
 
 // Protocols lists the protocols that the Syncer serves.
@@ -43,8 +43,8 @@ func (sy *Syncer) Protocols() []rpc.Protocol {
 	}
 }
 
-// AdmitGossip reports whether gossip should accept a member, which requires that it is in the
-// roster.
+// AdmitGossip reports whether gossip should accept a member. Only members in the roster are
+// accepted.
 func (sy *Syncer) AdmitGossip(i member.Index, _ string) bool {
 	v := sy.Cluster.View()
 	// Before the first order, an unknown member is the only sign of a newer roster. Large swarms

@@ -35,7 +35,8 @@ type Event struct {
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status
 }
 
-// DescribeBootstrap describes the start of a generation, avoiding that internal term.
+// DescribeBootstrap describes the start of a generation for users. The text avoids the internal
+// term "generation".
 func DescribeBootstrap(generation uint32) string {
 	if generation == 1 {
 		return "the swarm starts"

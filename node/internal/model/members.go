@@ -13,7 +13,8 @@ import (
 // MaxNamed is the maximum number of robots that one message lists by name.
 const MaxNamed = 8
 
-// WithMemberNames replaces the member indexes in a message of package rollout with names.
+// WithMemberNames takes a message from package rollout and replaces the member indexes in it with
+// member names.
 func WithMemberNames(v *verified.View, sentence string) string {
 	if v.Roster == nil {
 		return sentence
@@ -42,7 +43,8 @@ func LabelsWithPlatform(m *member.Member) map[string]string {
 	return out
 }
 
-// RosterEntry returns the member with the given name, even if it is revoked, or nil.
+// RosterEntry returns the member with the given name, even if that member is revoked. It returns
+// nil if there is no such member.
 func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.ID == id }); i >= 0 {
 		return &r.Members[i]
@@ -50,7 +52,7 @@ func RosterEntry(r *member.Roster, id member.ID) *member.Member {
 	return nil
 }
 
-// FormerName returns the new name for the roster entry of a computer that was replaced: id,
-// shortened if necessary, with the suffix ".old". The result leaves space for a number, which is
-// appended if the same member is replaced more than once.
+// FormerName returns the new name for the roster entry of a computer that was replaced. The name is
+// id, shortened if necessary, followed by ".old". It is short enough that a number can be appended,
+// which is done if the same member is replaced more than once.
 func FormerName(id member.ID) string { return human.Clip(string(id), 23) + ".old" }

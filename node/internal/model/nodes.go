@@ -91,8 +91,8 @@ func ReportOf(w *NodeView, component string) *ReportView {
 	return nil
 }
 
-// TrialWaits reports whether the release on trial is not running, because it cannot be started or
-// was stopped manually.
+// TrialWaits reports whether the release on trial is not running, either because it cannot be
+// started or because it was stopped manually.
 func (r *ReportView) TrialWaits() bool {
 	return r.Phase == member.Trial.String() && r.Result == member.Deferred.String() && r.Reason != update.TrialAgain
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/hashicorp/mdns"
 )
 
-// Advertise advertises this member on the local networks until ctx ends. name must be unique there. A
-// value on changed signals that the interfaces may have changed.
+// Advertise advertises this member on the local networks until ctx ends. The name must be unique on
+// those networks. A value on the channel changed signals that the network interfaces may have
+// changed.
 func Advertise(ctx context.Context, name string, n Neighbour, changed <-chan struct{}, log *slog.Logger) {
 	for ctx.Err() == nil {
 		servers, err := serve(name, n)
@@ -63,8 +64,9 @@ func serve(name string, n Neighbour) ([]*mdns.Server, error) {
 // maxLabelBytes is the longest DNS label (RFC 1035, 2.3.4).
 const maxLabelBytes = 63
 
-// newZone returns a member's DNS records. An instance name is a single label (RFC 6763, 4.3), so
-// its dots are escaped, and a long name is shortened and ends in a hash. Find ignores the name.
+// newZone returns a member's DNS records. The DNS-SD instance name must be a single label (RFC
+// 6763, 4.3). Dots in the name are therefore escaped, and a long name is shortened and ends in a
+// hash. Find ignores the instance name.
 func newZone(name string, n Neighbour, ips []net.IP) (*mdns.MDNSService, error) {
 	label := name
 	if len(label) > maxLabelBytes {

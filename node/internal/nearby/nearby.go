@@ -42,8 +42,8 @@ func (n Neighbour) txtRecord() []string {
 // errForeign is returned for a response about another service.
 var errForeign = errors.New("nearby: an answer about something else")
 
-// parse decodes a response. It prefers the sender's address to the addresses in the records,
-// because that address is known to work.
+// parse decodes an mDNS response. It prefers the sender's address to the addresses in the records,
+// because the sender's address is known to work.
 func parse(data []byte, from netip.Addr) (Neighbour, error) {
 	var m dns.Msg
 	if err := m.Unpack(data); err != nil {

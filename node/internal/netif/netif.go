@@ -18,9 +18,9 @@ type Address struct {
 	Interface string
 }
 
-// Addresses returns the addresses at which other machines may reach this one, the most likely
-// first. It excludes loopback addresses, link-local IPv6 addresses and interfaces without a
-// carrier. The list may be empty.
+// Addresses returns the addresses at which other machines may reach this machine. The address most
+// likely to be reachable comes first. Loopback addresses, link-local IPv6 addresses and interfaces
+// without a carrier are excluded. The list may be empty.
 func Addresses() ([]Address, error) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -49,9 +49,10 @@ func usable(a netip.Addr) bool {
 	return a.IsValid() && !a.IsUnspecified() && !a.IsLoopback() && !a.IsMulticast() && !(a.Is6() && a.IsLinkLocalUnicast())
 }
 
-// sortByReachability sorts addresses by these preferences, strongest first: physical interfaces
-// over those of containers and virtual machines, interfaces with a default route, assigned over
-// link-local addresses, and IPv4 over IPv6.
+// sortByReachability sorts addresses so that those most likely to be reachable come first. Physical
+// interfaces come before the interfaces of containers and virtual machines. Ties are broken by
+// preferring interfaces with a default route, then assigned addresses over link-local addresses,
+// and then IPv4 over IPv6.
 func sortByReachability(list []Address, gateways []string) {
 	rank := func(a Address) int {
 		r := 0
@@ -83,7 +84,7 @@ func isVirtual(name string) bool {
 // pollEvery is the polling interval on systems without change notifications.
 const pollEvery = 5 * time.Second
 
-// poll calls changed whenever the result of Addresses changes, until ctx ends.
+// poll calls the callback whenever the result of Addresses changes, until ctx ends.
 func poll(ctx context.Context, changed func()) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watch calls changed whenever links or addresses may have changed, until ctx ends. It subscribes
-// to kernel notifications (rtnetlink(7)), and falls back to polling if that is not permitted.
+// Watch calls the callback whenever links or addresses may have changed, until ctx ends. It
+// subscribes to kernel notifications (rtnetlink(7)). If subscribing is not permitted, it falls back
+// to polling.
 func Watch(ctx context.Context, changed func()) {
 	f, err := subscribe()
 	if err != nil {

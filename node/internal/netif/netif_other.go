@@ -4,7 +4,7 @@ package netif
 
 import "context"
 
-// Watch calls changed whenever the result of Addresses changes, until ctx ends.
+// Watch calls the callback whenever the result of Addresses changes, until ctx ends.
 func Watch(ctx context.Context, changed func()) { poll(ctx, changed) }
 
 // gateways returns nil on this platform, so interfaces keep the system's order.

@@ -13,9 +13,10 @@ import (
 
 const mark = "STARLING_TEST_IN_NETNS"
 
-// Inside returns true if the test is running in its own namespace, which has only a loopback
-// interface. Otherwise it reruns t in such a child process, fails t if the child fails, and returns
-// false. It skips the test without root or the ip command.
+// Inside returns true if the test is running in its own network namespace, which has only a
+// loopback interface. Otherwise it reruns the test in a child process with such a namespace, and
+// returns false. If the child fails, t fails too. Without root privileges or the ip command, the
+// test is skipped.
 func Inside(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(mark) == t.Name() {

@@ -34,7 +34,7 @@ type Ports struct {
 	Displaced []string
 }
 
-// Listen opens all ports. After an error none is open.
+// Listen opens all ports. If it returns an error, no port is left open.
 func Listen(cfg ListenConfig) (*Ports, error) {
 	ctx := context.Background() // opening a local port does not block
 	kept, _, err := statedir.Load[statedir.Ports](cfg.File)
@@ -72,7 +72,8 @@ func Listen(cfg ListenConfig) (*Ports, error) {
 // CloseGossip closes the gossip sockets. The other listeners belong to the hosts that use them.
 func (p *Ports) CloseGossip() error { return errors.Join(p.Streams.Close(), p.Packets.Close()) }
 
-// listenAt opens addr. If its port is in use and cfg allows it, it opens another port on that host.
+// listenAt opens addr. If the port is in use and cfg.AnyPort is set, listenAt opens another port on
+// the same host instead.
 func (p *Ports) listenAt(cfg ListenConfig, addr string, kept int, open func(string) error) error {
 	err := openPreferringSaved(addr, kept, open)
 	host, port, bad := net.SplitHostPort(addr)

@@ -120,8 +120,8 @@ func (OSNetwork) Addresses() ([]netip.Addr, error) {
 	return out, err
 }
 
-// WatchAddresses calls changed whenever Addresses may have changed, until ctx ends. It uses kernel
-// notifications where they are available.
+// WatchAddresses calls the callback whenever the result of Addresses may have changed, until ctx
+// ends. It uses kernel notifications where they are available.
 func (OSNetwork) WatchAddresses(ctx context.Context, changed func()) { netif.Watch(ctx, changed) }
 
 // Show advertises n on every interface with multicast DNS service discovery (RFC 6763).

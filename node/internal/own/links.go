@@ -38,7 +38,7 @@ type Measurement struct {
 // Encode returns the wire form of m. Call Bound first.
 func (m *Measurements) Encode() []byte { return canonical.Encode(m) }
 
-// ParseMeasurements decodes and bounds another member's response.
+// ParseMeasurements decodes another member's response and limits its contents with Bound.
 func ParseMeasurements(data []byte) (*Measurements, error) {
 	var m Measurements
 	if err := canonical.DecodeFormat(data, MaxMeasurementsBytes, "link measurements", format, &m); err != nil {
@@ -48,7 +48,8 @@ func ParseMeasurements(data []byte) (*Measurements, error) {
 	return &m, nil
 }
 
-// Bound clamps all numbers and keeps the peers with the most traffic, in that order.
+// Bound clamps all numbers, sorts the peers by descending traffic, and keeps at most
+// MaxMeasurements peers.
 func (m *Measurements) Bound() {
 	for i := range m.Peers {
 		p := &m.Peers[i]

@@ -117,7 +117,7 @@ func CheckRequest(data []byte) error {
 // Encode returns the wire form of v. Call Bound first.
 func (v *View) Encode() []byte { return canonical.Encode(v) }
 
-// Parse decodes and bounds another member's response.
+// Parse decodes another member's response and limits its contents with Bound.
 func Parse(data []byte) (*View, error) {
 	var v View
 	if err := canonical.DecodeFormat(data, MaxBytes, "own view", format, &v); err != nil {

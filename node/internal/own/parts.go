@@ -22,9 +22,9 @@ func (h Held) share(i, n int) (have, of int) {
 }
 
 // Parts encodes download progress as a string of digits. It divides the image into at most MaxParts
-// equal ranges, with one digit per range: 0 means empty and 9 means complete. pack is the delta
-// pack that is being downloaded for the image, or the zero value. Progress on the pack raises the
-// digits of incomplete ranges, but never to 9.
+// equal ranges, with one digit per range: 0 means empty and 9 means complete. The parameter pack is
+// the delta pack that is being downloaded for the image, or the zero value. Progress on the pack
+// raises the digits of incomplete ranges, but never to 9.
 func Parts(image, pack Held) string {
 	out := make([]byte, min(image.Pieces, MaxParts))
 	for i := range out {

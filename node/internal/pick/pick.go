@@ -37,8 +37,8 @@ func Check(metric, what string) error {
 	return err
 }
 
-// New returns a Picker for the named source. Without picks, it extracts every number under its
-// original name.
+// New returns a Picker for the named metric source. If the map picks is empty, the Picker extracts
+// every number under its original name.
 func New(source string, picks map[string]string) (*Picker, error) {
 	p := &Picker{bareName: MetricName(source), picks: map[string]*expression{}}
 	for _, metric := range slices.Sorted(maps.Keys(picks)) {
@@ -66,9 +66,9 @@ func MetricName(name string) string {
 	}, name)
 }
 
-// Read extracts the values from data, the source's output at time at. It returns the valid values
-// together with an error for the others. It silently omits NaN values, rates at the first reading,
-// and quotients with a zero divisor.
+// Read extracts the metric values from data, which is the output of the source at the given time.
+// It returns the valid values, and an error if other values are invalid. It silently omits NaN
+// values, rates at the first reading, and quotients with a zero divisor.
 func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
 	all, err := parseSamples(data, p.bareName, p.wants)
 	if err != nil {

@@ -31,8 +31,8 @@ type sample struct {
 	counter bool
 }
 
-// parseSamples parses a JSON object, Prometheus text, or a bare number, which gets the name own. It
-// keeps only the series whose names are wanted.
+// parseSamples parses a JSON object, Prometheus text, or a bare number. A bare number is named
+// after the parameter "own". Only series whose names the function wanted accepts are kept.
 func parseSamples(data []byte, own string, wanted func(string) bool) (all []sample, err error) {
 	text := strings.TrimSpace(string(human.Text(data)))
 	keep := func(s sample) {
@@ -124,7 +124,7 @@ func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
 	return nil
 }
 
-// flatten emits a sample for each scalar within v. path is the name of v.
+// flatten emits a sample for each scalar within v. The parameter path is the name of v.
 func flatten(v any, path string, depth int, keep func(sample)) {
 	within := func(key string, v any) {
 		if depth < maxDepth {

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Pinned returns the pin that keeps a member on the release that it runs, if there is one. An
-// invalid or expired pin label is ignored.
+// Pinned returns the pin that keeps a member on its running release, and reports whether such a pin
+// exists. An invalid or expired pin label is ignored.
 func Pinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) (member.Pin, bool) {
 	if m == nil || v.Trust == nil || runs.IsZero() {
 		return member.Pin{}, false

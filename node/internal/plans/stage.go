@@ -13,10 +13,10 @@ func InOpenBatch(v *verified.View, release manifest.Ref) bool {
 	return r != nil && r.Release.Digest == release.Digest && r.Open.Has(int(v.Self))
 }
 
-// CompletesSoak reports whether a robot reaches a threshold of the stage gate g when its healthy
-// time rises from the value from to the value to, both in seconds. The thresholds are the gate's
-// soak time, and the gate's required total healthy time divided by the number of robots. It returns
-// false if g is nil.
+// CompletesSoak reports whether an increase of a robot's healthy time reaches a threshold of the
+// stage gate g. The last two parameters are the old and the new healthy time, in seconds. One
+// threshold is the gate's soak time. The other is the gate's required total healthy time divided by
+// the number of robots. If g is nil, CompletesSoak returns false.
 func CompletesSoak(g *rollout.Gate, robots int, from, to uint32) bool {
 	if g == nil {
 		return false

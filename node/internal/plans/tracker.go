@@ -54,8 +54,9 @@ func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
 }
 
 // track updates the set of rollouts that may be open, given the newest order o. An order names only
-// one rollout, which track adds if it is running or held. A rollout from an earlier order stays in
-// the set until its release becomes active, blocked or replaced. The caller must hold pt.mu.
+// one rollout. If that rollout is running or held, track adds it to the set. A rollout from an
+// earlier order stays in the set until its release becomes active, blocked or replaced. The caller
+// must hold pt.mu.
 func (pt *Tracker) track(o *order.Order) {
 	if o == nil {
 		return
@@ -76,8 +77,8 @@ func (pt *Tracker) track(o *order.Order) {
 	}
 }
 
-// ConcurrentViews returns one view for each open rollout other than the rollout that v's order
-// names. Each view is a copy of v whose order names that other rollout instead.
+// ConcurrentViews returns a view for each open rollout, except for the rollout that v's order
+// already names. Each view is a copy of v, with the order changed to name the respective rollout.
 func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	if v.Order == nil || v.Order.Rollout == nil {
 		return nil

@@ -18,7 +18,8 @@ const (
 	pollInterval = 2 * time.Millisecond
 )
 
-// Kill sends SIGKILL to the group that pid leads or led. It returns os.ErrProcessDone if there is none.
+// Kill sends SIGKILL to the process group whose leader is or was pid. If the group does not exist,
+// Kill returns os.ErrProcessDone.
 func Kill(pid int) error {
 	if pid <= 1 { // kill(2) would treat these as the caller's own group, or as all processes
 		return os.ErrProcessDone
@@ -30,8 +31,9 @@ func Kill(pid int) error {
 	return err
 }
 
-// End kills the group and waits until it has exited. A killed process holds its locks, ports and
-// files until the kernel has cleaned up, and the next command may need them.
+// End kills the process group and waits until its processes have exited. The wait is needed because
+// a killed process holds its locks, ports and files until the kernel has cleaned up, and the next
+// command may need them.
 func End(pid int) {
 	if Kill(pid) != nil { // the group is empty, or may not be signalled
 		return
@@ -41,8 +43,8 @@ func End(pid int) {
 	}
 }
 
-// groupAlive reports whether the group has a member that is not a zombie. In a container, zombies
-// may never be reaped.
+// groupAlive reports whether the process group contains a process that is not a zombie. Zombies are
+// ignored because in a container they may never be reaped.
 func groupAlive(group int) bool {
 	if syscall.Kill(-group, 0) != nil {
 		return false

@@ -21,9 +21,9 @@ type ProgramRequest struct {
 	Action    string `json:"action"`    // "stop" or "start"
 }
 
-// SetProgram stops or starts a component's program. It returns when all of the program's processes
-// have exited, or when the program is starting. A stopped program stays stopped across restarts of
-// this process, until it is started or the machine reboots.
+// SetProgram stops or starts a component's program. A stop returns when all of the program's
+// processes have exited. A start returns as soon as the program is starting. A stopped program
+// stays stopped until it is started or the machine reboots, even if this process restarts.
 func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {
@@ -97,9 +97,9 @@ func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 }
 
 // Rollback manually rolls a component of this robot back to its previous release. It needs no key,
-// no other member and no network. It returns the component's status once the state machine has
-// accepted the request. It returns model.ErrNotReady while the robot belongs to no swarm, because
-// nothing is installed then.
+// no other member and no network. Once the state machine has accepted the request, Rollback returns
+// the component's status. If the robot belongs to no swarm, nothing is installed, and the error is
+// model.ErrNotReady.
 func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
 	r, err := ps.Find(component)
 	if err != nil {

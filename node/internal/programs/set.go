@@ -64,7 +64,8 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 	return nil, fmt.Errorf("%w: component %q: this node has %v", model.ErrRequest, name, names)
 }
 
-// Named returns the component or agent with the given name, or nil.
+// Named returns the component with the given name, or nil. It also finds the component that updates
+// Starling's own binary (see Set.Agent).
 func (ps *Set) Named(name string) *component.Runner {
 	for _, r := range ps.All() {
 		if r.Name() == name {
@@ -74,7 +75,8 @@ func (ps *Set) Named(name string) *component.Runner {
 	return nil
 }
 
-// All returns the components and the agent.
+// All returns all components, including the component that updates Starling's own binary (see
+// Set.Agent).
 func (ps *Set) All() []*component.Runner {
 	if ps.Agent == nil {
 		return ps.Components
@@ -138,7 +140,8 @@ func (ps *Set) Run(ctx context.Context) error {
 	return ps.group.Wait()
 }
 
-// Stop stops the component runners if Run has not. It ignores their errors, which Run returns.
+// Stop stops the component runners, unless Run has already stopped them. It ignores the runners'
+// errors, because Run returns those errors.
 func (ps *Set) Stop() {
 	if ps.group != nil {
 		ps.stop()

@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// ClosedGate returns why a component's update lock is closed, or "" if all are open.
+// ClosedGate returns the reason for a closed update lock of any component. It returns "" if the
+// locks of all components are open.
 func (ps *Set) ClosedGate() string {
 	for _, r := range ps.Components {
 		if g := r.Gate().State(); !g.Open {
@@ -30,8 +31,8 @@ func (ps *Set) MaySwitchWhileFrozen(v *verified.View, component string) bool {
 	return err == nil && r.MustRollBack(v)
 }
 
-// FailedWith reports whether a component has rolled back from a failed release on this robot and
-// has not tried another since.
+// FailedWith reports whether the given release failed on this robot and was rolled back, and the
+// component has not tried another release since.
 func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
 	for _, r := range ps.All() {
 		if s := r.Status(); r.Name() == component {
@@ -70,9 +71,9 @@ func viewGate(g install.GateState) model.GateView {
 	return out
 }
 
-// UnmetNeed returns which dependencies of a release the committed releases on this robot do not
-// satisfy, or "" if all are satisfied. never is true if the robot lacks a required component
-// altogether.
+// UnmetNeed describes the dependencies of a release that the committed releases on this robot do
+// not satisfy. It returns "" if all dependencies are satisfied. The second result is true if the
+// robot lacks a required component altogether.
 func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, never bool) {
 	var waits []string
 	for _, need := range rel.Needs {

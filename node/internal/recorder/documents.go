@@ -53,7 +53,8 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	}
 }
 
-// sameBytes compares the slices' addresses first, to avoid reading a large roster for every report.
+// sameBytes reports whether a and b are equal. It compares the slices' addresses first, to avoid
+// reading a large roster for every report.
 func sameBytes(a, b []byte) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || string(a) == string(b))
 }
@@ -142,8 +143,8 @@ func (r *Recorder) recordDocuments(now time.Time, v *verified.View) {
 	}
 }
 
-// document returns a stored document. If it is missing, document returns nil and requests it from
-// other members once.
+// document returns a stored document, or nil if the document is missing. A missing document is
+// requested from other members, but only once.
 func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
 	data, err := r.cfg.Docs.Get(k, d)
 	if err != nil && !r.requested[d] {

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// ReadPage returns the requested page of the audit log, or a page with the reason for the failure. If
-// the node is recording, a first page includes all events up to now.
+// ReadPage returns the requested page of the audit log. If reading fails, the returned page holds
+// the reason. If the node is recording, a request for the first page includes all events up to now.
 func (r *Recorder) ReadPage(ctx context.Context, q *audit.Request) *audit.Page {
 	p := &audit.Page{Format: audit.Format}
 	var err error

@@ -87,13 +87,14 @@ func shouldRecord(v *verified.View) bool {
 	return m != nil && v.Trust != nil && (m.Role != member.Robot || v.IsVoter())
 }
 
-// RecordReport queues a verified health report that is newer than the robot's earlier ones. It retains
-// both arguments and does not block.
+// RecordReport queues a health report for recording. The report must be verified and newer than the
+// robot's earlier reports. RecordReport retains both arguments and does not block.
 func (r *Recorder) RecordReport(h *member.Health, sealed []byte) {
 	r.enqueue(event{health: h, data: sealed})
 }
 
-// RecordApplied queues a log entry that was applied successfully. It retains decision and does not block.
+// RecordApplied queues a Raft log entry that was applied successfully. It retains the slice given
+// as decision and does not block.
 func (r *Recorder) RecordApplied(generation uint32, index uint64, decision []byte) {
 	r.enqueue(event{decision: order.Pointer{Generation: generation, Index: index}, data: decision})
 }
@@ -153,8 +154,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 	}
 }
 
-// write drains the queue to disk. If beat is set, it adds a heartbeat so that the log extends to
-// the current time.
+// write drains the queue to disk. If the parameter beat is set, it adds a heartbeat record so that
+// the log extends to the current time.
 func (r *Recorder) write(beat bool) {
 	r.mu.Lock()
 	queue, dropped := r.queue, r.dropped

@@ -49,8 +49,9 @@ func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 	return b
 }
 
-// last returns the robot's latest report for a component. For a new component, it adds a report
-// with only the name set. It returns nil if the robot has too many components.
+// last returns the robot's latest report for a component. If the component is new, last adds and
+// returns a report in which only the component name is set. If the robot already has too many
+// components, last returns nil instead.
 func (b *robot) last(component string) *member.Health {
 	for i := range b.reports {
 		if b.reports[i].Component == component {

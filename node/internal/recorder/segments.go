@@ -67,7 +67,8 @@ func (s *segmentStore) read(number uint64, offset, n int64) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, offset, n))
 }
 
-// parseOpening returns a segment's opening record, if it has one that belongs to this swarm.
+// parseOpening returns a segment's opening record. The result ok is false if the segment has no
+// opening record, or if that record belongs to another swarm.
 func parseOpening(all []audit.Record, root manifest.Digest) (o audit.Opening, ok bool) {
 	ok = len(all) > 0 && all[0].Kind == audit.Opened && canonical.DecodeFormat(all[0].Data, audit.MaxOpeningBytes, "audit", audit.Format, &o) == nil
 	return o, ok && o.Root == root
@@ -147,8 +148,9 @@ func (s *segmentStore) trim() error {
 	return err
 }
 
-// covering returns this swarm's last segment that was opened no later than at, or else its oldest
-// segment. It returns 0 if there is none.
+// covering returns the number of this swarm's newest segment that was opened no later than the
+// given time. If all segments were opened later, it returns the oldest. If this swarm has no
+// segment, it returns 0.
 func (s *segmentStore) covering(root manifest.Digest, at time.Time) (number uint64, err error) {
 	all, err := s.list()
 	for i := len(all) - 1; i >= 0 && err == nil; i-- {

@@ -27,7 +27,7 @@ const (
 )
 
 // isIdle reports whether this node knows of no open rollout and none of its components is updating.
-// Unchanged reports are then sent less often. Changes are still sent immediately.
+// An idle node sends unchanged reports less often, but still sends changes immediately.
 func (rs *Service) isIdle(v *verified.View) bool {
 	if rs.Cluster.Timing.IdleReport == 0 || v.Order == nil || v.Order.Rollout != nil && !v.Order.Rollout.Status.Final() || len(rs.Plans.ConcurrentViews(v)) > 0 {
 		return false
@@ -63,9 +63,9 @@ func (rs *Service) awaitBatch(ctx context.Context) {
 }
 
 // isRoutine reports whether the forwarding of report h may be delayed. Call it before h is added to
-// the table, because it compares h with the robot's previous report. It assumes that all robots
-// contribute equally to the total healthy time that a stage gate requires. If they do not, the gate
-// may pass late by the forwarding delay.
+// the report table, because it compares h with the robot's previous report. A stage gate can
+// require a total healthy time, and isRoutine assumes that all robots contribute equally to that
+// total. If they do not, the gate may pass late by as much as the forwarding delay.
 func (rs *Service) isRoutine(v *verified.View, h *member.Health) bool {
 	before, _, heard := rs.Health.Newest(h.Robot, h.Component)
 	if !heard || v.Order == nil || !Repeats(before.Health, *h) || len(rs.Plans.ConcurrentViews(v)) > 0 {

@@ -22,9 +22,9 @@ import (
 // a long silence counts as a failure. A failure report always goes to all recipients, even in a
 // large swarm.
 
-// handleReports receives a batch of reports, and queues those that come directly from their robot
-// for forwarding. A batch may include a robot that this node does not know yet, so one invalid
-// report does not reject the others.
+// handleReports receives a batch of health reports. Reports that come directly from their own robot
+// are queued for forwarding. One invalid report does not cause the others to be rejected, because a
+// batch may include a robot that this node does not know yet.
 func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	r, err := DecodeMessage(request)
 	if err != nil {

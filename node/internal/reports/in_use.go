@@ -20,8 +20,8 @@ type secondsInUse struct {
 	inUse   uint32          // the part of healthy in which the robot was in use
 }
 
-// add accounts for the time since the component's last report, and returns the total seconds in
-// use.
+// add returns the total healthy seconds during which the robot was in use, for the component of
+// report h. If inUse is set, it first adds the healthy time since the component's previous report.
 func (u hoursInUse) add(h *member.Health, inUse bool) (seconds uint32) {
 	s := u[h.Component]
 	if s == nil || s.release != h.Running || h.Healthy < s.healthy { // reset together with the component's counter
@@ -35,9 +35,9 @@ func (u hoursInUse) add(h *member.Health, inUse bool) (seconds uint32) {
 	return s.inUse
 }
 
-// countInUse reduces a report's healthy seconds to those in which the robot was in use, if the plan
-// of the running release's rollout requires that. A program proves little while the robot is on its
-// charger.
+// countInUse adjusts the healthy time in a report. If the rollout plan of the running release
+// requires it, only the seconds in which the robot was in use are counted. A program that is
+// healthy while the robot is on its charger is weak evidence that the release works.
 func (rs *Service) countInUse(v *verified.View, h *member.Health) {
 	if h.Component == "" { // a report about the node itself
 		return
@@ -52,9 +52,9 @@ func (rs *Service) countInUse(v *verified.View, h *member.Health) {
 	}
 }
 
-// isInUse reports whether the robot is working. That is the case if the component's update lock is
-// closed or, for a component without a lock, if the robot is not charging. A robot that reports
-// neither is always in use.
+// isInUse reports whether the robot is working. If the component has an update lock, the robot is
+// in use while that lock is closed. Otherwise the robot is in use while it is not charging. A robot
+// that reports neither a lock nor a charging state is always in use.
 func (rs *Service) isInUse(name string, now time.Time) bool {
 	if r := rs.Programs.Named(name); r != nil {
 		if g := r.Gate().State(); g.Mode != install.GateNone {

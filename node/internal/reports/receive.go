@@ -22,9 +22,9 @@ func (rs *Service) handleReport(ctx context.Context, peer envelope.Key, request 
 	return nil, nil
 }
 
-// accept stores a verified report, passes it to the voter role, and reports whether it was new. A
-// voter forwards a failure that comes directly from the robot, because the robot may have reached
-// only this voter.
+// accept stores a verified report, passes it to this node's voter role, and returns whether the
+// report was new. If a failure report comes directly from its robot, a voter forwards the report,
+// because the robot may have reached only this voter.
 func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool {
 	if !rs.Health.Merge(h, sealed) {
 		return false
@@ -43,7 +43,8 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	return true
 }
 
-// sendNewerReport sends the stored newer report to a member whose report h is outdated.
+// sendNewerReport responds to the outdated report h. It sends the member the newer report that this
+// node has stored for that member.
 func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *member.Health) {
 	r, _, ok := rs.Health.Newest(h.Robot, h.Component)
 	if !ok || r.Health.Boot == h.Boot || r.Health.Sequence < h.Sequence {

@@ -64,9 +64,9 @@ func (p *Relay) Take() []*Message {
 	return out
 }
 
-// Repeats reports whether h merely repeats the earlier report before. That is the case if the robot
-// is not updating, and h differs only in its sequence number, its metrics and a longer healthy
-// time.
+// Repeats reports whether h merely repeats the earlier report, which is the first argument. This is
+// the case if the robot is not updating, and h differs only in its sequence number, its metrics and
+// a longer healthy time.
 func Repeats(before, h member.Health) bool {
 	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy {
 		return false

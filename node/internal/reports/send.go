@@ -88,7 +88,8 @@ func (rs *Service) Send(ctx context.Context) error {
 	}
 }
 
-// Done is closed when Send has returned, which it does after the last report of a node that leaves.
+// Done returns a channel that is closed when Send has returned. If the node is leaving, Send
+// returns after it has sent the node's last report.
 func (rs *Service) Done() <-chan struct{} { return rs.done }
 
 // SendNow makes Send report immediately, because something has changed.
@@ -124,18 +125,18 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 	}
 }
 
-// rotateRecipient selects the next voter as the recipient of this robot's reports, once every few
-// rounds. It counts rounds instead of reports, so that the reports of all components change their
-// recipient together. Otherwise a component's reports could always go to the same subset of the
-// voters.
+// rotateRecipient periodically selects the next voter as the recipient of this robot's reports. A
+// round is one pass of Send, which sends a report for each component. The recipient changes every
+// few rounds instead of every few reports, so that all components change their recipient together.
+// Otherwise a component's reports could always go to the same subset of the voters.
 func (rs *Service) rotateRecipient(round int) {
 	if round%roundsPerRecipient(rs.Cluster.View().Order) == 0 {
 		rs.Recipient.Add(1)
 	}
 }
 
-// roundsPerRecipient returns the number of report rounds after which a robot switches to the next
-// voter.
+// roundsPerRecipient returns how many times a robot sends its set of reports to one voter before it
+// switches to the next voter.
 func roundsPerRecipient(o *order.Order) int {
 	if o != nil && o.Rollout != nil && !o.Rollout.Status.Final() {
 		return cluster.RolloutRecipientRounds

@@ -73,7 +73,7 @@ type Service struct {
 	done        chan struct{}
 }
 
-// New returns a Service. The node runs its loops when it is ready.
+// New returns a Service. The node starts the Service's loops once the node is ready.
 func New(cfg Config) *Service {
 	return &Service{Config: cfg, Relay: NewRelay(), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
 }

@@ -26,7 +26,7 @@ func NewTable() *Table {
 	return &Table{t: member.NewTable(), at: map[member.Index]time.Time{}}
 }
 
-// Merge adds a report and reports whether it was new.
+// Merge adds a health report to the table and returns whether the report was new.
 func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

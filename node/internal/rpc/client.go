@@ -83,7 +83,8 @@ func (rc *Client) Reset(c *p2p.Stream) {
 	}
 }
 
-// DescribeFailure converts the error of a request to the member named who into an error for users.
+// DescribeFailure converts the error of a failed request into an error for users. The parameter who
+// is the name of the member that the request was sent to.
 func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
 	switch {
 	case ctx.Err() != nil:

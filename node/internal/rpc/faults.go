@@ -35,7 +35,7 @@ type Faults struct {
 	all []fault    // in order of first occurrence; at most maxFaults
 }
 
-// Add counts a fault and reports whether it should be recorded as an event.
+// Add counts a fault of a peer and reports whether the fault should be recorded as an event.
 func (pf *Faults) Add(latest model.PeerFaults) bool {
 	p := fault{PeerFaults: latest}
 	pf.mu.Lock()
@@ -69,8 +69,8 @@ func (pf *Faults) List() []model.PeerFaults {
 	return out
 }
 
-// Report counts a fault of the peer named who, and records an event unless the fault is a recent
-// repeat. out means that the peer is temporarily excluded.
+// Report counts a fault of the named peer, and records an event unless the fault is a recent
+// repeat. Set the parameter out if the peer is temporarily excluded.
 func (pf *Faults) Report(who, kind, text string, out bool) {
 	if !pf.Add(model.PeerFaults{Member: who, Kind: kind, Last: time.Now().UTC(), Text: text, Out: out}) {
 		return
@@ -90,7 +90,7 @@ func (pf *Faults) WrongDocument(to envelope.Key, text string) {
 	pf.Report(pf.Cluster.PeerName(to), "wrong-bytes", text, false)
 }
 
-// LimitReached reports a peer that has reached a limit of a host.
+// LimitReached reports a peer that has reached a limit of one of this node's p2p hosts.
 func (pf *Faults) LimitReached(k envelope.Key, addr, why string) {
 	who := addr
 	if !k.IsZero() {

@@ -12,12 +12,11 @@ import (
 // so a few extra requests cost less than waiting for an unreachable member.
 const HedgeWidth = 3
 
-// Hedge sends the same request to the members in turn and returns the first successful response. It
-// starts the next request when a request fails, or when no response has arrived within the duration
-// given in after. At most HedgeWidth requests run at a time.
-//
-// The remaining requests are cancelled and have ended when Hedge returns. If all requests fail,
-// their errors are joined. If from is empty, the error is verified.ErrNoDocument.
+// Hedge sends the same request to the given members in turn and returns the first successful
+// response. The next request starts when a request fails, or when no response has arrived within
+// the given duration. At most HedgeWidth requests run at a time. Before Hedge returns, it cancels
+// the remaining requests and waits for them to end. If all requests fail, their errors are joined.
+// If the list of members is empty, the error is verified.ErrNoDocument.
 func Hedge[Member any](ctx context.Context, from []Member, after time.Duration, ask func(context.Context, Member) ([]byte, error)) (data []byte, err error) {
 	if len(from) == 0 {
 		return nil, verified.ErrNoDocument

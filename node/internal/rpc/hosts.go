@@ -23,7 +23,8 @@ type HostConfig struct {
 	CongestionControl string
 }
 
-// Open creates the hosts, which take over the bulk and control listeners even after an error.
+// Open creates the bulk and control p2p hosts. It takes ownership of the bulk and control
+// listeners, even if it returns an error.
 func (rc *Client) Open(cfg HostConfig) (err error) {
 	if rc.Bulk, err = rc.newHost(cfg, cfg.Ports.Bulk, pace.Bulk, nil); err != nil {
 		return errors.Join(err, cfg.Ports.Bulk.Close(), cfg.Ports.Control.Close())
@@ -48,7 +49,8 @@ func (rc *Client) Open(cfg HostConfig) (err error) {
 	return nil
 }
 
-// newHost creates the host of a traffic class. wrote, if not nil, is called with the bytes it sends.
+// newHost creates the p2p host of a traffic class. If the callback is not nil, it is called with
+// the number of bytes that the host sends.
 func (rc *Client) newHost(cfg HostConfig, l net.Listener, class pace.Class, wrote func(int)) (*p2p.Host, error) {
 	t := rc.Cluster.Timing
 	return p2p.New(p2p.Config{

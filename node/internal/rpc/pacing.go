@@ -32,8 +32,9 @@ func (rc *Client) paceRequest(ctx context.Context, bytes int) error {
 	return err
 }
 
-// paced applies the document rate limit to a handler's responses. It handles one request per member
-// at a time, so that a member with many requests does not delay the others.
+// paced wraps a handler so that the document rate limit applies to its responses. The wrapper
+// handles one request per member at a time, so that a member with many requests does not delay
+// other members.
 func (rc *Client) paced(answer Handler) Handler {
 	return func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 		done, err := rc.documentSlots.Acquire(ctx, peer)

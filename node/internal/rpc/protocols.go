@@ -47,7 +47,7 @@ func (rc *Client) Dispatch(ctx context.Context, peer envelope.Key, protocol stri
 	return rc.protocol(protocol).Handler(ctx, peer, request)
 }
 
-// CallAny is Call, but to may also be this node.
+// CallAny is like Call, but the recipient may also be this node.
 func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	if to == rc.Cluster.Key() {
 		return rc.Dispatch(ctx, to, protocol, request)

@@ -21,7 +21,8 @@ func (rc *Client) Push(ctx context.Context, g *errgroup.Group, protocol string, 
 	rc.PushWhile(ctx, g, protocol, sealed, func() bool { return false })
 }
 
-// PushWhile is like Push, but redials an unreachable recipient while current reports true.
+// PushWhile is like Push, but redials an unreachable recipient for as long as the function current
+// returns true.
 func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte, current func() bool) {
 	for _, to := range rc.Cluster.ReportRecipients() {
 		g.TryGo(func() error {
@@ -41,9 +42,10 @@ func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol str
 // RedialShare.
 const RedialShare = 4
 
-// Redial calls request, and calls it again while peer is unreachable, so that a request goes out as
-// soon as a link outage ends. It gives up after Timing.Call, when gossip declares the peer dead, or
-// when wanted reports false. A node that is not eager makes one attempt.
+// Redial calls the function request, and retries while the peer is unreachable, so that the request
+// is sent as soon as a link outage ends. Redial gives up after Timing.Call, when gossip declares
+// the peer dead, or when the function wanted returns false. If this node may not send extra packets
+// (see cluster.State.IsEager), Redial makes only one attempt.
 func (rc *Client) Redial(ctx context.Context, peer envelope.Key, wanted func() bool, request func() error) error {
 	for end := time.Now().Add(rc.Cluster.Timing.Call); ; {
 		pause := time.After(rc.Cluster.Timing.Retry / RedialShare)

@@ -20,8 +20,8 @@ type slot struct {
 	users int           // running and waiting requests; the slot is deleted at zero
 }
 
-// Acquire waits until the member's slot is free, and returns the function that releases it. The
-// only error is ctx.Err().
+// Acquire waits until no other caller holds the slot (a per-member lock) of member k, and takes it.
+// The returned function releases the slot. The only possible error is ctx.Err().
 func (a *Slots) Acquire(ctx context.Context, k envelope.Key) (done func(), err error) {
 	a.mu.Lock()
 	if a.byPeer == nil {

@@ -27,9 +27,9 @@ func resolution(age int64) int64 {
 	return hour
 }
 
-// downsample merges the points that fall into the same interval, where the interval length depends
-// on their age (see resolution). It never merges points across one of the times in cuts. It drops
-// expired points and reuses the slice.
+// downsample merges the points that fall into the same interval. The length of an interval depends
+// on the age of its points (see resolution). Points on different sides of a time in the list cuts
+// are never merged. Expired points are dropped, and the result reuses the given slice.
 func downsample(points []Point, now int64, cuts []int64) []Point {
 	out := points[:0]
 	for len(points) > 0 {

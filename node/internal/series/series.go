@@ -112,8 +112,8 @@ func (s *Store) Add(now time.Time, name string, value float64) error {
 	return nil
 }
 
-// evictStale removes the least recently updated metric if it is at least a day old, and reports
-// whether it did.
+// evictStale removes the least recently updated metric if its last update is at least a day old. It
+// reports whether a metric was removed.
 func (s *Store) evictStale(now int64) bool {
 	oldest := ""
 	for _, name := range slices.Sorted(maps.Keys(s.data.Series)) {

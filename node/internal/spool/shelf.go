@@ -82,8 +82,9 @@ type entry struct {
 	used   chan struct{} // capacity 1; signals a request, which resets the idle timer
 }
 
-// Piece returns the requested piece. For a new archive it runs fill in the background, with a
-// temporary file in dir if necessary.
+// Piece returns the requested part of an archive. If the request is the first for that archive,
+// Piece creates the archive by running the function fill in the background. If necessary, the
+// archive is kept in a temporary file in dir.
 func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
 	if len(q.ID) < 8 || len(q.ID) > 64 {
 		return nil, errors.New("want an id of 8 to 64 random characters")
@@ -113,8 +114,8 @@ func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 	return p, err
 }
 
-// findOrStart returns the spool for a request, and starts a new one for a first request. It returns
-// nil for any other unknown ID.
+// findOrStart returns the spool with the request's ID. If the ID is unknown and the request is for
+// offset 0, it starts a new spool. If the ID is unknown and the offset is not 0, it returns nil.
 func (s *Store) findOrStart(q *Request, dir string, fill Fill) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +136,7 @@ func (s *Store) findOrStart(q *Request, dir string, fill Fill) *entry {
 	return h
 }
 
-// run fills a spool and frees it when it is dropped or has been idle for idleTimeout.
+// run fills a spool, and frees the spool once it has been dropped or has been idle for idleTimeout.
 func (s *Store) run(ctx context.Context, h *entry, fill Fill) {
 	defer h.close()
 	defer s.remove(h)

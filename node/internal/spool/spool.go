@@ -59,8 +59,8 @@ func (s *spool) put(frame []byte, vital bool) error {
 	return nil
 }
 
-// open creates the temporary file. It may use at most half of the free space, because the robot's
-// program needs space too.
+// open creates the spool's temporary file. The file may use at most half of the free disk space,
+// because the robot's program needs space too.
 func (s *spool) open() error {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(s.dir, &disk); err != nil {
@@ -77,7 +77,8 @@ func (s *spool) open() error {
 
 func (s *spool) size() int64 { return int64(len(s.head)+len(s.tail)) + s.fileBytes }
 
-// read returns at most n bytes starting at offset at. It returns no bytes at the end.
+// read returns at most n bytes, starting at the given offset. At the end of the spool it returns no
+// bytes.
 func (s *spool) read(at, n int64) ([]byte, error) {
 	head := int64(len(s.head))
 	switch {

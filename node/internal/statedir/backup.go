@@ -24,8 +24,8 @@ var vitalFiles = []vitalFile{
 	{"membership", "key", func(data []byte) error { _, err := openMembership(data); return err }},
 }
 
-// vital reads a vital file, and falls back to its backup. The error wraps fs.ErrNotExist if the
-// file has not been created yet.
+// vital reads one of the files in vitalFiles, which have backups. If the file is unusable, vital
+// reads the backup instead. If the file has not been created yet, the error wraps fs.ErrNotExist.
 func (d Dir) vital(name string) ([]byte, error) {
 	for _, f := range vitalFiles {
 		if f.name == name {

@@ -80,12 +80,13 @@ func (d Dir) Lock() (*flock.Flock, error) {
 // leaves half of the range for plain increments, even after a wrong clock reading.
 const maxBootFromClock = 1 << 31
 
-// NextBoot returns and stores a new boot number. The number forms the upper half of health report
-// sequence numbers, so they increase across reboots without a write per report.
+// NextBoot stores and returns a new boot number. The boot number forms the upper half of the
+// sequence numbers of health reports. Sequence numbers thus increase across reboots without a disk
+// write for each report.
 //
-// The number is the Unix time, capped at maxBootFromClock, or the previous number plus one if that
-// is higher. The result is usable even with an error. At math.MaxUint32 the number stops
-// increasing, and the node relies on the sequence numbers that other members have seen.
+// The boot number is the higher of two values: the previous number plus one, and the Unix time
+// capped at maxBootFromClock. The result is usable even with an error. At math.MaxUint32 the number
+// stops increasing, and the node relies on the sequence numbers that other members have seen.
 func (d Dir) NextBoot(now time.Time) (uint64, error) {
 	last, _, err := Load[uint64](d.Path("boots"))
 	n := min(max(last+1, uint64(min(max(now.Unix(), 0), maxBootFromClock))), math.MaxUint32)

@@ -52,8 +52,8 @@ func Leave(path string) (kept string, err error) {
 // newFormer returns a name for a new archive directory.
 func newFormer() string { return formerPrefix + time.Now().UTC().Format("20060102T150405.000") }
 
-// FinishLeaving completes a Leave that is in progress or was interrupted by a power cut. A partial
-// identity is unusable.
+// FinishLeaving completes a Leave that is in progress or was interrupted by a power cut. An
+// unfinished Leave would leave a partial identity behind, which is unusable.
 func (d Dir) FinishLeaving() error {
 	into, ok, err := Load[string](d.Path(leavingFile))
 	if err == nil && !ok {
@@ -76,8 +76,8 @@ func (d Dir) FinishLeaving() error {
 	return Remove(d.Path(leavingFile))
 }
 
-// pruneFormer removes the oldest archived identities beyond maxFormer. It always keeps newest, even
-// if the clock was wrong.
+// pruneFormer removes the oldest archived identities if there are more than maxFormer. It always
+// keeps the archive given as newest, even if a wrong clock makes that archive look old.
 func (d Dir) pruneFormer(newest string) error {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Explain explains why the named node is or is not updating. If node is empty, it explains the
-// state of the last rollout. It returns model.ErrNoMember for an unknown name. View must not be
-// nil.
+// Explain explains why the named node is or is not updating. If the name is empty, it explains the
+// state of the last rollout. If the name is unknown, it returns model.ErrNoMember. The field
+// sn.View must not be nil.
 func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	v := sn.View
 	x := &model.Explanation{Schema: model.ExplainSchema, Time: sn.Now.UTC(), SeenBy: v.ID, Details: []string{}}
@@ -108,9 +108,9 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 	}
 }
 
-// explainOtherComponents adds a detail to x for each of the robot's components other than the
-// component named main. If main needs no update, x takes its code and next step from the first
-// component that needs an update.
+// explainOtherComponents adds a detail to x for each of the robot's components, except for the main
+// component, which the parameter main names. If the main component needs no update, x takes its
+// code and next step from the first component that does need an update.
 func (sn *Snapshot) explainOtherComponents(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
 	beside := sn.Concurrent
 	for i := range w.Reports {
@@ -245,8 +245,8 @@ func stayReason(o *order.Order, component string, runs manifest.Digest, reason s
 	return ": " + reason
 }
 
-// componentOf returns the component to explain: that of the rollout, or otherwise the first one
-// that the robot reports.
+// componentOf returns the component to explain. If the order has a rollout, this is the rollout's
+// component. Otherwise it is the first component that the robot reports.
 func (sn *Snapshot) componentOf(v *verified.View, w *model.NodeView) string {
 	switch {
 	case v.Order.Rollout != nil:
@@ -257,8 +257,8 @@ func (sn *Snapshot) componentOf(v *verified.View, w *model.NodeView) string {
 	return manifest.DefaultComponent
 }
 
-// noVariant returns an explanation if the robot's target release has no variant for it. It returns
-// "" otherwise, and if this node does not have the release document.
+// noVariant returns an explanation if the robot's target release has no variant for that robot. If
+// a variant exists, or if this node does not have the release document, it returns "".
 func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Target) string {
 	rel := sn.Release(t.Release.Digest)
 	if t.Cause == rollout.Stay || rel == nil || rel.For(w.Labels) != nil {
@@ -272,7 +272,7 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 }
 
 // describeGate describes a robot's closed update lock, or returns "" if the lock is open. Details
-// are known only for this robot.
+// of the lock are known only if w is the local robot.
 func (sn *Snapshot) describeGate(w *model.NodeView, component string) string {
 	if !w.Self {
 		if w.Held {

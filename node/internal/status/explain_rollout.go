@@ -47,9 +47,9 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	return out
 }
 
-// appendConcurrent appends a line to out for each concurrent rollout. It does nothing if out
-// already has such lines. Those lines come from a voter's replicated state, which covers all
-// rollouts.
+// appendConcurrent appends a line to out for each concurrent rollout. If out already describes
+// concurrent rollouts, it is returned unchanged. In that case its lines came from a voter's
+// replicated state, which covers all rollouts.
 func appendConcurrent(out []string, beside []model.RolloutView) []string {
 	const begins = "beside it, "
 	if slices.ContainsFunc(out, func(line string) bool { return strings.HasPrefix(line, begins) }) {
@@ -133,8 +133,9 @@ func hasCommitted(h *member.Report, r *order.Rollout) bool {
 	return h.Running == r.Release.Digest && h.Phase != member.Trial && h.Phase != member.Reverting
 }
 
-// explainBlockers returns an explanation for each robot in the set that has not reached its target
-// release or reports a problem with it.
+// explainBlockers explains why robots are blocking the rollout. It considers only the robots in the
+// given set. A robot gets an explanation if it has not reached its target release, or if it reports
+// a problem with that release.
 func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollout.Plan, all []model.NodeView, of member.Set) []model.Explanation {
 	if v.Halted || v.Alarm != "" {
 		return nil // the freeze or the alarm is the reason for all robots

@@ -35,7 +35,8 @@ const (
 	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that leave such robots out"
 )
 
-// noVotersHint returns the next step before the swarm is bootstrapped. text is Quorum.Text.
+// noVotersHint returns the next step for the user while the swarm is not bootstrapped yet. The
+// argument is the value of Quorum.Text.
 func noVotersHint(text string) string {
 	if strings.HasPrefix(text, model.EnoughRobots) {
 		return "keep the robots switched on and within range of the operator's laptop; to start without waiting: starling begin"
@@ -43,8 +44,9 @@ func noVotersHint(text string) string {
 	return "switch on robots that are off, or let more in: starling invite, then on each starling join FILE; for a smaller swarm: starling begin"
 }
 
-// noQuorumHint returns the next step when too few voters are reachable. worse holds the more severe
-// warnings, which may name the real cause.
+// noQuorumHint returns the next step for the user when too few voters are reachable. The parameter
+// worse holds the warnings that are more severe than the missing quorum; they may name the real
+// cause.
 func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_network" }) {
 		return "connect this machine first: the others may be on"
@@ -87,9 +89,9 @@ func rolloutHint(r *order.Rollout) string {
 	return "build a better one under a new version: starling ship PATH --version V"
 }
 
-// catchUpHint explains how pending robots get the release of a completed rollout. Robots follow the
-// active release by themselves, but a rollout for selected robots does not change the active
-// release.
+// catchUpHint explains how pending robots get the release of a completed rollout. Normally they
+// update to the active release by themselves. That does not help after a rollout for selected
+// robots, because such a rollout does not change the active release.
 func catchUpHint(v *verified.View, r *order.Rollout, missing, only member.Set) string {
 	if len(only) == 0 {
 		return "they follow by themselves when they can"

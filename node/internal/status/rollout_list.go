@@ -69,9 +69,9 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	return out, nil
 }
 
-// concurrent returns the other rollouts in progress, sorted by ID. Components roll out
-// concurrently, but an order shows only one rollout, so the node knows the others from earlier
-// orders.
+// concurrent returns the rollouts in progress other than the rollout in v's order, sorted by ID.
+// Several components can roll out at once, but an order shows only one rollout. The node knows the
+// other rollouts from earlier orders.
 func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
 	out := []model.RolloutView{}
 	for _, w := range sn.Concurrent {
@@ -80,9 +80,9 @@ func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
 	return out
 }
 
-// inferOutcome updates a rollout from the history with the outcome that the newest order implies.
-// The rollout was interrupted, completed, rolled back or superseded, or it is still running
-// concurrently. later reports whether the component has a later rollout.
+// inferOutcome updates e, a rollout from the history, with the outcome that the newest order
+// implies. The possible outcomes are interrupted, completed, rolled back, superseded, and still
+// running concurrently. The parameter later is true if the same component has a later rollout.
 func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 	if e.Final || v == nil || v.Order == nil {
 		return

@@ -44,7 +44,8 @@ func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
 
 // runElsewhere returns the variants of rel that other reachable robots run, keyed by variant name.
 // The value is true if at least one of those robots has an unmodified image. Such a robot can serve
-// every piece, regardless of how much this node has uploaded since it started.
+// every piece of the image, so the variant is available even if this node has uploaded little since
+// it started.
 func (sn *Snapshot) runElsewhere(v *verified.View, rel *manifest.Release) map[string]bool {
 	out := map[string]bool{}
 	digest := rel.Digest()

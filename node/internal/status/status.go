@@ -131,9 +131,9 @@ func summary(v *verified.View, s *model.Status) string {
 	return line
 }
 
-// inactiveReleases counts the robots that run each release of a component other than the active
-// one, most frequent first. Such releases come from rollouts for selected robots, from pins, and
-// from robots that have not caught up.
+// inactiveReleases returns the releases of a component that robots run instead of the active
+// release, each with its number of robots. The most common release comes first. Such releases come
+// from rollouts for selected robots, from pins, and from robots that have not caught up.
 func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []model.RunsOn {
 	if v.Roster == nil {
 		return nil

@@ -18,7 +18,8 @@ type failure struct {
 	more   []string
 }
 
-// others returns prefix followed by the names of the other robots, or "" if there are none.
+// others returns the given words followed by the names of all robots of f except the first. It
+// returns "" if f has only one robot.
 func (f *failure) others(words string) string {
 	if len(f.more) == 0 {
 		return ""
@@ -26,7 +27,8 @@ func (f *failure) others(words string) string {
 	return words + human.Clip(strings.Join(f.more, " "), 100)
 }
 
-// failing groups the matching reports of online robots by component, in order of first occurrence.
+// failing selects the reports of online robots for which the given predicate returns true. It
+// groups them by component, in order of first occurrence.
 func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []failure) {
 	for i := range all {
 		w := &all[i]
@@ -64,8 +66,8 @@ func warnUnhealthy(o *order.Order, all []model.NodeView, warn warnFunc) {
 	}
 }
 
-// warnFailedActive warns about online robots that have rolled back from the active release. A
-// completed rollout does not report these failures.
+// warnFailedActive warns about online robots that have rolled back from the active release. The
+// warning is needed because a rollout no longer reports failures once it has completed.
 func warnFailedActive(o *order.Order, all []model.NodeView, warn warnFunc) {
 	for _, f := range failing(all, func(r *model.ReportView) bool {
 		return r.Release != nil && failedActive(o, r.Component, r.Release.Digest, running(r), r.Result == member.Failed.String())
@@ -75,7 +77,8 @@ func warnFailedActive(o *order.Order, all []model.NodeView, warn warnFunc) {
 	}
 }
 
-// failedActive reports whether the active release has failed on a robot that runs another release.
+// failedActive reports whether a robot has failed with the active release and runs a different
+// release instead.
 func failedActive(o *order.Order, component string, release, runs manifest.Digest, failed bool) bool {
 	c := o.Component(component)
 	return failed && c != nil && release == c.Active.Digest && runs != release

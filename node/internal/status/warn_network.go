@@ -39,8 +39,8 @@ func (d *LeaderlessTimer) Observe(q *model.Quorum, now time.Time) time.Duration 
 	return now.Sub(*since)
 }
 
-// warnLeaderless warns when a quorum is online but elects no leader. Gossip then reaches each
-// voter, possibly indirectly, but the voters cannot connect to each other.
+// warnLeaderless warns when a quorum is online but elects no leader. This happens when gossip
+// reaches each voter, possibly through other members, but the voters cannot connect to each other.
 func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 	if m.Leaderless < leaderlessWarnAfter {
 		return
@@ -82,10 +82,11 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 		"none of the %d other members is heard from here (%s)%s", s.Members.Total-1, self.Host, text)
 }
 
-// warnRevoked warns if this node's roster shows that this machine is revoked, or if other members
-// reject its requests as they would a revoked machine's. A revoked node has the roster that revokes
-// it only if it signed that roster itself, or received it from a member that had not applied it
-// yet.
+// warnRevoked warns that this machine is revoked. There are two signs of that: this node's roster
+// shows the revocation, or other members reject this node's requests as they would reject a revoked
+// machine's. The second sign is needed because a revoked node rarely has the roster that revokes
+// it. The node must have signed that roster itself, or received it from a member that had not
+// applied it yet.
 func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 	const lost = "; the others hear nothing that is done here, and what it shows of the swarm is old"
 	what := "this machine was revoked"

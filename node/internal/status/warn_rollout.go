@@ -55,8 +55,8 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 }
 
 // warnPending warns about online robots that are still pending long after the last rollout has
-// completed. Offline robots are omitted, because they catch up by themselves. Robots that still run
-// a rolled-back release are reported immediately.
+// completed. Offline robots are omitted, because they catch up by themselves. For robots that still
+// run a rolled-back release, the warning appears without that delay.
 func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn warnFunc) {
 	r := v.Order.Rollout
 	missing, known := sn.pendingRobots(v, r)
@@ -97,8 +97,9 @@ func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *roll
 }
 
 // warnSoakStalled warns about robots that became unreachable before their soak time was over. The
-// stage waits for them, and the operator should learn that before the soak time would have ended.
-// The text contains no times, so that it stays the same between calls.
+// stage waits for these robots, so the operator should be warned early and not only when the soak
+// time was due to end. The warning contains no times, so that its text stays the same between
+// calls.
 func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes, warn warnFunc) {
 	if r.Status != order.Running || r.Open.Count() > 0 || r.Stage != order.Canary && r.Stage != order.Wave {
 		return
@@ -146,8 +147,8 @@ func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, 
 }
 
 // lastProgress returns when the rollout last changed. It uses the earlier of the order's time and
-// the last event's time: an order can be signed again without a change, and a node that was offline
-// records the event late.
+// the last event's time, because either can be too late. An order can be signed again without a
+// change, and a node that was offline records the event late.
 func (sn *Snapshot) lastProgress(o *order.Order, p *rollout.Plan) time.Time {
 	at, all := time.Unix(o.Time, 0), sn.Events
 	for i := len(all) - 1; i >= 0; i-- {
@@ -161,8 +162,8 @@ func (sn *Snapshot) lastProgress(o *order.Order, p *rollout.Plan) time.Time {
 	return at
 }
 
-// expectedWait returns how long the current stage normally shows no progress because of its soak
-// time.
+// expectedWait returns how long the current stage is expected to show no progress while it waits
+// for its soak time.
 func expectedWait(r *order.Rollout, p *rollout.Plan) time.Duration {
 	g := plans.GateOf(p, r.Stage)
 	if g == nil || r.Open.Count() > 0 {

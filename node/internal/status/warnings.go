@@ -183,9 +183,10 @@ func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 		"a program has changed files of its own release on %s (%s): others cannot fetch them from there", changed, what)
 }
 
-// robotsReporting finds the health reports whose reason starts with begin and for which counts
-// returns true. It returns the names of their robots, and the text after begin in the first such
-// reason. Both results are empty unless this is an operator's node.
+// robotsReporting finds the health reports that meet two conditions: the reason starts with the
+// prefix given as begin, and the predicate given as counts returns true. It returns the names of
+// the robots that sent them, and the first matching reason without the prefix. Both results are
+// empty unless this is an operator's node.
 func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
 	if !sn.OperatorNode || v.Roster == nil {
 		return "", ""
@@ -255,7 +256,9 @@ func (sn *Snapshot) equivocations(v *verified.View) []model.Event {
 }
 
 // stillAccused reports whether the member named in e is still the same computer, and not a
-// replacement with the same name. Events from older builds do not contain the member's key.
+// replacement with the same name. It compares the member's key with the key in the event. Events
+// from older builds contain no key; for these it checks whether the roster lists a replaced member
+// of that name.
 func stillAccused(r *member.Roster, e model.Event) bool {
 	m := r.ByID(member.ID(e.Member))
 	switch {

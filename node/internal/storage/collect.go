@@ -40,8 +40,9 @@ type Collected struct {
 }
 
 // Collect removes all cached images that are not needed. It keeps the images of releases that the
-// swarm runs, is updating to or may roll back to, and those of newer and intermediate releases.
-// With dryRun it only lists the images.
+// swarm runs, is updating to or may roll back to. It also keeps the images of newer releases and of
+// intermediate releases on an upgrade path. If dryRun is true, it only lists the images that it
+// would remove.
 func (im *Images) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return im.collect(ctx, dryRun, func(_ *StoreView, s *StoredImage, _ int64) bool { return s.Needed == "" })
 }
@@ -77,8 +78,8 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	return out, nil
 }
 
-// collect removes the images that pick selects, oldest first. pick receives the number of bytes
-// removed so far.
+// collect removes the images that the function pick selects, oldest first. The last argument of
+// pick is the number of bytes removed so far.
 func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreView, s *StoredImage, gone int64) bool) (*Collected, error) {
 	done, err := im.Cache.Lock(ctx)
 	if err != nil {
@@ -154,8 +155,9 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 	}
 }
 
-// collectAbove does nothing below the high watermark. Above it, it removes unneeded images down to
-// the low watermark, and returns the number of bytes that remain above the low watermark.
+// collectAbove removes unneeded images if the cache is above the high watermark, and does nothing
+// otherwise. It stops removing at the low watermark. It returns the number of bytes that remain
+// above the low watermark.
 func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
 	all, err := im.Stored()
 	if err != nil || im.StoreHigh.excess(all.Free, all.Disk, all.bytes()) <= 0 {

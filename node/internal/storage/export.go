@@ -18,13 +18,14 @@ type Exporting struct {
 }
 
 // Export creates a bundle of a release from the images in the slots and the cache. The bundle
-// includes this node's trust metadata, so it is self-contained. If packs is true, it also includes
-// the local delta packs that lead to the release. Starling versions without support for packs
-// reject such a file. The release's provenance is fetched from other members if necessary.
+// includes this node's trust metadata, so it is self-contained. The release's provenance is fetched
+// from other members if necessary. If packs is true, the bundle also includes the local delta packs
+// that lead to the release. Starling versions that do not support packs reject a bundle that
+// contains them.
 //
-// Errors wrap model.ErrNoRelease, model.ErrNoImage if a variant's image is missing (a robot has
-// only its own variant), verified.ErrNoDocument, or an error of trust metadata that does not list
-// the release.
+// Errors wrap model.ErrNoRelease, model.ErrNoImage or verified.ErrNoDocument. model.ErrNoImage
+// means that a variant's image is missing; a robot has only the image of its own variant. If the
+// trust metadata does not list the release, the error wraps the error from that check.
 func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil || v.Trust == nil {

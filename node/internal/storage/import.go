@@ -100,8 +100,9 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	return out, b.Close()
 }
 
-// isSuperseded reports whether err only means that the bundle's trust metadata is older than this
-// node's or has forked from it, while this node's metadata still lists the release.
+// isSuperseded reports whether err is harmless for an import. Two conditions must hold. First, err
+// means that the bundle's trust metadata is older than this node's or has forked from it. Second,
+// this node's own metadata lists the release.
 func (im *Images) isSuperseded(err error, release []byte) bool {
 	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
 		return false

@@ -87,8 +87,8 @@ func (im *Images) Stored() (*StoreView, error) {
 	return out, nil
 }
 
-// releaseNamed finds a release whose document is stored locally. Of two unsigned releases with the
-// same name, it returns the one with the higher counter.
+// releaseNamed finds a release whose document is stored locally. If two unsigned releases have the
+// same name, it returns the release with the higher counter.
 func (im *Images) releaseNamed(component, version string) (*manifest.Release, error) {
 	found := im.Cluster.Releases.Named(im.Cluster.ReadyView(), component, version)
 	if found == nil {

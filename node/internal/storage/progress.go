@@ -29,7 +29,8 @@ type operations struct {
 	all []*Work
 }
 
-// begin lists an operation until end is called. progress updates its byte counts.
+// begin adds an operation to the list of running operations. The returned function progress updates
+// the operation's byte counts, and the returned function end removes the operation from the list.
 func (l *operations) begin(kind, name string) (progress func(done, total int64), end func()) {
 	w := &Work{Kind: kind, Name: name}
 	l.mu.Lock()

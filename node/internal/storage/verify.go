@@ -39,8 +39,9 @@ type CheckedImage struct {
 	Text     string          `json:"text"`
 }
 
-// VerifyStore reads and verifies every image in the slots and the cache. Damaged chunks stop being
-// served. Importing its .star file repairs a cached image, and the next release repairs a slot.
+// VerifyStore reads and verifies every image in the slots and the cache. The node stops serving
+// chunks that are damaged. To repair a cached image, import its .star file again. A slot is
+// repaired when the next release is installed.
 func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil {
@@ -83,8 +84,9 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return out, nil
 }
 
-// verifyProgress adapts a progress callback by supplying the total: the size of the complete images
-// in the list and in the slots.
+// verifyProgress wraps a progress callback so that the caller passes only the number of bytes read.
+// The wrapper supplies the total, which is the size of all complete images in the given list and in
+// the slots.
 func (im *Images) verifyProgress(images []manifest.Digest, progress func(done, total int64)) func(read int64) {
 	var all []*store.Image
 	for _, d := range images {
@@ -131,8 +133,8 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 	return w.Close()
 }
 
-// read verifies all chunks of an image, adds the result to the check, and returns the damaged
-// chunks. mend is the repair advice to show if there is damage.
+// read verifies all chunks of an image, adds the result to c's report, and returns the indexes of
+// the damaged chunks. The parameter mend is the repair advice to show if there is damage.
 func (c storeReader) read(ctx context.Context, img *store.Image, place, mend string) (bad []int, err error) {
 	m := img.Manifest()
 	out := CheckedImage{Image: img.Digest(), Place: place, Releases: c.uses.Names(img.Digest()), Chunks: len(m.Chunks)}

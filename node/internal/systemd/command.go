@@ -110,8 +110,9 @@ type property struct {
 	Value any
 }
 
-// start creates the service. It remains after the command exits, so that systemd keeps the exit
-// status. It never enters the failed state, so a failing probe does not make the system "degraded".
+// start creates the systemd service that runs the command. The service remains after the command
+// exits, so that systemd keeps the exit status. The service never enters the failed state, so a
+// failing probe does not make the system "degraded".
 func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
 	files, err := WriteFiles(c.Unit, "", c.Argv, c.Env)
 	if err != nil {

@@ -47,8 +47,8 @@ func filesOf(unit string) Files {
 	return Files{filepath.Join(RunDir, unit+".sh"), filepath.Join(RunDir, unit+".env")}
 }
 
-// WriteFiles writes the files of a service. Its script runs the lines in first and then executes
-// argv.
+// WriteFiles writes the script and the environment file of a service. The script runs the shell
+// lines given as first, and then executes argv.
 func WriteFiles(unit, first string, argv, env []string) (Files, error) {
 	script := first + "exec"
 	for _, word := range argv {

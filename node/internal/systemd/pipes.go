@@ -16,9 +16,10 @@ type pipes struct {
 	readers      sync.WaitGroup
 }
 
-// openPipes copies in to the command, and its output to out and errOut, until close. Copy errors
-// are ignored. They occur when the command does not read all input or leaves processes behind, and
-// its exit status shows whether that matters.
+// openPipes creates the pipes for a command's standard input, output and error. Until close is
+// called, it copies the reader to the command's input, and the command's output to the two writers.
+// Copy errors are ignored. They occur when the command does not read all input or leaves processes
+// behind, and the command's exit status shows whether that matters.
 func openPipes(in io.Reader, out, errOut io.Writer) (*pipes, error) {
 	p := &pipes{}
 	for i := range p.ours {

@@ -59,8 +59,8 @@ func (c *conditions) get(name model.Condition, now time.Time) (w reportedValue, 
 	return w, ok && now.Before(w.until)
 }
 
-// unmet describes the conditions in need that do not hold, or returns "" if all hold. closed is why
-// an update lock is closed, or "" if all are open.
+// unmet describes which of the given conditions do not hold, or returns "" if all hold. The
+// parameter closed is the reason why an update lock is closed, or "" if all update locks are open.
 func (c *conditions) unmet(need []model.Condition, now time.Time, closed string) string {
 	var out, unreported []string
 	for _, name := range need {
@@ -94,11 +94,11 @@ func (ts *Service) blockedByConfig() string {
 	return strings.Join(out, ", ")
 }
 
-// unmet describes the configured conditions that do not hold. While there are any, the robot keeps
-// its transfers to a minimum.
+// unmet describes the configured conditions that do not hold. While any condition is unmet, the
+// robot keeps its transfers to a minimum.
 func (ts *Service) unmet() string { return ts.unmetOf(ts.conditions.need) }
 
-// unmetOf describes the conditions in need that do not hold.
+// unmetOf describes which of the given conditions do not hold.
 func (ts *Service) unmetOf(need []model.Condition) string {
 	if len(need) == 0 {
 		return ""

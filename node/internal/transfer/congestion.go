@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// viewCongestionControl describes the TCP congestion control in use, for the status. It uses the
-// state of the bulk host, whose connections carry the images, and falls back to the control host if
-// the bulk host reports no algorithm.
+// viewCongestionControl describes the TCP congestion control in use, for the status. It prefers the
+// state of the bulk host, which is the libp2p host whose connections carry the images. If the bulk
+// host reports no algorithm, it uses the state of the control host.
 func viewCongestionControl(configured, goos string, bulk, control p2p.CongestionControl) model.CongestionControl {
 	c := bulk
 	if c.Name == "" {

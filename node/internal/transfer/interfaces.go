@@ -44,7 +44,7 @@ func interfaceAddrs(name string) ([]netip.Addr, error) {
 }
 
 // unavailable returns an explanation if none of the allowed interfaces has an address. It returns
-// "" if one has, or if all interfaces are allowed.
+// "" if an allowed interface has an address, or if all interfaces are allowed.
 func (w *interfaceFilter) unavailable() string {
 	for _, name := range w.names {
 		if have, err := w.addrs(name); err == nil && len(have) > 0 {

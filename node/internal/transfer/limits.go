@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ApplyLimits sets the exchange's rate limits to the lowest of the configured limits and those of
-// the open plans. Call it when the order may have changed or a plan has arrived. A node that lacks
-// the plan uses its configured limits.
+// ApplyLimits sets the rate limits of the image exchange. For each limit it uses the lowest value
+// among the configuration and the plans of the open rollouts. A node that lacks a plan uses its
+// configured limits. Call ApplyLimits when the order may have changed or a plan has arrived.
 func (ts *Service) ApplyLimits() {
 	v := ts.Cluster.View()
 	if r := plans.OpenRollout(v); r != nil && ts.Plans.Plan(v, r) == nil && len(ts.Programs.Components) == 0 { // robots fetch the plan anyway in order to update

@@ -31,8 +31,9 @@ const nearbyRTT = 5 * time.Millisecond
 // images, from local storage or from a few members. Unlike other documents, a notice is requested
 // by the pair of images instead of by its digest, so it is verified before it is stored.
 //
-// A download waits for this call. An eager node (see cluster.State.IsEager) therefore stops at the
-// first operator node that has no notice, and relies on AwaitNotice to find the notice later.
+// A download waits for this call. A node that favours low latency (see cluster.State.IsEager)
+// therefore gives up as soon as an operator's node responds that it has no notice. AwaitNotice can
+// still find the notice later.
 func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	v := ts.Cluster.View()
 	if x, err := ts.Cache.Notice(v, from, to); err == nil {
@@ -64,10 +65,10 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 	}
 }
 
-// requestNotice requests a pack's notice from the first few members in whom, and stores the notice.
-// If operatorDecides is true, it gives up when an operator node responds that it has no notice. If
-// the round-trip time to that node is below nearbyRTT, it first waits briefly for the other
-// members.
+// requestNotice requests a pack's notice from the first few of the given members, and stores the
+// notice. If operatorDecides is true, it gives up when an operator's node responds that it has no
+// notice. If the round-trip time to that node is below nearbyRTT, it waits briefly for the other
+// members before it gives up.
 func (ts *Service) requestNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, ts.Cluster.Timing.Call)
 	defer cancel()

@@ -57,7 +57,7 @@ type Service struct {
 	limits artifacts.Limits // in effect
 }
 
-// New returns a Service without an exchange.
+// New returns a Service that has no image exchange yet; Open creates the exchange.
 func New(cfg Config) *Service {
 	return &Service{Config: cfg, conditions: newConditions(cfg.OnlyWhen), interfaces: newInterfaceFilter(cfg.Interfaces), limits: cfg.Limits}
 }

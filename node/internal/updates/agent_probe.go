@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// AgentWatch returns the health check that requires an agent on trial to reach the swarm.
+// AgentWatch returns the health check for a new version of Starling itself. During its trial, the
+// new version must show that it can reach the swarm.
 func (ho *Host) AgentWatch(component string) install.Watch {
 	return install.Watch{Name: "of the swarm", Prober: &swarmProbe{host: ho, component: component}, Timeout: time.Minute, StartAfter: math.MaxInt64}
 }

@@ -24,9 +24,9 @@ type lockAck struct {
 	at    time.Time
 }
 
-// refreshAcks requests each acknowledgement older than maxAckAge again, and returns those that are
-// now fresh. The error is from a voter that did not acknowledge again, for example because of a
-// partition.
+// refreshAcks renews each acknowledgement that is older than maxAckAge by repeating the request. It
+// returns the acknowledgements that are now fresh. If a voter does not acknowledge again, for
+// example because of a network partition, it also returns the error of that request.
 func refreshAcks(acks []lockAck, request func(order.Voter) error) (kept []lockAck, err error) {
 	for _, a := range acks {
 		if time.Since(a.at) > maxAckAge {

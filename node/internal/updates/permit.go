@@ -53,9 +53,9 @@ type Permits struct {
 }
 
 // Request requests the voters' permission for this robot to switch releases now. A robot that is
-// shutting down may not switch, because it could not report the result of its trial. Orders reach
-// members at slightly different times, so Request retries a few times if this node and a voter do
-// not have the same newest order.
+// shutting down may not switch, because it could not report the result of its trial. If this node
+// and a voter do not have the same newest order, Request retries a few times, because orders reach
+// members at slightly different times.
 func (pm *Permits) Request(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	for round := 1; ; round++ {
 		if pm.Cluster.Leaving.Load() {
@@ -85,8 +85,8 @@ func (pm *Permits) checkFreeze(v *verified.View, component string) error {
 	return nil
 }
 
-// requestOnce sends the request to each voter until one acknowledges it. If this robot is a voter
-// itself, it needs a quorum; see acquireLock.
+// requestOnce sends the request to switch to each voter until a voter acknowledges it. If this
+// robot is a voter itself, it needs acknowledgements from a quorum; see acquireLock.
 func (pm *Permits) requestOnce(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	v := pm.Cluster.View()
 	switch err := pm.checkFreeze(v, component); {

@@ -86,9 +86,9 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	return w, nil
 }
 
-// nextIntermediate returns the next release on the upgrade path from running to rel. It follows the
-// releases' From lists recursively, for at most steps levels, until it finds one that can replace
-// running directly.
+// nextIntermediate returns the next release on the upgrade path from the running release to rel. It
+// follows the releases' From lists recursively until it finds a release that can directly replace
+// the running release. The parameter steps limits the depth of the recursion.
 func (ho *Host) nextIntermediate(ctx context.Context, v *verified.View, rel *manifest.Release, running manifest.Ref, steps int) (*manifest.Release, error) {
 	if rel.MayReplace(running) {
 		return rel, nil

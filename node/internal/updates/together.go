@@ -11,9 +11,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// AwaitGroup blocks until a voter permits this robot's group to switch together. It returns at once
-// if the robot is in no such group. Request must still obtain the permission afterwards. While it
-// waits, the robot reports that it is ready, and its program keeps running.
+// AwaitGroup blocks until a voter permits this robot's group to switch together. If the robot is in
+// no such group, AwaitGroup returns at once. During the wait, the robot reports that it is ready,
+// and its program keeps running. Afterwards the caller must still call Request to obtain this
+// robot's own permission.
 func (pm *Permits) AwaitGroup(ctx context.Context, component string, release manifest.Ref) error {
 	for {
 		v := pm.Cluster.View()

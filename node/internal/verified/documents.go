@@ -27,9 +27,9 @@ const (
 	touchInterval = 24 * time.Hour
 )
 
-// maxDocs returns the limit for stored documents of one kind. The least recently used are evicted
-// first. The limit is high for releases and manifests, which local images and intermediate releases
-// need.
+// maxDocs returns the maximum number of stored documents of one kind. The least recently used
+// documents are evicted first. The limit is high for releases and manifests, because local images
+// and intermediate releases depend on these documents.
 func maxDocs(k join.DocumentKind) int {
 	switch k {
 	case join.ReleaseDocument, join.ManifestDocument, join.ProvenanceDocument:
@@ -83,8 +83,8 @@ func touch(path string) error {
 	return os.Chtimes(path, now, now)
 }
 
-// Replace stores a document in place of any other with the same digest. It is needed for pack
-// notices, whose digest identifies the pair of images and not the content.
+// Replace stores a document and overwrites any stored document with the same digest. Pack notices
+// need this, because their digest identifies the pair of images and not the content.
 func (d Documents) Replace(k join.DocumentKind, data []byte) error {
 	g, err := k.Digest(data)
 	if err != nil {

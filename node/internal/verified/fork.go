@@ -14,16 +14,16 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Forked reports whether roster r, identified by ref, is known not to descend from the roster from.
-// That is the case if r's ancestor at from's epoch is a different roster. It returns false if
-// rosters in the chain are missing.
+// Forked reports whether roster r, identified by ref, is known not to be a descendant of the roster
+// given as from. That is the case if r has a different ancestor at that roster's epoch. If rosters
+// in the chain are missing, Forked returns false.
 func (d Documents) Forked(r *member.Roster, ref, from order.RosterRef) bool {
 	at, ok := d.ancestor(r, ref, from.Epoch)
 	return ok && at.Epoch == from.Epoch && at.Digest != from.Digest
 }
 
-// DescendsFrom reports whether roster r, identified by ref, is known to descend from the older roster
-// from. The whole chain between them must be available.
+// DescendsFrom reports whether roster r, identified by ref, is known to be a descendant of the
+// older roster given as from. The whole chain between the two rosters must be available.
 func (d Documents) DescendsFrom(r *member.Roster, ref, from order.RosterRef) bool {
 	at, ok := d.ancestor(r, ref, from.Epoch)
 	return ok && ref != from && at == from
@@ -48,8 +48,8 @@ func (d Documents) ancestor(r *member.Roster, ref order.RosterRef, epoch uint64)
 	return ref, true
 }
 
-// readPrevious returns the digest of the parent of the roster ref. ok is false if that roster is
-// not stored.
+// readPrevious returns the digest of the roster that precedes the given roster. ok is false if the
+// given roster is not stored.
 func (d Documents) readPrevious(ref order.RosterRef) (previous manifest.Digest, ok bool) {
 	data, err := d.Get(join.RosterDocument, ref.Digest)
 	if err != nil {

@@ -64,8 +64,8 @@ func (t *keyRotation) useNewest(now time.Time, keys [][]byte) {
 	}
 }
 
-// learn registers a new key at the front of keys. used means that the sender already encrypts with
-// it.
+// learn records that a new key has arrived, which is keys[0]. The parameter used is true if the
+// sender already encrypts with that key.
 func (t *keyRotation) learn(now time.Time, keys [][]byte, used bool) {
 	if used || t.primary == nil {
 		t.useNewest(now, keys)
@@ -77,9 +77,9 @@ func (t *keyRotation) learn(now time.Time, keys [][]byte, used bool) {
 	t.due = now.Add(t.propagation)
 }
 
-// dropOne removes one key to make space for another. It removes the newest key if that arrived so
-// recently that no member encrypts with it yet. Otherwise it removes the oldest key that this node
-// does not encrypt with.
+// dropOne removes one key to make space for another. If the newest key arrived so recently that no
+// member encrypts with it yet, dropOne removes that key. Otherwise it removes the oldest key that
+// this node does not encrypt with.
 func (t *keyRotation) dropOne(now time.Time, keys [][]byte) [][]byte {
 	if !t.since.IsZero() && t.due.Sub(now) > t.propagation*2/3 {
 		return keys[1:]
@@ -104,11 +104,13 @@ func (t *keyRotation) step(now time.Time, keys [][]byte) [][]byte {
 	return keys
 }
 
-// KeysFor returns the gossip keys to send to a member. known is the number of the newest key that
-// the member has, or 0 for a joining member. If this node already encrypts with the newest key,
-// KeysFor returns only that key, which signals that the member should switch to it at once.
-// Otherwise it returns all keys. A joining member always gets all keys, to decrypt messages from
-// members that have not switched yet.
+// KeysFor returns the gossip keys to send to a member. The parameter known is the number of the
+// newest key that the member has, or 0 for a joining member.
+//
+// A joining member always gets all keys, so that it can decrypt messages from members that have not
+// switched keys yet. Any other member gets all keys until this node encrypts with the newest key.
+// From then on it gets only the newest key, which signals that it should switch to that key at
+// once.
 func (v *View) KeysFor(known uint32) [][]byte {
 	if known > 0 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]) {
 		return v.GossipKeys[:1]
@@ -178,8 +180,9 @@ func (k *Keeper) rotateKeys() {
 	k.state.GossipKeys = keys
 }
 
-// dropUnprovenKey drops the newest gossip key if the roster does not authenticate it. That happens
-// if power was lost before the roster was written, or if another roster superseded it.
+// dropUnprovenKey drops the newest gossip key if the roster does not authenticate the key. That
+// happens if power was lost before the key's roster was written, or if another roster has
+// superseded the key's roster.
 func (k *Keeper) dropUnprovenKey() {
 	r := k.state.Roster
 	if r == nil || r.GossipKey > k.state.GossipKey || len(k.state.GossipKeys) == 0 || manifest.Sum(k.state.GossipKeys[0]) == r.GossipProof {

@@ -226,9 +226,9 @@ func (v *View) same(w *View) bool {
 		v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
-// Apply verifies and applies the documents in r, in the order in which they authenticate each other.
-// It processes the trust metadata twice, because a newer order may refer to it. If keep is set, new
-// documents are written to disk before they take effect.
+// Apply verifies and applies the documents in r, each after the documents that authenticate it. It
+// processes the trust metadata a second time after the orders, because a newer order may refer to
+// that metadata. If keep is true, new documents are written to disk before they take effect.
 func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
 	if !keep {
 		return k.acceptParts(r, false)

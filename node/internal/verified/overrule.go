@@ -12,8 +12,9 @@ import (
 // itself when the owners revoke the key.
 
 // overrules reports whether g replaces the current genesis regardless of their generation numbers.
-// It does if the current genesis's key was revoked and g was signed after that. An older genesis
-// cannot be replayed, even if its key is still valid.
+// That is the case if the key that signed the current genesis was revoked, and g was signed after
+// the revocation. The second condition prevents the replay of an older genesis whose key is still
+// valid.
 func (k *Keeper) overrules(g *order.Genesis) bool {
 	e, err := envelope.Decode(k.state.SealedGenesis, envelope.Genesis)
 	if err != nil || k.genesisValid() {
@@ -24,8 +25,8 @@ func (k *Keeper) overrules(g *order.Genesis) bool {
 }
 
 // overruled reports whether r contains a genesis without a valid signature, for example because its
-// key was revoked. Such a genesis may have the current generation number, so the orders that follow
-// it in r could otherwise be mistaken for a fork.
+// key was revoked. Such a genesis may have the current generation number. Without this check, the
+// orders that follow that genesis in r could be mistaken for a fork.
 func (k *Keeper) overruled(r *join.MetaReply) bool {
 	if len(r.Genesis) == 0 {
 		return false
@@ -34,7 +35,7 @@ func (k *Keeper) overruled(r *join.MetaReply) bool {
 	return err != nil
 }
 
-// clampHalt lowers the halt token's counter if changed trust metadata has revoked the keys that
+// clampHalt lowers the counter of the freeze token if new trust metadata has revoked the keys that
 // signed the token; see halt.Ceiling.
 func (k *Keeper) clampHalt(*join.MetaReply, bool) error {
 	if k.haltKeys == k.state.Trust {

@@ -12,8 +12,8 @@ import (
 )
 
 // Read verifies the documents in r against each other and the initial root, and stores nothing. The
-// view has trust metadata, a roster and, if r has a genesis, orders. Its halt token and gossip keys
-// are not verified.
+// returned view has trust metadata and a roster. If r has a genesis, the view also has orders. The
+// freeze token and the gossip keys are not verified.
 func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) {
 	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, GossipKey: r.GossipKey}
 	b, err := trust.DecodeBundle(r.Trust)

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// recoverFromStore restores lost trust metadata and a lost roster from the document store. No other
-// member may exist to provide them, as on a laptop before the first robot joins. r holds the other
-// stored documents.
+// recoverFromStore restores lost trust metadata and a lost roster from the document store. This is
+// needed because there may be no other member to provide them, for example on a laptop before the
+// first robot joins. r holds the other stored documents.
 func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
 	if k.state.Trust == nil {
 		r.Trust = newestOf(k.docs, join.TrustDocument, func(data []byte) uint64 {
@@ -38,8 +38,8 @@ func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
 	return nil
 }
 
-// newestOf returns the stored document of a kind with the highest version. version returns 0 for an
-// invalid document.
+// newestOf returns the stored document of the given kind that has the highest version. The given
+// function extracts a document's version, and returns 0 for an invalid document.
 func newestOf(d Documents, kind join.DocumentKind, version func([]byte) uint64) (best []byte) {
 	all, err := d.All(kind)
 	if err != nil {

@@ -52,8 +52,9 @@ func (r *Releases) All() []*manifest.Release {
 	return out
 }
 
-// Named returns the release with this component and version. It prefers the release that the owner
-// has signed, and otherwise returns the newest match, or nil.
+// Named returns the release with this component and version, or nil if there is none. If several
+// releases match, it prefers the release that the owner has signed, and otherwise returns the
+// newest.
 func (r *Releases) Named(v *View, component, version string) *manifest.Release {
 	if v != nil && v.Trust != nil {
 		if l, ok := v.Trust.Release(component, version); ok {
@@ -74,8 +75,9 @@ func (r *Releases) Named(v *View, component, version string) *manifest.Release {
 // MaxIntermediate limits the upgrade steps from a robot's release to the swarm's active release.
 const MaxIntermediate = 8
 
-// Intermediate reports whether release d is on an upgrade path to active, according to the stored
-// releases. It requests missing release documents through want.
+// Intermediate reports whether release d is on an upgrade path to the active release, according to
+// the stored releases. If a release document is missing, it calls the given function to request the
+// document.
 func (r *Releases) Intermediate(v *View, active manifest.Ref, d manifest.Digest, want func(join.DocumentKind, manifest.Digest) bool) bool {
 	if v.Trust == nil {
 		return false

@@ -47,12 +47,12 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// wantsRoster reports whether a roster replaces the current one.
+// wantsRoster reports whether the given roster should replace the current roster.
 //
-// The roster that the order refers to wins, even over a higher epoch on another branch. Branches
-// arise when two laptops sign at the same time. A roster on a different branch than the order's is
-// rejected. If rosters in between are missing, the higher epoch wins, and the next order resolves
-// the conflict.
+// The history of rosters branches when two laptops sign at the same time. The roster that the order
+// refers to wins, even over a higher epoch on another branch. A roster that is not on the branch of
+// the order's roster is rejected. If the branch cannot be determined because rosters in between are
+// missing, the higher epoch wins, and the next order resolves the conflict.
 func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
 	known := k.state.RosterRef
 	switch {

@@ -26,7 +26,8 @@ import (
 // created genesis and roster under unchanged keys, which no other member has yet.
 const successionFile = "succession"
 
-// successionTrust returns the trust metadata in r if r is a succession, or nil.
+// successionTrust returns the trust metadata in r if r is a key rotation, which is a newer TUF root
+// with its own genesis and roster. Otherwise it returns nil.
 func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 	if len(r.Trust) == 0 || k.bundle == nil {
 		return nil
@@ -53,8 +54,8 @@ func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 	return b
 }
 
-// acceptAtomically applies documents that are only valid together. b is the trust metadata of a
-// succession, or nil.
+// acceptAtomically applies documents that are only valid together. If the documents are a key
+// rotation, b is their trust metadata. Otherwise b is nil.
 func (k *Keeper) acceptAtomically(r *join.MetaReply, b *trust.Bundle) error {
 	path := k.dir.Path(successionFile)
 	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
@@ -74,7 +75,7 @@ func (k *Keeper) acceptAtomically(r *join.MetaReply, b *trust.Bundle) error {
 	return errors.Join(err, statedir.Remove(path))
 }
 
-// resumeSuccession completes a succession that a shutdown interrupted.
+// resumeSuccession completes a key rotation that a shutdown interrupted.
 func (k *Keeper) resumeSuccession() error {
 	path := k.dir.Path(successionFile)
 	data, err := statedir.ReadOptional(path)

@@ -31,8 +31,9 @@ type storedBase struct {
 // acceptTrust accepts trust metadata that the newest order refers to or that was created locally.
 // Before the first order it accepts any valid metadata.
 //
-// Publishing is a compare-and-swap. If two operators publish at once, the order refers to one
-// version, which also replaces the other on the losing operator's node.
+// Publishing is a compare-and-swap. If two operators publish at once, the order refers to only one
+// of their versions. On the node of the operator who lost, the winning version replaces the local
+// version.
 func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 	if len(r.Trust) == 0 || (k.bundle != nil && manifest.Sum(r.Trust) == k.bundle.Digest()) {
 		return nil
@@ -76,9 +77,9 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// acceptDecidedTrust accepts b, the metadata that the newest order refers to. b must extend the
-// previously decided metadata, not undecided local metadata. Local metadata is kept if it extends
-// b, and is discarded otherwise.
+// acceptDecidedTrust accepts b, the trust metadata that the newest order refers to. b must extend
+// the last metadata that the swarm decided on. It need not extend local metadata that is still
+// undecided. Such local metadata is kept if it extends b, and is discarded otherwise.
 func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided && k.base != nil && k.base.Digest() == b.Digest() {
 		return nil // the local metadata is based on b and awaits a decision
@@ -138,10 +139,10 @@ func (k *Keeper) saveTrust(b *trust.Bundle) error {
 	return durable.WriteFile(k.dir.Path("trust"), b.Encode(), 0o600)
 }
 
-// saveBase writes the file "trust-base". It records that no order refers to the trust metadata
-// undecided yet, and that base is the last decided metadata. It must be called before saveTrust.
-// After a power cut between the two calls, the file refers to metadata that was not stored, and is
-// ignored.
+// saveBase writes the file "trust-base". The file records that no order refers to the first
+// argument yet, and that the second argument is the last trust metadata that the swarm decided on.
+// saveBase must be called before saveTrust. After a power cut between the two calls, the file
+// refers to metadata that was not stored, and is ignored.
 func (k *Keeper) saveBase(undecided, base *trust.Bundle) error {
 	s := storedBase{Format: 1, Undecided: undecided.Digest(), Base: []byte{}}
 	if base != nil {
@@ -150,8 +151,9 @@ func (k *Keeper) saveBase(undecided, base *trust.Bundle) error {
 	return durable.WriteFile(k.dir.Path("trust-base"), canonical.Encode(s), 0o600)
 }
 
-// loadBase reads what saveBase recorded about the metadata in stored. If the file is unreadable,
-// the metadata counts as decided, which best protects against rollback attacks.
+// loadBase reads the file that saveBase wrote, to find out whether the swarm has decided on the
+// given trust metadata. If the file is unreadable, the metadata counts as decided, which best
+// protects against rollback attacks.
 func (k *Keeper) loadBase(stored []byte) {
 	data, err := statedir.ReadOptional(k.dir.Path("trust-base"))
 	if err == nil && len(data) == 0 {
@@ -190,10 +192,13 @@ func (k *Keeper) baseSet() *trust.Set {
 	return s
 }
 
-// Extends reports whether the trust metadata next succeeds prev without losing any of prev's
-// changes. The versions of next must follow those of prev, and next must list every release that
-// prev lists. The roles of next must also equal those of prev, unless prev has the same roles as
-// base, the earlier metadata that prev was derived from. base may be nil.
+// Extends reports whether next is a successor of prev that keeps all of prev's changes. Three
+// conditions must hold. The version numbers in next must follow those in prev. Every release that
+// prev lists must also be listed in next. If prev changed the roles, next must have the same roles
+// as prev.
+//
+// base is the earlier trust metadata that prev was derived from, and shows whether prev changed the
+// roles. If base is nil, next must always have the same roles as prev.
 func Extends(prev, next, base *trust.Set) bool {
 	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
 	return err == nil && len(unlisted(prev, next)) == 0 && (sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
@@ -203,7 +208,7 @@ func sameRoles(a, b *trust.Set) bool {
 	return slices.Equal(canonical.Encode(a.Roles()), canonical.Encode(b.Roles()))
 }
 
-// unlisted returns the releases that are listed in the set in but not in the set from.
+// unlisted returns the releases that the first set lists and the second set does not.
 func unlisted(in, from *trust.Set) []trust.Listed {
 	there := from.Releases()
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool { return slices.Contains(there, l) })

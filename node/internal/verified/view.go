@@ -107,7 +107,7 @@ func (v *View) NameOf(i member.Index) string {
 // IsVoter reports whether this node is a voter.
 func (v *View) IsVoter() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
 
-// Frozen reports whether a halt token or an alarm keeps this robot from starting updates.
+// Frozen reports whether a freeze or an alarm keeps this robot from starting updates.
 func (v *View) Frozen() bool { return (v.Halted && !planted.Is("ignore-halt")) || v.Alarm != "" }
 
 // RolledBack reports whether the newest order rolls back the release that a robot runs for a
@@ -125,8 +125,8 @@ func (v *View) Roles() order.Roles {
 	return v.Trust.Roles()
 }
 
-// TimeFloor returns a lower bound for the current time, taken from signed documents. A clock that is
-// earlier is wrong.
+// TimeFloor returns a lower bound for the current time, taken from signed documents. A clock that
+// shows an earlier time is wrong.
 func (v *View) TimeFloor() time.Time {
 	var t time.Time
 	if v.Trust != nil {
@@ -168,7 +168,8 @@ func (v *View) Generation() uint32 {
 }
 
 // MayPropose reports whether the local trust metadata is the version that the order refers to, or
-// is based on it. Otherwise it is outdated, or another laptop has published first.
+// is based on that version. If not, the local metadata is outdated, or another laptop has published
+// first.
 func (v *View) MayPropose() bool {
 	return v.Trust.Ref() == v.Order.Trust || (v.undecided && v.base == v.Order.Trust.Digest)
 }

@@ -93,12 +93,13 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	return a
 }
 
-// fetchPublished downloads, from the proposing member, the trust metadata and the roster that a
-// publish decision refers to. Otherwise the proposer might hold the only copy and go offline after
-// the decision. No voter could then sign the order, and all later decisions would be blocked.
+// fetchPublished downloads the trust metadata and the roster that a publish decision refers to from
+// the member that proposed the decision. Without this download, the proposer might hold the only
+// copy and go offline after the decision. No voter could then sign the order, and all later
+// decisions would be blocked.
 //
-// It downloads nothing for a decision that is based on an earlier state. Apply refuses such a
-// decision, however often a member repeats it.
+// If the decision is based on an earlier state, fetchPublished downloads nothing. Apply refuses
+// such a decision, however often a member repeats it.
 func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from envelope.Key, sealed []byte) error {
 	e, err := envelope.Decode(sealed, envelope.Publish)
 	if err != nil {

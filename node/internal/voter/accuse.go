@@ -41,8 +41,8 @@ type accusation struct {
 	B      []byte `cbor:"2,keyasint"`
 }
 
-// verify checks that one key signed two different statements for the same index of swarm. It
-// returns that key and the first statement.
+// verify checks that the accusation proves an equivocation: one key signed two different statements
+// for the same order index in the given swarm. It returns that key and the first statement.
 func (a *accusation) verify(swarm string) (envelope.Key, *consensus.SignedStatement, error) {
 	first, err := consensus.DecodeSigned(a.A)
 	if err != nil {
@@ -70,7 +70,8 @@ type accusations struct {
 	proof map[envelope.Key][]byte
 }
 
-// add stores a proof against k. It returns false if k already has one, or the table is full.
+// add stores a proof of equivocation against the key k. It returns false if a proof against k is
+// already stored, or if the table is full.
 func (ac *accusations) add(k envelope.Key, proof []byte) bool {
 	ac.mu.Lock()
 	defer ac.mu.Unlock()
@@ -110,8 +111,8 @@ func (ac *accusations) collect(r *consensus.Replica) {
 	}
 }
 
-// record verifies an accusation against a member. If it is the first for that member, record stores
-// it and adds an event to the history.
+// record verifies an accusation against a member. If no earlier accusation against that member is
+// stored, record stores the accusation and adds an event to the history.
 func (ac *accusations) record(a *accusation) error {
 	v := ac.Cluster.View()
 	key, s, err := a.verify(v.Swarm)
@@ -140,8 +141,9 @@ func (ac *accusations) handleAccusation(_ context.Context, _ envelope.Key, reque
 	return nil, ac.record(&a)
 }
 
-// PushAccusations forwards this node's proofs. It is called periodically, because an operator's
-// node may come online later. Receivers ignore proofs that they already have.
+// PushAccusations forwards this node's proofs of equivocation to other members. It is called
+// periodically, because an operator's node may come online later. Receivers ignore proofs that they
+// already have.
 func (vt *Voter) PushAccusations(ctx context.Context, g *errgroup.Group) {
 	for _, proof := range vt.accusations.proofs(vt.Cluster.View()) {
 		vt.RPC.Push(ctx, g, accuseProtocol, proof)

@@ -95,9 +95,10 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
 	return ab.grantCatchUp(v, a)
 }
 
-// majorityRollbackRefusal refuses the first installation of the active release if more than half of
-// all robots have rolled back from it and no robot runs it. An operator must then decide, and
-// status shows the reason. It returns "" otherwise.
+// majorityRollbackRefusal decides whether a robot that runs no release yet may install the active
+// release. If more than half of all robots have rolled back from that release and no robot runs it,
+// the result is the reason for a refusal. An operator must then decide how to continue, and
+// "starling status" shows the reason. Otherwise the result is "".
 func (ab *arbiter) majorityRollbackRefusal(v *verified.View, a *order.Armed) string {
 	failed := 0
 	for _, r := range ab.Health.All() {

@@ -24,9 +24,9 @@ type catchups struct {
 	at map[member.Index]time.Time
 }
 
-// enter registers robot i as catching up, provided that fewer than limit other robots are. It
-// counts the robots that are already registered and those in the set others. It returns the reason
-// for a refusal, or "".
+// enter registers robot i as catching up, unless the number of other robots that are catching up
+// has reached the limit. That number includes the robots that are already registered and the robots
+// in the given set. enter returns the reason for a refusal, or "".
 func (c *catchups) enter(i member.Index, others member.Set, limit int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

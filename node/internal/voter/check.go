@@ -19,13 +19,13 @@ import (
 // maxAhead is how far an order's time may be ahead of the voter's own time.
 const maxAhead = rollout.MaxAheadSeconds * time.Second
 
-// check returns nil if this voter may sign the order of next. A voter signs only orders that it has
-// verified itself.
+// check returns nil if this voter may sign the order that results from the state given as next. A
+// voter signs only orders that it has verified itself.
 //
 // The replicated state cannot be undone, so check may fail only for reasons that honest members can
 // fix: with a new timestamp, by delivering a document, or by observing a report. Apply must refuse
-// everything else. For the same reason, check uses the documents that next names and not this
-// node's newest ones.
+// every other invalid decision. For the same reason, check uses the documents that the new state
+// refers to, and not this node's newest documents.
 func (vt *Voter) check(prev, next *rollout.State) error {
 	v := vt.Cluster.View()
 	if vt.Renewal.isPaused(next.Generation, renewPauseCalls*vt.Cluster.Timing.Call) {
@@ -77,8 +77,8 @@ func checkTime(v *verified.View, next *rollout.State) error {
 	return nil
 }
 
-// checkTrust verifies the trust metadata of next against the current trust metadata. It also checks
-// that the roles of next are the roles that the metadata delegates.
+// checkTrust verifies the trust metadata of the new state against the current trust metadata. It
+// also checks that the roles in the new state are the roles that its metadata delegates.
 func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, error) {
 	set, err := vt.loadTrust(v, next.Trust.Digest, v.Trust.Bundle())
 	if err != nil {
@@ -93,8 +93,8 @@ func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, 
 	return set, nil
 }
 
-// loadTrust returns the verified trust metadata with digest d. Unless stored is nil, the metadata
-// must not be older than stored.
+// loadTrust returns the verified trust metadata with digest d. If the bundle given as stored is not
+// nil, the metadata must not be older than that bundle.
 func (vt *Voter) loadTrust(v *verified.View, d manifest.Digest, stored *trust.Bundle) (*trust.Set, error) {
 	if v.Trust.Ref().Digest == d {
 		return v.Trust, nil
@@ -111,8 +111,8 @@ func (vt *Voter) loadTrust(v *verified.View, d manifest.Digest, stored *trust.Bu
 	return trust.Open(v.Root, b, stored, v.TimeFloor())
 }
 
-// loadRoster returns the roster that ref names. It must be signed by a roster key of one of the
-// sets.
+// loadRoster returns the roster that ref identifies. The roster must be signed by a roster key from
+// one of the given sets of trust metadata.
 func (vt *Voter) loadRoster(v *verified.View, ref order.RosterRef, sets ...*trust.Set) (*member.Roster, error) {
 	if v.RosterRef == ref && v.Roster != nil {
 		return v.Roster, nil
@@ -182,10 +182,10 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	return nil
 }
 
-// checkWithheld returns an error if this voter holds a robot's signed failure report that the
-// replicated state next does not include. This keeps a leader from advancing a rollout by omitting
-// failure reports. It ignores a report whose signing key differs from the robot's key in the
-// rollout's roster extract, because the state could never accept that report.
+// checkWithheld returns an error if this voter holds a robot's signed failure report that is
+// missing from the new replicated state. This keeps a leader from advancing a rollout by omitting
+// failure reports. A report is ignored if its signing key differs from the robot's key in the
+// rollout's copy of the roster data, because the state could never accept that report.
 func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 	r := next.Rollout
 	for _, i := range r.Opened.All() {

@@ -84,8 +84,8 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 }
 
 // checkVoterChange decides whether a change of voters is justified. It does not rely on the
-// leader's claims. It probes the outgoing voter to see whether its replica still runs, and the
-// incoming member and all better candidates to see whether they are ready.
+// leader's claims. It probes the outgoing voter to see whether that voter's replica still runs. It
+// also probes the incoming member and all better candidates to see whether they are ready.
 func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *rollout.SetVoters) error {
 	v, state := vt.Cluster.View(), r.State()
 	if c.Add == nil {

@@ -111,8 +111,8 @@ func (l *levels) blockers() (out []model.LevelWait, left []member.ID) {
 	return out, left
 }
 
-// decide returns the decision that raises the level, if a raise is allowed. requested is true if an
-// operator has requested the raise.
+// decide returns the decision that raises the feature level, if a raise is allowed. The argument is
+// true if an operator has requested the raise.
 func (l *levels) decide(requested bool) (*rollout.Decision, bool) {
 	if l.swarm >= l.build || l.rollout != 0 || l.needsOperator() && !requested {
 		return nil, false
@@ -200,8 +200,9 @@ func levelBlockers(w *model.LevelView) string {
 	return text
 }
 
-// decideRequested is like decide, for a level that an operator has requested. If only the voters'
-// signed reports are missing, it returns a retryable verdict, because those reports will arrive.
+// decideRequested is like decide, for a level that an operator has requested. If the only obstacle
+// is that signed reports from voters are missing, it returns a verdict that makes the caller retry,
+// because those reports will arrive.
 func (l *levels) decideRequested(level uint) (d *rollout.Decision, code VerdictCode, why string) {
 	if level <= l.swarm { // an earlier response was lost
 		return nil, Applied, ""

@@ -61,9 +61,9 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 }
 
 // decideLevelRequest handles peer's request to raise the feature level. It returns the decision to
-// propose, or else the verdict to respond with. The request needs no signature, but must come from
-// an operator's node. The worst that a compromised operator's node can cause with such a request is
-// a delay, which a compromised leader can cause too.
+// propose, or else the verdict to respond with. The request must come from an operator's node, but
+// needs no signature. That is safe because a compromised operator's node could only cause a delay
+// with such a request, and a compromised leader can already do that.
 func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
 	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
 		return nil, Refused, "only an operator's node may ask for a feature level"
@@ -112,8 +112,8 @@ func (vt *Voter) FeatureLevel(v *verified.View) *model.LevelView {
 }
 
 // agentSoakEnd returns the end of the waiting period (levelOfferDelay) that follows the latest
-// rollout of Starling itself. Until then, status does not suggest a higher feature level. It
-// returns the zero time if no such period is in progress.
+// rollout of Starling itself. Until then, "starling status" does not suggest a higher feature
+// level. If no such period is in progress, agentSoakEnd returns the zero time.
 func agentSoakEnd(history []model.Event, now time.Time) time.Time {
 	for _, e := range slices.Backward(history) {
 		if until := e.Time.Add(levelOfferDelay); e.Kind == model.OrderEvent && e.Component == manifest.AgentComponent && now.Before(until) {
@@ -123,7 +123,8 @@ func agentSoakEnd(history []model.Event, now time.Time) time.Time {
 	return time.Time{}
 }
 
-// levelState collects this node's inputs for a level decision. swarm is the current level.
+// levelState collects this node's inputs for a decision on the feature level. The parameter swarm
+// is the swarm's current level.
 func (vt *Voter) levelState(v *verified.View, swarm uint, voters *order.Electorate, signed bool) *levels {
 	return &levels{
 		swarm: swarm, build: vt.Cluster.Level(), roster: v.Roster, voters: voters, announced: vt.announcedLevels(v), signed: signed,

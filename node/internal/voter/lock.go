@@ -55,7 +55,7 @@ func (s *voterLock) grant(t lockHolder, sequence uint64) {
 	s.granted[t] = lockGrant{time.Now(), sequence}
 }
 
-// others returns the lock holders other than me, and removes expired grants.
+// others returns the lock holders except the given member, and removes expired grants.
 func (s *voterLock) others(me member.Index) map[member.Index]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,15 +94,15 @@ func isBetweenReleases(h *member.Health) bool {
 }
 
 // NeedsLock reports whether a robot needs the voter lock to switch releases. A robot needs the lock
-// if it is a voter and the swarm has several voters. The exception is a component that runs no
-// release yet, which the caller indicates with empty.
+// if it is a voter and the swarm has several voters. The parameter empty is true if the component
+// runs no release yet; no lock is needed in that case.
 func NeedsLock(v *verified.View, robot member.Index, empty bool) bool {
 	return len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot) && !empty && !planted.Is("voters-together")
 }
 
-// grantLock grants the lock to a voter unless another voter holds it, according to this voter's
-// grants and the health reports. It returns a refusal that names the holder, or "". A robot that is
-// not a voter needs no lock.
+// grantLock grants the voter lock to the requesting robot, unless another voter holds the lock. It
+// determines the holder from this voter's own grants and from the health reports. It returns a
+// refusal that names the holder, or "". A robot that is not a voter needs no lock.
 func (ab *arbiter) grantLock(v *verified.View, a *order.Armed) string {
 	if !NeedsLock(v, a.Robot, a.Empty) {
 		return ""

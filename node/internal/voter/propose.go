@@ -74,9 +74,9 @@ func (pr *Proposer) Submit(ctx context.Context, d *rollout.Decision) error {
 	return pr.Retry(ctx, func(v *verified.View) error { return pr.ProposeOnce(ctx, v, d) })
 }
 
-// Retry calls the function once until it succeeds, the proposal is refused, or ctx ends. If an
-// attempt fails and a later attempt returns ErrRepeated, Retry returns nil: the earlier attempt
-// succeeded, and only its response was lost.
+// Retry repeatedly calls the given function, which makes one attempt, until an attempt succeeds,
+// the proposal is refused, or ctx ends. If an attempt fails and a later attempt returns
+// ErrRepeated, Retry returns nil: the earlier attempt succeeded, and only its response was lost.
 func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) error {
 	last, tried := model.ErrNoVoters, false
 	for {
@@ -105,9 +105,9 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 }
 
 // ProposeOnce sends d to each voter until it finds the leader. It starts with the presumed leader
-// and then follows the voters' hints. An eager node tries the next voter without waiting for an
-// unreachable one to time out. That is safe, because only the leader accepts a proposal and the log
-// refuses a duplicate.
+// and then follows the voters' hints. A node that favours low latency (see cluster.State.IsEager)
+// tries the next voter without waiting for an unreachable voter to time out. That is safe, because
+// only the leader accepts a proposal and the log refuses a duplicate.
 func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
 	if d.Start != nil && pr.Unpublished(v, &d.Start.Extract) {
 		return errors.New("the swarm has not yet decided what was signed here before")
@@ -186,9 +186,9 @@ func (pr *Proposer) requestProposal(ctx context.Context, v *verified.View, to or
 	return a, err
 }
 
-// RaiseLevel requests the next feature level and returns once the swarm has decided it. It works
-// only on an operator's node. It returns ErrProposal with the members that block the level. It
-// returns ErrNoQuorum if ctx ends before a leader has responded; the level may then still be
+// RaiseLevel requests the next feature level and returns once the swarm has decided on it. It works
+// only on an operator's node. If members block the level, it returns ErrProposal with their names.
+// If ctx ends before a leader has responded, it returns ErrNoQuorum; the level may then still be
 // raised.
 func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 	if !pr.Cluster.OperatorNode {
@@ -200,13 +200,14 @@ func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 	return pr.Submit(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: level})
 }
 
-// Propose submits a decision that carries its own signatures (a start, an intent, a publish or a
-// report), and returns once it is applied. It returns ErrProposal with the voters' reason if the
-// decision is refused.
+// Propose submits a decision that carries its own signatures, and returns once the decision is
+// applied. Such a decision is a rollout start request, an operator's command (intent), a change of
+// trust metadata or roster, or a report. If the decision is refused, Propose returns ErrProposal
+// with the voters' reason.
 //
-// It returns ErrNoQuorum if ctx ends before a leader is found. The decision may then still be
-// applied. To find out, propose the same start or intent again: if it was the last one applied for
-// its key, the refusal also wraps rollout.ErrSeen.
+// If ctx ends before a leader is found, Propose returns ErrNoQuorum, but the decision may still be
+// applied. To find out, propose the same start request or intent again. If that was the last
+// request applied for its signing key, the refusal also wraps rollout.ErrSeen.
 func (pr *Proposer) Propose(ctx context.Context, d *rollout.Decision) error {
 	if !pr.Cluster.IsReady() {
 		return model.ErrNotReady

@@ -47,9 +47,9 @@ func (vt *Voter) moveDamagedLog(v *verified.View) error {
 // RemoveOldLogs removes the Raft directories of past generations, because no more voting happens in
 // them. It keeps the directory of the previous generation. It does the work once per generation.
 //
-// The generation of v may have replaced a generation with the same or a higher number, whose
-// signing key has since been revoked. In that case RemoveOldLogs also removes the directories
-// numbered v's generation or higher.
+// After a signing key is revoked, a new generation can replace a generation with the same or a
+// higher number. If v's generation did that, RemoveOldLogs also removes every directory whose
+// number is equal to or higher than v's generation.
 func (vt *Voter) RemoveOldLogs(v *verified.View) {
 	now := uint64(v.Generation())
 	if vt.swept == now && vt.sweptFor == v.GenesisRef {

@@ -57,8 +57,8 @@ type Renewal struct {
 	paused     time.Time // start of the signing pause; zero if there is none
 }
 
-// Promise allows one operator's node to start a new generation. It returns false if another node
-// received that promise within renewPromiseTime.
+// Promise reserves the right to start a new generation for one operator's node. It returns false if
+// this voter has given that right to another node within the last renewPromiseTime.
 func (w *Renewal) Promise(generation uint32, to envelope.Key, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,10 +72,10 @@ func (w *Renewal) Promise(generation uint32, to envelope.Key, now time.Time) boo
 	return true
 }
 
-// pause suspends this voter's signing for the duration pause, and reports whether signing is now
-// paused. It does not extend a pause that is in progress. After a pause has ended, it refuses a new
-// one for the same duration, so that a compromised laptop cannot block the swarm with repeated
-// requests.
+// pause suspends this voter's signing for the given duration, and reports whether signing is now
+// paused. It does not extend a pause that is in progress. After a pause has ended, it refuses to
+// pause again until the same duration has passed. This keeps a compromised laptop from blocking the
+// swarm with repeated requests.
 func (w *Renewal) pause(now time.Time, pause time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,8 +104,9 @@ func (w *Renewal) isPaused(generation uint32, pause time.Duration) bool {
 }
 
 // ConfirmNewest queries the voters until a quorum confirms that no order is newer than the returned
-// view. If succession is true (a key rotation), a successful pull counts as the confirmation of a
-// voter that does not support renewProtocol.
+// view. The parameter succession is true during a key rotation. In that case a voter that does not
+// support renewProtocol can also confirm: a successful pull of its documents counts as its
+// confirmation.
 func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession bool) (*verified.View, error) {
 	const rounds = 5 // the voters may decide more orders in the meantime
 	var why []string

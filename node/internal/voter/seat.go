@@ -126,7 +126,7 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 	}
 }
 
-// watchSeat blocks until this node should stop running a replica under the ID server.
+// watchSeat blocks until this node should stop running a replica under the given Raft server ID.
 func (vt *Voter) watchSeat(ctx context.Context, was *verified.View, server string) error {
 	for {
 		next, v := vt.seatChanged.Next(), vt.Cluster.View()

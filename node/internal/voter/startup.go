@@ -8,12 +8,12 @@ import (
 // electionHeartbeats is how many heartbeats a voter waits for a leader after it starts.
 const electionHeartbeats = 10
 
-// awaitUpToDate waits briefly until this voter knows the newest order after its start, and reports
-// whether it does.
+// awaitUpToDate waits briefly until this voter, which may have just started, knows the newest
+// order. It reports whether the voter knows that order.
 //
-// If all voters shut down together, their Raft logs may hold decisions that are not certified yet
-// and that take effect under the first new leader. If a voter permitted a robot to switch before
-// then, too many robots could be out of service at once. After electionHeartbeats heartbeat
+// If all voters shut down together, their Raft logs may hold decisions that are not certified yet.
+// These decisions take effect under the first new leader. If a voter permitted a robot to switch
+// before then, too many robots could be out of service at once. After electionHeartbeats heartbeat
 // intervals without a leader, the voter uses the order that it has, so that robots do not wait for
 // offline voters.
 func (vt *Voter) awaitUpToDate(ctx context.Context) bool {

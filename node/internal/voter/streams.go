@@ -43,8 +43,8 @@ func (s *raftStreams) Close() error {
 	return nil
 }
 
-// handleRaftStream passes a voter's stream to the running replica. It resets the stream if there is
-// none.
+// handleRaftStream passes a voter's stream to the running replica. If no replica is running, it
+// resets the stream.
 func (vt *Voter) handleRaftStream(ctx context.Context, c *p2p.Stream) {
 	s := vt.streams.Load()
 	if s == nil {

@@ -191,8 +191,8 @@ func (vt *Voter) Run(ctx context.Context) error {
 	return nil
 }
 
-// runReplica runs a replica under the ID server. It returns when the node stops being a voter, its
-// invitation expires, or the generation ends.
+// runReplica runs a replica under the given Raft server ID. It returns when the node stops being a
+// voter, the node's invitation expires, or the generation ends.
 func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string) error {
 	dir := vt.LogDir(v)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -248,8 +248,9 @@ func KnownOrders(v *verified.View) []order.Proven {
 	return out
 }
 
-// exchangeOrders passes the replica's certified orders to the keeper. It also passes the orders
-// that the keeper has received from other members to the replica.
+// exchangeOrders copies certified orders in both directions between the replica and the
+// verified.Keeper, which stores this node's documents. The Keeper gets the orders that the replica
+// has certified. The replica gets the orders that the Keeper has received from other members.
 func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error {
 	for {
 		if p := r.Certified(); p.Certificate != nil && vt.Cluster.View().Pointer().Before(p.Order.Pointer()) {
@@ -305,9 +306,9 @@ func (vt *Voter) Ping(ctx context.Context) error {
 	return nil
 }
 
-// keepAppliedStarts stores the release and the plan contained in each applied Raft log entry that
-// starts a rollout. A follower needs the release to sign the order, and would otherwise request it
-// from another member.
+// keepAppliedStarts watches the applied Raft log entries. If an entry starts a rollout, it stores
+// the release and the plan that the entry contains. A follower needs the release to sign the order,
+// and would otherwise have to request it from another member.
 func (vt *Voter) keepAppliedStarts(ctx context.Context, r *consensus.Replica, applied <-chan []byte) error {
 	for {
 		select {

@@ -31,8 +31,8 @@ func (p *program) serve() (string, error) {
 	return l.Addr().String(), p.complete(context.Background())
 }
 
-// fetch uses aria2's completion hook to detect that the file is downloaded and verified. Polling
-// would add to aria2's CPU time.
+// fetch waits until the file is downloaded and verified. It detects this with aria2's completion
+// hook, because polling would add to aria2's CPU time.
 func (p *program) fetch(ctx context.Context) error {
 	hook := filepath.Join(p.spec.Dir, "complete")
 	if err := os.WriteFile(hook, []byte("#!/bin/sh\n: > \"$0.yes\"\n"), 0o700); err != nil {

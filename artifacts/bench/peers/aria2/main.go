@@ -56,7 +56,8 @@ func (p *program) Fetch(ctx context.Context, _ func(peer.Notice)) error {
 	return p.fetch(ctx)
 }
 
-// Stats implements peer.System. It stops aria2c and covers that process, but not this wrapper.
+// Stats implements peer.System. It stops aria2c. The statistics cover only the aria2c process, and
+// not this wrapper process.
 func (p *program) Stats() (peer.Stats, error) {
 	s := peer.Stats{SentBytes: -1, ReceivedBytes: -1}
 	if p.cmd == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// openImages opens the images that the options specify: the new image, the delta pack that produces
-// it, and the old image that the robot has installed.
+// openImages opens the images that the options specify: the new image, the old image that the robot
+// has installed, and the delta pack that converts the old image into the new image.
 func (r *robot) openImages() (err error) {
 	source := r.spec.Source
 	if r.spec.Options["tree"] == "" { // one file
@@ -39,8 +39,9 @@ func (r *robot) openImages() (err error) {
 	return err
 }
 
-// open opens a store for the content at path and serves it. The seed opens dir read-only. A
-// downloader opens a writable store called name in its own directory.
+// open opens a store for the content at path and serves the store to other members. On the seed,
+// the store is dir, opened read-only. On a downloader, it is a writable store with the given name
+// in the downloader's own directory.
 func (r *robot) open(path, dir, meta, name string) (*store.Image, error) {
 	m, err := r.manifest(path, meta)
 	if err != nil {
@@ -75,8 +76,9 @@ func (r *robot) manifest(path, meta string) (*manifest.Manifest, error) {
 	return manifest.Decode(encoded)
 }
 
-// update reconstructs as much of the image as possible without downloading its chunks. It copies
-// the chunks that the installed image shares, and then downloads and applies the delta pack.
+// update reconstructs as much of the new image as possible without downloading its chunks. It first
+// copies the chunks that also occur in the installed image. It then downloads and applies the delta
+// pack.
 func (r *robot) update(ctx context.Context) error {
 	if r.old == nil {
 		return nil

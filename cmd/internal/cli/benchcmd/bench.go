@@ -174,8 +174,8 @@ func (b *benchRun) runSteps(ctx context.Context) error {
 	return b.observeInstall(ctx, " again")
 }
 
-// ensureRollout starts or restarts the rollout if necessary, so that every bench robot either gets
-// its turn to update or is rolling back.
+// ensureRollout starts or restarts the rollout if necessary. Afterwards, either the rollout can
+// still update every bench robot, or the bench robots are already rolling back.
 func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 	if b.r == nil {
 		b.r, err = rolloutcmd.Start(ctx, b.c, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
@@ -226,9 +226,9 @@ func (b *benchRun) submit(ctx context.Context) error {
 	return err
 }
 
-// abort cleans up after a run that failed with cause. If the run's rollback has left the release
-// blocked, abort restarts the rollout to unblock it. It returns an error that describes the cause
-// and the state that remains.
+// abort cleans up after a run that failed with the given error. If the run's rollback has left the
+// release blocked, abort restarts the rollout to unblock the release. It returns an error that
+// describes the failure and the state in which the swarm was left.
 func (b *benchRun) abort(ctx context.Context, cause error) error {
 	p := problem.Of(cause)
 	again := "starling bench run " + b.name()

@@ -81,8 +81,9 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	return b.v.AwaitQuorum(ctx)
 }
 
-// findRollout sets b.plan, and either b.r or b.draft. passed reports whether the rollout is already
-// past its bench test.
+// findRollout looks for an existing rollout of the release and stores it in b.r. If there is none
+// to continue, it stores a new draft in b.draft. In both cases it sets b.plan. The result passed is
+// true if the rollout is already past its bench test.
 func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) (passed bool, err error) {
 	i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == b.release.Digest() })
 	last := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Component == b.component })
@@ -103,8 +104,8 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 	return false, b.draftRollout(ctx)
 }
 
-// checkRollout rejects a rollout that does not wait for a bench test, or that is held for another
-// reason. passed reports whether it is already past its bench test.
+// checkRollout returns an error if the rollout does not wait for a bench test, or is held for
+// another reason. The result passed is true if the rollout is already past its bench test.
 func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 	r := b.r
 	switch stage := r.Stage; {
@@ -144,7 +145,8 @@ func (b *benchRun) checkCanRollBack() error {
 	return nil
 }
 
-// draftRollout drafts a plan that affects only the bench robots until a user resumes it.
+// draftRollout drafts a plan whose rollout updates only the bench robots. The other robots are not
+// affected until a user resumes the rollout.
 func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	k := b.flags
 	if f := k.Cmd.Flags(); !f.Changed("prefetch") { // otherwise prefetching would overwrite the canaries' inactive slots
@@ -212,8 +214,8 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 }
 
 // checkOthersUnaffected rejects a run whose rollback would affect a robot that is not on the bench.
-// A rollback blocks the rollout's release, and also every release newer than the active one whose
-// rollout did not complete.
+// A rollback blocks the rollout's release. It also blocks every other release that is newer than
+// the active release and has no completed rollout.
 func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.RolloutView, release manifest.Ref, above []manifest.Ref) error {
 	moves := map[manifest.Digest]bool{} // releases that the rollback would block
 	unsure := ""                        // a version among them that other robots may run

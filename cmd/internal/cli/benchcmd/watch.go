@@ -18,9 +18,10 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// await polls the swarm until the condition so returns true or the deadline late passes, and
-// reports whether the condition was met. Meanwhile it updates b.r and prints the robots' progress.
-// If open is true, it returns an error when another user ends, pauses or advances the rollout.
+// await polls the swarm until the given condition function returns true or the given deadline
+// passes. It reports whether the condition was met. Meanwhile it updates b.r and prints the robots'
+// progress. If the parameter open is true, await returns an error when another user ends, pauses or
+// advances the rollout.
 func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) (bool, error) {
 	if b.watcher == nil {
 		b.watcher = watchcmd.NewSideWatcher(b.c, b.v.Client)
@@ -59,8 +60,8 @@ func (b *benchRun) checkStillWaiting(s *node.Status) error {
 	return nil
 }
 
-// installDeadline returns the time by which the plan's deadlines will have expired for all bench
-// robots, if they update one after another.
+// installDeadline returns the latest time by which all bench robots must have updated. It assumes
+// that they update one after another, and that each uses the full deadlines of the plan.
 func (b *benchRun) installDeadline() time.Time {
 	one := time.Duration(b.plan.InstallDeadlineSeconds)*time.Second + time.Duration(b.plan.SilenceDeadlineSeconds)*time.Second
 	return time.Now().Add(time.Duration(len(b.robots)) * one)
@@ -88,9 +89,10 @@ func (b *benchRun) observeRollback(ctx context.Context) error {
 	return b.observeSwitch(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }
 
-// observeSwitch records whether all bench robots have switched to the release given by to. It waits
-// until the function over returns true, and then waits at most the duration grace for the robots to
-// report that they run the release. late and open are passed to await.
+// observeSwitch records whether all bench robots have switched to the given release. It first waits
+// until the callback returns true. It then waits for the robots to report that they run the
+// release, for at most the grace period. The parameters late (a deadline) and open are passed to
+// await.
 func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
 	overAt, last := time.Time{}, []node.NodeView(nil)
 	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {
@@ -128,8 +130,8 @@ func (b *benchRun) allRun(all []node.NodeView, release manifest.Ref) bool {
 	return !slices.ContainsFunc(b.robots, func(id string) bool { return !hasCommitted(drill.ReportOf(all, id, b.component), release) })
 }
 
-// hasCommitted reports whether a robot runs a release, has passed its trial and is healthy. The
-// robot may have rolled back to it from another release.
+// hasCommitted reports whether a robot runs the release, has passed the release's trial and is
+// healthy. A robot that has rolled back to this release from another release also counts.
 func hasCommitted(rep node.ReportView, release manifest.Ref) bool {
 	if rep.Running.Ref().Digest != release.Digest {
 		return false

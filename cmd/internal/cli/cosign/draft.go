@@ -88,8 +88,8 @@ func (d *Draft) Write(file string) error {
 	return safefile.Write(file, append(data, '\n'), 0o644)
 }
 
-// VerifyBase verifies the metadata that the draft is based on against known, and returns the newer
-// of the two.
+// VerifyBase verifies the trust metadata that the draft is based on, using the already trusted
+// metadata given as known. It returns the newer of the two.
 func (d *Draft) VerifyBase(known *trust.Set) (*trust.Set, error) {
 	b, err := trust.DecodeBundle(d.Base)
 	if err != nil {
@@ -189,7 +189,8 @@ func (r *Review) Missing() string {
 	return strings.Join(all, "; and ")
 }
 
-// Sign adds the signatures that the local keys can give, and reports whether there were any.
+// Sign signs d with the local keys whose signatures are still missing. It reports whether it added
+// a signature.
 func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err error) {
 	role := trust.RoleOwner
 	if len(d.Trust) == 0 {
@@ -246,8 +247,8 @@ func UnusedName(stem string) string {
 	return file
 }
 
-// HandOver saves a draft, and returns an error that names who must sign it. then is the command to
-// run afterwards.
+// HandOver saves a draft in file, and returns an error that names the people who must sign the
+// draft. The last argument is the command that the user should run after they have signed.
 func HandOver(d *Draft, r *Review, file, then string) error {
 	if err := d.Write(file); err != nil {
 		return err
@@ -284,8 +285,8 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 	return &Review{People: keystore.PeopleOf(base, nil), Lines: lines, needs: []trust.Need{needOf(e, scope, base.Roles().Report)}}, nil
 }
 
-// CheckReport returns nil if a test result has enough signatures. Otherwise it saves a draft in
-// file, and returns an error that names who must sign it.
+// CheckReport returns nil if a test result has enough signatures. Otherwise it saves the result as
+// a draft in file, and returns an error that names the people who must sign the draft.
 func CheckReport(v *operator.Operator, sealed []byte, file string) error {
 	if v.Trust.Roles().Report.Threshold < 2 {
 		return nil

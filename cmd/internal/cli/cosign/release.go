@@ -18,8 +18,9 @@ import (
 )
 
 // SignsAlone reports whether this machine signs releases directly, without passing a draft to other
-// people. This requires an owner threshold of one. In addition, either the local owner key is
-// valid, or the swarm has just one owner and one operator, who may keep the owner key elsewhere.
+// people. The owner threshold must be one, and one of two further conditions must hold. Either the
+// local owner key is valid, or the swarm has exactly one owner and one operator. In the second
+// case, the owner key may be kept on another machine.
 func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
 	if _, err := keystore.FinishRotation(h, trust.RoleOwner, set); err != nil {
 		return false, err
@@ -29,8 +30,10 @@ func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
 	return owner.Threshold == 1 && (slices.Contains(owner.Keys, mine) || len(owner.Keys) == 1 && len(set.Operator().Keys) == 1), err
 }
 
-// CollectRelease returns trust metadata that lists rel, once enough owners have signed the draft
-// next to its file. It replaces a draft that is outdated or is for another release.
+// CollectRelease collects the owners' signatures for rel in a draft, which is stored next to the
+// release file. Once enough owners have signed, it returns trust metadata that lists rel. Until
+// then, it returns an error that names the missing signers. An existing draft is replaced if it is
+// outdated or is for another release.
 func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel *manifest.Release, now time.Time) (*trust.Bundle, error) {
 	swarm, err := node.SwarmOf(h.Path("node"))
 	if err != nil {
@@ -66,8 +69,8 @@ func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel
 	return trust.Finish(set, b, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
 }
 
-// resumeDraft returns the draft in file if it describes the same change as fresh. Otherwise it
-// returns fresh.
+// resumeDraft returns the draft saved in file if that draft describes the same change as the new
+// draft, given as fresh. Otherwise it returns the new draft.
 func resumeDraft(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft, error) {
 	d, err := Read(file)
 	if err != nil {

@@ -33,10 +33,10 @@ func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swar
 	return HandOver(d, r, file, "starling key publish "+human.ShellQuote(file))
 }
 
-// haltCounter returns the counter of the agent's newest freeze token, or 0 if it has none. An
-// unfreeze draft must start above this counter, because raising the counter later would invalidate
-// the collected signatures. The current time is not always high enough, because a freeze that was
-// signed in advance has a counter in the future.
+// haltCounter returns the counter of the local node's newest freeze token, or 0 if the node has
+// none. An unfreeze draft must start above this counter, because raising the counter later would
+// invalidate the collected signatures. Counters are normally timestamps, but the current time is
+// not always high enough: a freeze that was signed in advance has a counter in the future.
 func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {

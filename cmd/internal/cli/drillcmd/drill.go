@@ -166,8 +166,8 @@ func (r *drillRun) observe(good bool, format string, args ...any) {
 
 func since(t time.Time) time.Duration { return time.Since(t).Round(10 * time.Millisecond) }
 
-// simulate runs the drill's scenario in netsim, which it looks for next to this program and on
-// PATH.
+// simulate runs the drill's scenario in the netsim simulator. It looks for the netsim executable in
+// this program's directory and on PATH.
 func (r *drillRun) simulate(ctx context.Context) error {
 	self, err := os.Executable()
 	if err != nil {

@@ -216,8 +216,8 @@ func (r *drillRun) revert(ctx context.Context) error {
 	return err
 }
 
-// shipFailing starts the rollout of the failing release. The plan has a short validity, so that it
-// expires soon even if this laptop goes offline.
+// shipFailing starts the rollout of the drill's deliberately failing release. The plan is valid
+// only for a short time, so that it expires soon even if this laptop goes offline.
 func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 	dir, err := safefile.TempDir("starling-drill-")
 	if err != nil {

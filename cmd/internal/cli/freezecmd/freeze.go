@@ -71,7 +71,8 @@ func checkFreezeReason(reason string) error {
 	return nil
 }
 
-// Freeze freezes all updates, without asking for confirmation. It needs no running agent.
+// Freeze freezes all updates, without asking for confirmation. It works even if the local node is
+// not running.
 func Freeze(ctx context.Context, c *cli.Env, reason string) error {
 	if err := checkFreezeReason(reason); err != nil {
 		return err
@@ -94,7 +95,8 @@ func Freeze(ctx context.Context, c *cli.Env, reason string) error {
 	return reportFreeze(ctx, c, out, err)
 }
 
-// Unfreeze lets updates continue. If several people must sign that, it writes a draft instead.
+// Unfreeze lifts a freeze, so that updates continue. If an unfreeze needs signatures from several
+// people, it writes a draft for them to sign instead.
 func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 	v, err := c.Connect(ctx)
 	if err != nil {

@@ -102,10 +102,10 @@ func readStick(path string) (*Stick, error) {
 // usedSuffix is appended to a Stick's path to name the file that holds the last used counter.
 const usedSuffix = ".used"
 
-// missedCounter estimates the highest counter that the swarm may have used while this robot was
-// unreachable. Counters are timestamps, so the estimate is the later of now and the counter that
-// was last used from the stick. It ignores either value if it is so high that none of the stick's
-// freezes would exceed it.
+// missedCounter estimates the highest freeze counter that the swarm may have used while this robot
+// was unreachable. Counters are timestamps, so the estimate is the later of two values: the current
+// time, and the counter that was last used from this file of pre-signed freezes. A value is ignored
+// if it is so high that no freeze in the file would exceed it.
 func (s *Stick) missedCounter(path string, now time.Time) (counter uint64) {
 	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // only a hint, like the clock
 	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
@@ -117,8 +117,8 @@ func (s *Stick) missedCounter(path string, now time.Time) (counter uint64) {
 	return counter
 }
 
-// freezeFrom sends the stick's first freeze whose counter is above all counters that the swarm
-// knows. It skips damaged entries.
+// freezeFrom reads the file of pre-signed freezes at path; see Stick. It sends the first freeze
+// whose counter is above all counters that the swarm knows. It skips damaged entries.
 func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 	s, err := readStick(path)
 	if err != nil {

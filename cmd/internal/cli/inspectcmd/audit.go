@@ -94,7 +94,8 @@ only under a trust root that you know to be the swarm's.`,
 	return cmd
 }
 
-// runAudit prints the audit sheet, and exports its records if file is not empty.
+// runAudit prints the audit report of what a robot ran at a given time. If file is not empty, it
+// also exports the underlying records to that file.
 func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	now := time.Now()
 	at, err := human.Time(when, now)

@@ -116,8 +116,8 @@ func (r *logReader) fetchPage(ctx context.Context) (*node.Logs, error) {
 	return page, nil
 }
 
-// tail fetches the last lines, in as many pages as needed. Lines that are written meanwhile are
-// kept only if follow is set.
+// tail fetches the last lines of the logs, in as many pages as needed. If follow is false, it drops
+// lines that are written while it fetches.
 func (r *logReader) tail(ctx context.Context, follow bool) (*node.Logs, error) {
 	var all *node.Logs
 	have := map[string][]node.LogLine{}
@@ -165,7 +165,7 @@ func (r *logReader) isOnline(ctx context.Context) bool {
 }
 
 // isMemberOnline reports whether a member is online according to gossip. It returns false if the
-// request to the agent fails.
+// request to the local node fails.
 func isMemberOnline(ctx context.Context, cl *api.Client, name string) bool {
 	all, err := cl.Nodes(ctx)
 	return err == nil && slices.ContainsFunc(all.Nodes, func(m node.NodeView) bool {
@@ -174,7 +174,7 @@ func isMemberOnline(ctx context.Context, cl *api.Client, name string) bool {
 }
 
 // follow prints new lines until ctx ends, and then returns nil. It retries while the robot or the
-// local agent is unreachable.
+// local node is unreachable.
 func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 	lost := false
 	for pause := time.Duration(0); ; {

@@ -42,8 +42,8 @@ highest value; a dot is an hour without values.`,
 	}
 }
 
-// fetchMetrics fetches the metrics that match names. If the first name is a member, it queries that
-// member instead of this machine.
+// fetchMetrics fetches the metrics that match the given names. If the first name is the name of a
+// member, fetchMetrics queries that member instead of this machine.
 func fetchMetrics(ctx context.Context, cl *api.Client, names []string) (*node.MetricsView, error) {
 	var id member.ID
 	var members []string
@@ -109,8 +109,9 @@ func printMetrics(c *cli.Env, v *node.MetricsView) {
 	}
 }
 
-// formatMetric formats a value with four significant digits, or as an integer from 1000 upwards. It
-// formats a size if the name ends in "_bytes".
+// formatMetric formats a metric's value. If the name ends in "_bytes", the value is formatted as a
+// size. Otherwise, values from 1000 upwards are formatted as integers, and smaller values with four
+// significant digits.
 func formatMetric(name string, x float64) string {
 	switch size := math.Abs(x); {
 	case strings.HasSuffix(name, "_bytes") && x >= 0 && x < 1<<62:

@@ -179,8 +179,8 @@ func (p *preservation) collect(ctx context.Context) (all incident.Collection, er
 }
 
 // fetch downloads the evidence that q requests into an unlinked temporary file in the archive's
-// directory. It retries if the machine stops responding. If expected is true, it also retries if
-// the machine has not responded at all yet.
+// directory. If the queried machine stops responding, fetch retries. If the parameter expected is
+// true, fetch also retries when the machine has not responded at all yet.
 func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*incident.Download, *os.File, error) {
 	file, err := p.temporary()
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// congestionRows shows the congestion control in use, and how to get the configured one if the
-// kernel has refused it. The node works either way, so this is not a warning.
+// congestionRows returns the rows about the TCP congestion control algorithm in use. If the kernel
+// has refused the configured algorithm, the rows explain how to enable it. This is not a warning,
+// because the node works with either algorithm.
 func congestionRows(c node.CongestionControl) [][]string {
 	const label = "congestion"
 	switch {

@@ -66,7 +66,8 @@ robots will have; releases and plans choose robots by them.`,
 	return cmd
 }
 
-// DeliveryFlags defines the flags for how the invite reaches robots, and how they reach this node.
+// DeliveryFlags defines the flags that control how the invite is delivered to robots, and how
+// robots connect to this node.
 func (o *Options) DeliveryFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.Expires, "expires", "7d", "how long it counts, up to 30d")
@@ -133,7 +134,8 @@ func runInvite(ctx context.Context, c *cli.Env, o Options) error {
 	return c.Result(out, func() { Print(c, &out) })
 }
 
-// CheckOutput rejects an output file that cannot be written, before an invite is created in vain.
+// CheckOutput returns an error if the output file cannot be written. Call it first, so that no
+// invite is created that cannot be saved.
 func (o *Options) CheckOutput() error {
 	if o.Out == "" {
 		return nil

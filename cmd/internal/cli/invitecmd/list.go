@@ -239,7 +239,8 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 	return c.Result(out, func() { printWithdrawn(c, &out) })
 }
 
-// inviteID resolves an argument (an ID, a file or a text invite) to one of ids.
+// inviteID returns the ID of the invite that arg refers to. arg is an ID, the path of an invite
+// file, or a text invite. It returns an error if the ID is not in ids.
 func inviteID(arg string, ids []string) (string, error) {
 	if slices.Contains(ids, arg) {
 		return arg, nil

@@ -17,8 +17,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Read reads the invite in a command's arguments: a file, whose path it also returns, a line of
-// text, which a shell may have split into words, or "-" for standard input.
+// Read reads the invite that a command's arguments specify. The arguments are the path of a file, a
+// text invite, or "-" for standard input. A shell may have split a text invite into several
+// arguments. For a file, Read also returns the path.
 func Read(c *cli.Env, args []string) (i *join.Invite, file string, err error) {
 	if len(args) == 1 && args[0] == "-" {
 		i, err = pastedInvite(c)

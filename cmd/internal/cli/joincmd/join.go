@@ -192,7 +192,8 @@ const localComponent = `components:
   app: {min_healthy: 1s, healthy_deadline: 30s, grace: 1s}
 `
 
-// yaml returns the configuration lines for the flags, including the network settings in links.
+// yaml returns the lines of the configuration file that correspond to the flags. links holds the
+// network settings as YAML lines, and is included in the result.
 func (o *joinOptions) yaml(links string) string {
 	text := links
 	if o.name != "" {
@@ -216,8 +217,8 @@ func checkSameSwarm(swarm, dir string, i *join.Invite) error {
 		"this robot belongs to swarm %s (%s), and the invite is for %s", swarm, dir, i.Swarm)
 }
 
-// writeRobot writes robot.yaml. In an existing file it changes only the path of the invite, so that
-// later join attempts use the new invite.
+// writeRobot writes robot.yaml. If the file already exists, writeRobot changes only the path of the
+// invite, so that later join attempts use the new invite.
 func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	named := ""
 	if invite != "" { // a pasted invite has no file to refer to
@@ -256,7 +257,8 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
 }
 
-// leaveSwarm archives the machine's identity if asNew is set, so that it joins as a new member.
+// leaveSwarm archives the machine's identity if asNew is set. The machine then joins as a new
+// member.
 func leaveSwarm(c *cli.Env, dir string, asNew bool) error {
 	if !asNew {
 		return nil

@@ -106,7 +106,8 @@ func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	}
 }
 
-// serviceConfig writes the service's configuration, unless there is one, and loads it.
+// serviceConfig loads the service's configuration file. If the file does not exist, serviceConfig
+// writes it first.
 func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, error) {
 	path := c.Machine.Path(setup.ConfigFile)
 	old, err := config.ReadFile(path)
@@ -138,8 +139,8 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	return cfg, nil
 }
 
-// firstConfig returns the configuration for a robot that has none in /etc. It reuses the
-// configuration of an earlier join without --service, if there is one.
+// firstConfig returns the configuration for a robot that has no configuration file in /etc. If the
+// robot has joined earlier without --service, firstConfig reuses the configuration from that join.
 func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 	for _, h := range earlierHomes(c, i.Swarm) {
 		data, err := config.ReadFile(h.Path(swarmdir.RobotFile))

@@ -93,8 +93,8 @@ func changeKeys(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystor
 	return a.propose(ctx)
 }
 
-// propose drafts and signs the edited keys. It applies the change if it has enough signatures, and
-// otherwise writes a draft for the other owners.
+// propose drafts and signs a change with the edited keys. If the change then has enough signatures,
+// propose applies it. Otherwise, propose writes a draft for the other owners to sign.
 func (a *Change) propose(ctx context.Context) error {
 	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
 	if err != nil {
@@ -160,8 +160,9 @@ func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
 	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
 }
 
-// updateMembers adjusts the operator nodes in all to a change of keys. It promotes the nodes of new
-// operators, and revokes those of removed operators and of stolen keys.
+// updateMembers edits the given members to reflect a change of keys. It gives the operator role to
+// the nodes of new operators. It revokes the nodes of operators who were removed or whose keys were
+// stolen.
 func (a *Change) updateMembers(r *cosign.Review, all []member.Member) {
 	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
 	for i := range all {
@@ -200,7 +201,7 @@ func (a *Change) revoked(r *cosign.Review) (names []string) {
 	return names
 }
 
-// apply applies a draft that the owners have signed to the swarm.
+// apply applies a draft to the swarm. The owners must have signed the draft.
 func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
 	was, is := a.Operator.Trust.Operator().Keys, r.People.Operator
 	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(was, is))
@@ -245,7 +246,7 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 	return a.finish(ctx, out)
 }
 
-// publish submits a change that needs no re-bootstrap to the voters.
+// publish submits a change to the voters. It is used for changes that need no re-bootstrap.
 func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle, key ed25519.PrivateKey) error {
 	next := *a.Operator.Roster
 	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
@@ -288,8 +289,8 @@ func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Succes
 	return problem.OlderAgent(err, "/v1/succession")
 }
 
-// ExplainConflict returns an error that names the other publisher if err was caused by a concurrent
-// change. Otherwise it returns err.
+// ExplainConflict explains an error that was caused by a concurrent change, by naming the publisher
+// of that change. It returns other errors unchanged.
 func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	known := a.Operator.Trust.Ref()
 	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
@@ -339,9 +340,9 @@ func (a *Change) finish(ctx context.Context, out *ChangeResult) error {
 	})
 }
 
-// updateAgentKey sends the new operator key to this laptop's agent. If the old key was stolen, it
-// also deletes the key of the spare node (the member that a backup restores), because that node has
-// been revoked.
+// updateAgentKey sends the new operator key to this laptop's agent. If the old key was stolen, the
+// spare node has been revoked, so updateAgentKey also deletes that node's key. The spare node is
+// the identity that a new laptop takes on when it restores a backup.
 func (a *Change) updateAgentKey(ctx context.Context) error {
 	if spare := a.Home.KeyFile(trust.RoleSpare); a.stolen && !safefile.Missing(spare) {
 		if err := os.Remove(spare); err != nil {

@@ -113,8 +113,9 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	return c.Result(BackupResult{"starling.backup/v1", file, b.Swarm, string(m.ID), len(b.Owner) > 0}, func() { printBackup(c, file, b, m) })
 }
 
-// enrollSpare adds the spare node to the swarm. This is the identity that a new laptop takes on
-// when it restores the backup. enrollSpare stores the node's key and the swarm's documents in b.
+// enrollSpare adds the spare node to the swarm, and stores that node's key and the swarm's
+// documents in b. The spare node is the identity that a new laptop takes on when it restores the
+// backup.
 func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, spare ed25519.PrivateKey) (*member.Member, error) {
 	v, err := c.Connect(ctx)
 	if err != nil {

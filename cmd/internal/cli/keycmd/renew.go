@@ -124,10 +124,10 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 	})
 }
 
-// resign renews the signatures of the trust metadata. It always renews the operator-signed part. It
-// also renews the owner-signed part if that part expires within ownerRenewalWindow and the owner
-// key is present. If redate is set and the metadata is dated in the future, it requires the owner
-// key and signs the metadata again with the time now.
+// resign renews the signatures of the trust metadata. It always renews the operator-signed part. If
+// the owner-signed part expires within ownerRenewalWindow and the owner key is present, resign
+// renews that part too. If redate is set and the metadata is dated in the future, resign signs the
+// metadata again with the current time, which requires the owner key.
 func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
 	operator, err := c.Keys().Open(h, trust.RoleOperator)
 	if err != nil {
@@ -151,8 +151,8 @@ func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now 
 	return trust.Renew(base, signers, now)
 }
 
-// correctSwarmTime re-bootstraps the swarm with the current time if its orders (the voters' signed
-// decisions) are dated in the future.
+// correctSwarmTime checks whether the swarm's orders (the voters' signed decisions) are dated in
+// the future. If so, it re-bootstraps the swarm with the current time.
 func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.Status, now time.Time) error {
 	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
 		return nil

@@ -79,8 +79,8 @@ func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 }
 
 // ownKey returns the public key with which this laptop's user holds a role. It normally reads the
-// local key file. If that file is lost, it looks up the key of the person whose name is in the
-// parameter of.
+// local key file. If that file is lost, ownKey looks up the key by the user's name, which the last
+// argument gives (the value of --of).
 func (a *Change) ownKey(role, of string) (envelope.Key, error) {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {
@@ -180,8 +180,9 @@ last three it can be left out if NAME has a key for another of them. A role has 
 	}
 }
 
-// AddKey grants a role to the person called name. given[0] is the person's public key. given may be
-// empty if the person already has a key for another role, unless the new role is owner.
+// AddKey grants a role to the named person. The first element of the slice given is the person's
+// public key. The slice may be empty if the person already has a key for another role and the new
+// role is not owner.
 func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) error {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {

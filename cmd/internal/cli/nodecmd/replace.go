@@ -123,8 +123,9 @@ func replaceQuestion(old *node.NodeView, last bool) string {
 }
 
 // rebootstrapCommand returns the command that re-bootstraps the swarm, or "" if no re-bootstrap is
-// needed. It is needed if old is a voter and the other voters are fewer than a quorum, because they
-// can then neither replace old nor admit a new member.
+// needed. A re-bootstrap is needed if the member to replace (old) is a voter and the other voters
+// are fewer than a quorum. Those voters can then neither replace that member nor admit a new
+// member.
 func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old *node.NodeView) (string, error) {
 	if s.Order == nil || !old.Voter {
 		return "", nil

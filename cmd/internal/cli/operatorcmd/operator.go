@@ -102,7 +102,8 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Op
 	})
 }
 
-// laptopsOf returns the unrevoked members, other than robots, that belong to a person.
+// laptopsOf returns the members that belong to the named person. It omits robots and revoked
+// members.
 func laptopsOf(r *member.Roster, name string) (all []member.Member) {
 	for _, m := range r.Members {
 		if !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name {

@@ -31,7 +31,8 @@ func IsFile(path string) bool {
 	return ext == ".yaml" || ext == ".yml"
 }
 
-// LoadFile sets the flags that a plan file names, unless they were given on the command line.
+// LoadFile sets flags from the plan file at path. Flags that were given on the command line keep
+// their values.
 func (k *Flags) LoadFile(path string) error {
 	if path == "" || k.lines != nil { // no file, or already read
 		return nil
@@ -87,9 +88,9 @@ func (k *Flags) LoadFile(path string) error {
 	return nil
 }
 
-// checkList rejects a list in a plan file whose meaning would change when its items are joined with
-// commas into a flag value. An empty "only" list would select all robots, and [2, 5%] would become
-// "2,5%", which is read as 2.5%.
+// checkList checks a list in a plan file. The list's items are joined with commas to form a flag
+// value, and checkList returns an error if that would change their meaning. For example, an empty
+// "only" list would select all robots, and [2, 5%] would become "2,5%", which is read as 2.5%.
 func checkList(flag string, items []string) error {
 	if flag == "only" && len(items) == 0 {
 		return errors.New("the list selects no robots: name some, or remove the line to include all")
@@ -107,7 +108,8 @@ func checkList(flag string, items []string) error {
 
 var decimalComma = regexp.MustCompile(`(^|=)[-+]?\d+,\d`)
 
-// Names returns the names of a plan's flags. The value is true if a plan file may set the flag.
+// Names returns a map whose keys are the names of a plan's flags. A value is true if a plan file
+// may set that flag.
 func Names() map[string]bool {
 	cmd := &cobra.Command{}
 	(&Flags{}).Define(cmd)

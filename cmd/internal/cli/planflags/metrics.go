@@ -44,8 +44,9 @@ func (w *watchFlag) Set(text string) error {
 	return nil
 }
 
-// moveWatchMetrics moves the metrics given with --watch to --metrics. If --watch gave no soak time,
-// it marks that flag as unset, so that a plan file or a preset can still supply the soak time.
+// moveWatchMetrics moves the metrics given with --watch to --metrics. If --watch included no soak
+// time, moveWatchMetrics marks --watch as unset, so that a plan file or a preset can still supply
+// the soak time.
 func (k *Flags) moveWatchMetrics() {
 	f, w := k.Cmd.Flags(), &k.watched
 	if len(w.metrics) == 0 {

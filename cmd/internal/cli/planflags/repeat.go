@@ -27,8 +27,8 @@ var repeatRules = map[string]flagrules.Rule{
 	"together":   flagrules.Always(flagrules.Refuse),
 }
 
-// ApplyRepeatRules defines what happens if a flag of cmd is repeated. Repeating a flag listed in
-// once is an error.
+// ApplyRepeatRules defines what happens if a flag of cmd is repeated. The parameter once lists
+// flags for which a repetition is an error.
 func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 	rules := maps.Clone(repeatRules)
 	for _, name := range once {
@@ -44,8 +44,8 @@ func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 	flagrules.Apply(cmd.PersistentFlags(), rules, warn)
 }
 
-// repeatedCanary joins lists of robot names. It rejects two label selectors, which could mean
-// either "and" or "or".
+// repeatedCanary is the rule for a repeated --canary flag. It joins lists of robot names. It
+// rejects two label selectors, because their combination could mean either "and" or "or".
 func repeatedCanary(earlier, later string) flagrules.Action {
 	switch {
 	case isShare(earlier):
@@ -56,7 +56,9 @@ func repeatedCanary(earlier, later string) flagrules.Action {
 	return flagrules.Join
 }
 
-// repeatedRate joins the limits of separate directions.
+// repeatedRate is the rule for a repeated --max-rate flag. If both values name a direction, they
+// are joined. If neither does, the later value replaces the earlier value. A mix of both forms is
+// an error.
 func repeatedRate(earlier, later string) flagrules.Action {
 	switch directed := strings.Contains(earlier, "="); {
 	case directed != strings.Contains(later, "="):
@@ -67,7 +69,8 @@ func repeatedRate(earlier, later string) flagrules.Action {
 	return flagrules.Replace
 }
 
-// repeatedWaves appends waves until the list reaches 100%, which no wave can follow.
+// repeatedWaves is the rule for a repeated --waves flag. Later waves are appended until the list
+// reaches 100%, after which no wave can follow.
 func repeatedWaves(earlier, _ string) flagrules.Action {
 	last := earlier[strings.LastIndexAny(earlier, ",;")+1:]
 	if percent, err := human.Percentage(last); err == nil && percent == 100 {

@@ -27,8 +27,8 @@ func (w *selectionFlags) flags(cmd *cobra.Command) {
 	f.BoolVar(&w.InUse, "watch-in-use", false, "hours of watching count only while a robot works: its update lock is closed, or, without a lock, its program does not say that it charges")
 }
 
-// parse parses the flags into robot selectors. canary is the value of --canary. It is ignored if it
-// is a percentage instead of a selector.
+// parse parses the flags into robot selectors. canary is the value of --canary, which is ignored
+// here if it is a percentage instead of a selector.
 func (w *selectionFlags) parse(r *reader, canary string) {
 	if isShare(canary) {
 		canary = ""

@@ -46,8 +46,8 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 	return t
 }
 
-// rate parses part, a rate such as "200KiB/s" in which "/s" is optional. text is the whole flag
-// value, for errors.
+// rate parses a rate such as "200KiB/s", in which "/s" is optional. The parameter part holds the
+// rate. The parameter text holds the whole flag value, for error messages.
 func (r *reader) rate(text, part string) int64 {
 	n, err := human.Rate(part)
 	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {
@@ -59,7 +59,8 @@ func (r *reader) rate(text, part string) int64 {
 	return n
 }
 
-// TransferWarning describes what --only-when requires of the robots' applications, or returns "".
+// TransferWarning returns a warning if --only-when names conditions that the robots' applications
+// must report. Otherwise it returns "".
 func TransferWarning(p *rollout.Plan) string {
 	said := slices.DeleteFunc(p.Transfer.OnlyWhen.Names(), func(name string) bool { return name == "idle" })
 	if len(said) == 0 {

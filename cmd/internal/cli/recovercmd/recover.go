@@ -191,7 +191,8 @@ func printRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
 	}
 }
 
-// confirmName requires the swarm's name as confirmation. It prompts if given is empty.
+// confirmName requires the user to confirm by giving the swarm's name. If the parameter given is
+// empty, it prompts for the name.
 func confirmName(c *cli.Env, name, swarm, given string) (err error) {
 	if given == "" {
 		f, ok := c.Terminal()

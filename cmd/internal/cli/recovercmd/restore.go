@@ -192,9 +192,9 @@ var (
 	anyHost = regexp.MustCompile(`(?m)^listen:(?:.*\n[ \t]+)?.*"(?:0\.0\.0\.0|\[::\])?:[0-9]+"`)
 )
 
-// warnUnknownLost warns if the lost member that the restored node replaces is not in the roster,
-// since its name may be mistyped. This is not an error, because the member may have joined after
-// the backup was made.
+// warnUnknownLost warns if the restored node is meant to replace a member that is not in the
+// roster, because the member's name may be mistyped. This is not an error, because the member may
+// have joined after the backup was made.
 func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	if out.Replaces == "" {
 		return
@@ -222,8 +222,9 @@ func printRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
 	c.Hint("starling agent%s", c.DirFlag(h))
 }
 
-// restoreKeys adds a new operator node to the swarm using only a copy of the keys, through the
-// member that --addr names. If interrupted, it resumes when it is run again.
+// restoreKeys adds a new operator node to the swarm when only a copy of the keys is available. It
+// connects to the member that --addr names. An interrupted restore resumes when the command is run
+// again.
 func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptions) error {
 	if c.Addr == "" {
 		return problem.New(api.Usage, "name the socket of a robot's agent, forwarded with ssh -L: --addr unix:SOCKET; starling restore --help shows how",
@@ -313,8 +314,8 @@ func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	return node.MemberKey(h.Path("node"))
 }
 
-// keysAndHome returns the directory that contains the copied keys directory, and the swarm
-// directory to restore. h is empty if a new directory is needed.
+// keysAndHome returns two directories for a restore. keys is the parent of the copied "keys"
+// directory. h is the swarm directory to restore, and is empty if a new directory is needed.
 func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 	if len(args) == 1 {
 		dir, err := filepath.Abs(args[0])
@@ -342,8 +343,8 @@ func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 	return keys, "", nil
 }
 
-// homeOf returns a new swarm directory for a copy of the keys. It reuses the directory of an
-// interrupted attempt, which has the same operator key and no configuration.
+// homeOf returns a new swarm directory for a copy of the keys. If an interrupted attempt has left a
+// directory with the same operator key and no configuration, homeOf reuses that directory.
 func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
 	h, err := c.HomeFor(name)
 	if err != nil {
@@ -359,9 +360,9 @@ func homeOf(c *cli.Env, keys swarmdir.Dir, name string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// lostOperator guesses which node is the person's lost laptop. It returns the name of their only
-// operator node whose key differs from own, or "none" if there is no such node. It returns an error
-// if there are several.
+// lostOperator guesses which node is a person's lost laptop, and returns its name. The candidates
+// are that person's operator nodes, except the local node, whose key is given as own. It returns
+// "none" if there is no candidate, and an error if there are several.
 func lostOperator(v *operator.Operator, own envelope.Key, person string) (string, error) {
 	var names []string
 	for _, m := range v.Roster.Members {

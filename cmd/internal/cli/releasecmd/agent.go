@@ -25,8 +25,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Stage converts compose files and Starling packages into temporary directories that can be built.
-// done removes them.
+// Stage converts compose files and Starling packages into temporary directories from which a
+// release can be built. The returned function removes those directories.
 func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done func(), err error) {
 	warnPackageMismatch(c, args, o)
 	if o.Component != manifest.AgentComponent || len(args) == 0 {
@@ -51,7 +51,8 @@ func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done 
 
 var errNoAgent = errors.New("neither a package of Starling nor a starlingd")
 
-// stageAgents adds one variant for each package or executable, matching its platform.
+// stageAgents adds one variant for each Starling package or starlingd executable in paths. Each
+// variant matches the platform that its file was built for.
 func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 	seen := map[string]string{}
 	for i, path := range paths {

@@ -352,9 +352,9 @@ func fallbackFile(name string) (manifest.Ref, error) {
 	return rel.Ref(), nil
 }
 
-// BuildOrResume builds the release. If before is not zero, it identifies the release that an
-// earlier attempt has signed, and the build must reproduce that release exactly. If the build
-// differs, BuildOrResume returns an error and keeps the signed file.
+// BuildOrResume builds the release. The parameter before is zero, or identifies a release that an
+// earlier attempt has already signed. The build must then reproduce that release exactly. If the
+// build differs, BuildOrResume returns an error and keeps the signed file.
 func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags, before manifest.Ref) (*manifest.Release, error) {
 	if before == (manifest.Ref{}) {
 		rel, _, err := build(ctx, c, args, o)

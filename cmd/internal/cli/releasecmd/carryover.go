@@ -88,7 +88,8 @@ func (k *robotGroup) reason(err error) string {
 	return "; label them, so that a variant can be for them: starling node label"
 }
 
-// leftOut returns the robots that no variant in next matches, grouped by the variant that they run.
+// leftOut returns the robots that match no variant of the next release, grouped by the variant that
+// they currently run.
 func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []robotGroup {
 	var out []robotGroup
 	names := map[string]bool{}
@@ -120,9 +121,9 @@ func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []membe
 	return out
 }
 
-// disjointMatch returns match, extended with the robot's value for every label that the next
-// variants use. No robot can then match both the result and one of those variants. It returns nil
-// if the robot lacks such a label.
+// disjointMatch returns a label selector that overlaps with none of the next release's variants. It
+// copies the selector match, and adds the robot's value for every label that those variants use. If
+// the robot lacks one of those labels, it returns nil.
 func disjointMatch(match, robot map[string]string, next []bundle.VariantSpec) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, match)

@@ -146,7 +146,8 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) err
 	return problem.Outcome{Code: api.Failed}
 }
 
-// dryRun returns the error with which a build would refuse a release of these variants, if any.
+// dryRun checks whether a build would accept these variants. It returns the error that the build
+// would return, or nil.
 func (o *BuildFlags) dryRun(ctx context.Context, variants []bundle.VariantSpec, trees *bundle.Examined) error {
 	if len(variants) == 0 {
 		return nil
@@ -217,8 +218,8 @@ func printFinding(c *cli.Env, f *findingView) {
 	}
 }
 
-// CheckDirectories rejects directories that cannot become a release that robots can start. It is
-// quick, and so skips archives.
+// CheckDirectories returns an error if robots could not start a release built from the directories
+// in s. To stay fast, it skips archives.
 func CheckDirectories(ctx context.Context, s *bundle.Spec) error {
 	dirs := *s
 	dirs.Variants = nil

@@ -34,7 +34,8 @@ type stagedProject struct {
 
 type stagedProjects map[composeSource]stagedProject
 
-// in returns the project that is staged in dir, or the zero value.
+// in looks up the project that is staged in dir. It returns the zero value if there is no such
+// project.
 func (all stagedProjects) in(dir string) stagedProject {
 	for _, p := range all {
 		if p.dir == dir {
@@ -56,8 +57,8 @@ func (all stagedProjects) warnings(variants []bundle.VariantSpec) (lines []strin
 	return lines
 }
 
-// stageComposed replaces each compose file among the variants by a directory with the resolved
-// project and its images, until done is called.
+// stageComposed replaces each compose file among the variants with a temporary directory that holds
+// the resolved project and its images. The directories exist until the returned function is called.
 func (o *BuildFlags) stageComposed(ctx context.Context, args []string) (done func(), err error) {
 	done = func() {
 		for _, p := range o.staged {

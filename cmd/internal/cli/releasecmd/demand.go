@@ -65,7 +65,8 @@ func (d *Demand) Set(text string) error {
 	return nil
 }
 
-// Check returns an error that lists everything that a build lacks, with a hint for each.
+// Check returns an error if the build b does not meet the requirements of --demand. The error lists
+// every unmet requirement, with a hint for each.
 func (d *Demand) Check(component string, b *buildView) error {
 	if d.String() == "" {
 		return nil

@@ -140,8 +140,9 @@ type diffFile struct {
 	Why     string `json:"why"`
 }
 
-// diff compares each variant of fresh with the corresponding variant of old. progress, which may be
-// nil, receives the progress of each pack that is built.
+// diff compares each variant of the new release (fresh) with the corresponding variant of the old
+// release. If the function progress is not nil, it receives the progress of each pack that is
+// built.
 func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, total int64)) (*DiffResult, error) {
 	out := &DiffResult{Schema: "starling.diff/v1", From: old.rel.Version, To: fresh.rel.Version, Variants: []diffVariant{}}
 	for _, v := range fresh.rel.Variants {
@@ -170,7 +171,8 @@ func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, 
 	return out, nil
 }
 
-// compare returns the differences that the two manifests alone reveal.
+// compare returns the differences between two images that can be determined from their manifests
+// alone.
 func compare(name string, from, to *manifest.Manifest, fresh *comparedRelease) diffVariant {
 	cmp := delta.Compare(from, to)
 	d := diffVariant{Variant: name, Bytes: cmp.Bytes, Missing: cmp.Missing, Copied: cmp.Bytes - cmp.Missing, Wire: -1, Pack: -1, Fetch: -1, Files: []diffFile{}}
@@ -288,8 +290,9 @@ func printDiff(c *cli.Env, d *DiffResult) {
 	}
 }
 
-// rest returns a remark to append to the output if the pack (the binary delta) supplies only some
-// of the bytes that robots lack. Otherwise it returns "".
+// rest returns a remark for the output if the pack (the binary delta) supplies only some of the
+// bytes that robots lack. The remark states that the other bytes are downloaded as chunks. If the
+// pack supplies all bytes, rest returns "".
 func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""

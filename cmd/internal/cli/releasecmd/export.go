@@ -86,9 +86,9 @@ imported, other robots fetch them in place of the chunks.`,
 	return cmd
 }
 
-// check returns a function that verifies the exported file before it gets its final name. Like
-// "release verify", it checks every byte and the owner's signatures. It uses the trust root that
-// the file names.
+// check returns a function that verifies the exported file before the file gets its final name.
+// Like "release verify", the function checks every byte and the owner's signatures. The trust root
+// is taken from the file itself.
 func (x *ExportResult) check(ctx context.Context) func(path string) error {
 	return func(path string) error {
 		b, err := bundle.Open(path)

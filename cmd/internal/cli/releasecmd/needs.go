@@ -27,7 +27,8 @@ func (o *BuildFlags) checkNeedsSyntax() error {
 	return nil
 }
 
-// lookUpNeeds resolves the --needs flags. find looks up a signed release.
+// lookUpNeeds resolves the --needs flags. It calls the function find to look up each signed
+// release.
 func (o *BuildFlags) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
 	var out []manifest.Need
 	for _, text := range o.Needs {

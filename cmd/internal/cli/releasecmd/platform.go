@@ -10,8 +10,9 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// checkProcessor rejects a variant whose container images cannot run on a robot that it matches.
-// source names the images in the error. platform is the images' platform, and may be empty.
+// checkProcessor returns an error if a variant matches a robot that cannot run the variant's
+// container images. The parameter source names the images in the error. platform is the images'
+// platform, and may be empty.
 func checkProcessor(v *bundle.VariantSpec, source, platform string, robots []member.Member) error {
 	parts := strings.Split(platform, "/")
 	if len(parts) < 2 || parts[1] == "" {

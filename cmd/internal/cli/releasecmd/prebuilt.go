@@ -23,8 +23,8 @@ import (
 
 var compressedRelease = regexp.MustCompile(`(?i)\.star\.(gz|bz2|xz|zst|zip)$`)
 
-// UsePrebuilt makes o refer to the release in args, if that is a single .star file. It verifies the
-// whole file, so that a damaged copy is never signed.
+// UsePrebuilt handles the case that args is a single .star file: it makes o refer to the release in
+// that file. It verifies the whole file, so that a damaged copy is never signed.
 func (o *BuildFlags) UsePrebuilt(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return nil
@@ -56,7 +56,8 @@ func (o *BuildFlags) UsePrebuilt(cmd *cobra.Command, args []string) error {
 	return b.Verify(cmd.Context())
 }
 
-// contradicting returns the build flags that were set, except those that agree with the release.
+// contradicting returns the build flags that were set on the command line and do not agree with the
+// prebuilt release b.
 func (o *BuildFlags) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flags []string) {
 	rel := b.Release()
 	provenance, _ := b.Provenance()
@@ -87,8 +88,8 @@ func (o *BuildFlags) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flags 
 	return flags
 }
 
-// IsPublished reports whether the swarm has the owner's signature on rel, and that signature needs
-// no renewal. Shipping rel then needs neither the owner's key nor write access to its file.
+// IsPublished reports whether the swarm already has an owner's signature on rel that needs no
+// renewal. If so, shipping rel needs neither the owner's key nor write access to the release file.
 func IsPublished(ctx context.Context, v *operator.Operator, rel *manifest.Release, now time.Time) (bool, error) {
 	l, ok := v.Trust.Release(rel.Component, rel.Version)
 	if !ok || l.Ref != rel.Ref() || v.Trust.Expires().Sub(now) < renewWithin {

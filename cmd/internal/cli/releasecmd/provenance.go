@@ -41,8 +41,9 @@ func (b *buildView) setProvenance(p *bundle.Provenance, builder envelope.Key) {
 	b.Revision, b.Dirty, b.Builder, b.Tool = lockfile.Sanitize(p.Source), isDirty(p.Source), builder.String(), lockfile.Sanitize(p.Tool)
 }
 
-// setLocks merges the lock file records of all images. read returns the record of one image. The
-// records differ only if an image was carried over from the previous release.
+// setLocks merges the lock file records of all images of rel. It calls the function read to get the
+// record of each image. The records differ only if an image was carried over from the previous
+// release.
 func (b *buildView) setLocks(rel *manifest.Release, read func(image manifest.Digest) ([]byte, error)) {
 	b.Locks = []lockfile.File{}
 	for _, v := range rel.Variants {
@@ -78,8 +79,8 @@ func buildIn(file *bundle.Bundle) *buildView {
 	return b
 }
 
-// FetchBuild returns what a release of the swarm states about its build, as far as this machine can
-// verify it.
+// FetchBuild returns the build information of a release that is published in the swarm. If this
+// machine cannot fetch or verify the information, the result records the reason.
 func FetchBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release) *buildView {
 	ctx, cancel := context.WithTimeout(ctx, provenanceTimeout)
 	defer cancel()
@@ -142,9 +143,9 @@ func compareBuilds(before, now *buildView) *BuildChange {
 }
 
 // VerifyBuild returns an error if the build information of rel does not meet the demands in d.
-// Otherwise it returns how the build differs from that of the earlier release given by from, which
-// may be zero. star is the path of rel's .star file if the agent does not have the release yet, and
-// is empty otherwise.
+// Otherwise it returns how the build differs from the build of an earlier release. The parameter
+// from identifies that release, and may be zero. If the agent does not have rel yet, star must be
+// the path of its .star file. Otherwise star is empty.
 func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *Demand) (*BuildChange, error) {
 	var before, now *buildView
 	if star == "" {

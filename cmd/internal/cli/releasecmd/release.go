@@ -117,8 +117,8 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 const renewWithin = 15 * 24 * time.Hour
 
 // publish returns trust metadata that lists the release, signed with the owner's and the operator's
-// key. If the release is already listed, the metadata changes only if it is about to expire. In
-// that case the operator's key renews it.
+// key. If the release is already listed, publish returns the metadata unchanged. The exception is
+// metadata that is about to expire, which publish renews with the operator's key.
 func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, base *trust.Bundle, file string, rel *manifest.Release) (*trust.Bundle, error) {
 	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
 	if err != nil {

@@ -22,8 +22,8 @@ var Abilities = []string{"revert", "atomic", "ab", "no-reboot", "limits"}
 // Requirements is the sorted value of --requires.
 type Requirements []string
 
-// RequiresFlag defines --requires on cmd, or returns the existing flag, which a build and a plan
-// share.
+// RequiresFlag defines --requires on cmd and returns its value. The build flags and the plan flags
+// share this flag, so if it is already defined, RequiresFlag returns the existing value.
 func RequiresFlag(cmd *cobra.Command) *Requirements {
 	if f := cmd.Flags().Lookup("requires"); f != nil {
 		return f.Value.(*Requirements)
@@ -61,7 +61,7 @@ func (r *Requirements) Set(text string) error {
 	return nil
 }
 
-// Check returns an error unless all variants of a release have the requirements.
+// Check returns an error unless every variant of rel declares all requirements in r.
 func (r *Requirements) Check(rel *manifest.Release) error {
 	for _, v := range rel.Variants {
 		for _, word := range r.all() {

@@ -255,8 +255,8 @@ it says which root the file names: compare it with what you know.`,
 	return cmd
 }
 
-// reportVerified checks the signatures of b and the requirements of --demand, and prints the
-// result. The caller must have verified the content of b.
+// reportVerified checks the signatures of b, checks that b meets the requirements of --demand, and
+// prints the result. The caller must have verified the content of b.
 func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()
@@ -306,8 +306,8 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 	})
 }
 
-// signedPacks counts the packs (binary deltas) in b that robots will accept, because they are
-// validly signed by keys under the given trust root.
+// signedPacks counts the packs (binary deltas) in b that robots will accept. These are the packs
+// that are validly signed by the given keys under the given trust root.
 func signedPacks(b *bundle.Bundle, root manifest.Digest, keys envelope.Keys) (n int) {
 	for _, p := range b.Packs() {
 		x, err := delta.OpenNoticeOf(p.Notice(), root, keys, b.Release())

@@ -27,8 +27,9 @@ const dirtyMark = "-dirty"
 // does not depend on the go.mod of its repository.
 var programDrivers = []string{bundle.DefaultDriver, manifest.ContainerDriver, manifest.ComposeDriver}
 
-// addBuildInfo adds the revision and the pinned dependencies to spec. Problems with lock files that
-// --lock names are errors. Problems with detected information are warnings.
+// addBuildInfo adds the source revision and the pinned dependencies to spec. A problem with a lock
+// file that --lock names is an error. A problem with information that was detected automatically is
+// only a warning.
 func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
 	var paths []string
 	for _, v := range spec.Variants {
@@ -109,9 +110,9 @@ func under(dir, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// lockFiles reads the lock files that --lock names. Without that flag, it reads those in each path
-// and its parents up to the project root. The project root is the root of the repository, or else
-// the working directory.
+// lockFiles reads the lock files that --lock names. Without that flag, it searches for lock files
+// in each path and in its parent directories, up to the project root. The project root is the root
+// of the repository, or else the working directory.
 func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfile.File, err error) {
 	here, seen := resolvePath("."), map[string]bool{}
 	for _, name := range o.locks {
@@ -159,9 +160,10 @@ func relativeName(top, path string) string {
 	return filepath.Base(path)
 }
 
-// revisionOf returns the source revision to record in a release. This is said, the revision that
-// the user gave, or, if said is empty, the commits of the repositories that contain paths. It
-// appends dirtyMark if there are uncommitted changes. On error it returns said unchanged.
+// revisionOf returns the source revision to record in a release. The parameter said holds the
+// revision that the user gave. If it is empty, revisionOf uses the current commits of the
+// repositories that contain paths. If there are uncommitted changes, it appends dirtyMark. On error
+// it returns the user's revision unchanged.
 func revisionOf(ctx context.Context, paths []string, said string) (string, error) {
 	var tops, commits []string
 	dirty := false
@@ -193,8 +195,8 @@ func revisionOf(ctx context.Context, paths []string, said string) (string, error
 	return revision, nil
 }
 
-// isOutput reports whether a line of "git status" names an untracked build output: the shipped
-// path, a release or a signed plan.
+// isOutput reports whether a line of "git status" names an untracked build output. Build outputs
+// are the paths being shipped, .star files and signed plans.
 func isOutput(top, change string, paths []string) bool {
 	name, untracked := strings.CutPrefix(change, "?? ")
 	shipped := slices.ContainsFunc(paths, func(path string) bool { return under(filepath.Join(top, name), path) })

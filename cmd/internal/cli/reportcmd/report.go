@@ -54,7 +54,8 @@ func submitReport(ctx context.Context, c *cli.Env, path string) error {
 	return Submit(ctx, c, v, data, path)
 }
 
-// Submit sends the signed result that was read from path to the voters, and prints the outcome.
+// Submit sends a signed test result to the voters, and prints the outcome. path is the file from
+// which data was read.
 func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, path string) error {
 	r, _, err := rollout.OpenReport(data, envelope.TrustScope(v.Trust.Root()), v.Trust.Roles().Report)
 	if err != nil {
@@ -71,8 +72,8 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling rollout explain") })
 }
 
-// checkAwaited rejects a result that no rollout waits for. The voters make the same check, but this
-// error shows release names instead of digests.
+// checkAwaited returns an error if no rollout is waiting for the test result rep. The voters make
+// the same check, but the error from checkAwaited shows release names instead of digests.
 func checkAwaited(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
 	about := rep.Release.Short()
 	for _, l := range v.Trust.Releases() {

@@ -111,7 +111,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	return problem.Outcome{Code: api.Failed}
 }
 
-// printClause prints the result of one clause.
+// printClause prints the test result for one requirement of the driver protocol.
 func printClause(c *cli.Env, f *drivercheck.Finding) {
 	switch f.Result {
 	case drivercheck.Passed:

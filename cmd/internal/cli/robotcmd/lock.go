@@ -78,8 +78,8 @@ func lockAction(c *cli.Env, action, short string) *cobra.Command {
 	return cmd
 }
 
-// updateLock sends the permit, hold or release request q, if it is not nil, and prints the state of
-// the lock.
+// updateLock prints the state of a component's update lock. If q is not nil, it first sends q,
+// which is a permit, hold or release request.
 func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateRequest) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -134,8 +134,8 @@ func lockOf(ctx context.Context, c *cli.Env, cl *api.Client, component string) (
 	return cl.Gate(ctx, component)
 }
 
-// checkLockAction returns an error if the lock's mode does not support action. The hint shows how
-// to configure a mode that does.
+// checkLockAction returns an error if the mode of the update lock does not support the given
+// action. The hint shows how to configure a mode that supports it.
 func checkLockAction(c *cli.Env, g *node.GateView, action string) error {
 	if action == "release" && g.Mode != "" || action == g.Mode {
 		return nil

@@ -17,9 +17,9 @@ const workingDay = 8 * time.Hour
 // workingDays converts working time to working days, rounded up.
 func workingDays(d time.Duration) int { return int((d + workingDay - 1) / workingDay) }
 
-// formatEarliest describes the earliest completion of a plan that takes d and starts now, such as
-// "26h46m of work at the earliest: 4 working days of 8 hours". inUse means that only working time
-// counts.
+// formatEarliest describes the earliest completion of a plan that starts now and has the duration
+// d. An example is "26h46m of work at the earliest: 4 working days of 8 hours". If inUse is set,
+// the plan counts only the time during which robots are working.
 func formatEarliest(d time.Duration, inUse bool, now time.Time) string {
 	switch {
 	case inUse && d <= workingDay:
@@ -37,8 +37,9 @@ func formatEarliest(d time.Duration, inUse bool, now time.Time) string {
 	return fmt.Sprintf("%s at the earliest: %s", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
 }
 
-// transferCaveat returns a remark to append to the estimate d, which excludes the transfer, if the
-// transfer alone takes longer than d. Otherwise it returns "".
+// transferCaveat returns a remark to append to the estimated duration d, which excludes the
+// transfer time. If the transfer alone takes no longer than d, no remark is needed, and it returns
+// "".
 func transferCaveat(d time.Duration, x *operator.Cost) string {
 	sending, qualifier := x.Duration()
 	if sending <= d {
@@ -47,8 +48,9 @@ func transferCaveat(d time.Duration, x *operator.Cost) string {
 	return fmt.Sprintf(", but the transfer takes %s %s", qualifier, cli.FormatEstimate(sending))
 }
 
-// expiryWarning returns a warning if a plan that counts only working time would expire before its
-// last robots can update. Otherwise it returns "".
+// expiryWarning returns a warning if the plan would expire before its last robots can update. It
+// checks only plans that count working time instead of elapsed time. If there is nothing to warn
+// about, it returns "".
 func expiryWarning(plan *rollout.Plan, p *rollout.Preview) string {
 	if !plan.Choice.InUse {
 		return ""

@@ -27,7 +27,7 @@ type Plan struct {
 	emptyOnly bool   // --only was given without a value
 }
 
-// allWarnings returns the draft's warnings and those about the flags.
+// allWarnings returns the warnings about the drafted plan and the warnings about the flags.
 func (p *Plan) allWarnings(v *operator.Operator) []string {
 	out := []string{}
 	if p.emptyOnly {
@@ -85,7 +85,8 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 	return cmd
 }
 
-// ShowPlan prints the plan for a release. If save is not nil, it signs the plan and passes it to save.
+// ShowPlan prints the plan for a release. If the function save is not nil, ShowPlan also signs the
+// plan and calls that function with the result.
 func ShowPlan(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, save func(signed []byte) error) error {
 	v, err := c.Connect(ctx)
 	if err != nil {
@@ -139,7 +140,8 @@ func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q oper
 	return &Plan{Draft: p, file: q.File, emptyOnly: k.EmptyOnly}, k.Requires.Check(p.Release)
 }
 
-// OpenPlan drafts the rollout of a signed plan. path names the plan in errors.
+// OpenPlan verifies the signed plan in data, and prepares its rollout without starting it. path
+// names the plan in errors.
 func OpenPlan(ctx context.Context, c *cli.Env, v *operator.Operator, path string, data []byte, k *planflags.Flags) (*Plan, error) {
 	plan, sealed, err := rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
 	if err != nil {

@@ -137,8 +137,9 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	printCost(c, &p.Cost, star)
 }
 
-// formatConcurrency describes the largest number of robots that switch at once. It can be lower
-// than the plan's batch size, because stages may be smaller and voters switch one at a time.
+// formatConcurrency describes the largest number of robots that switch to the release at once. This
+// number can be lower than the plan's batch size, because a stage may have fewer robots and because
+// voters switch one at a time.
 func formatConcurrency(p *rollout.Preview) string {
 	most := 0
 	for _, s := range p.Stages {
@@ -151,8 +152,9 @@ func formatConcurrency(p *rollout.Preview) string {
 }
 
 // deadlineWarning returns a warning if the plan's install deadline is shorter than its silence
-// deadline. With such a plan, a robot that stops responding during its switch is deferred before it
-// counts as failed, so the rollout can continue without it.
+// deadline, which limits how long a robot may be unresponsive. With such a plan, a robot that stops
+// responding during its switch is deferred before it counts as failed. The rollout can then
+// continue without that robot.
 func deadlineWarning(p *rollout.Plan) string {
 	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
 		return ""

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// NewRollout returns the command "starling rollout", with watch added as a subcommand.
+// NewRollout returns "starling rollout". The command given as watch becomes one of its subcommands.
 func NewRollout(c *cli.Env, watch *cobra.Command) *cobra.Command {
 	return cli.Group("rollout", "Plan, start, watch, hold and explain rollouts",
 		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, watchcmd.NewWait(c),
@@ -103,8 +103,8 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 	}
 }
 
-// formatRelease names a rollout's release and, if known, the previous release. The history does not
-// record the previous release.
+// formatRelease names a rollout's release and, if known, the previous release. The previous release
+// is unknown for a rollout that was read from the history.
 func formatRelease(r *node.RolloutView) string {
 	text := r.Component + " " + r.Release.String()
 	if r.Counts == nil {

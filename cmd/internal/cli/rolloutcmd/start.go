@@ -63,7 +63,8 @@ func NoteFrozen(c *cli.Env, v *operator.Operator) {
 	}
 }
 
-// ConfirmAndStart shows the plan that draft returns, asks for confirmation, and starts the rollout.
+// ConfirmAndStart calls the function draft to get a plan. It shows the plan, asks for confirmation,
+// and starts the rollout.
 func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context, *operator.Operator) (*Plan, error)) error {
 	v, err := c.Connect(ctx)
 	if err != nil {

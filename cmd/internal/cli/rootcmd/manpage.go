@@ -13,8 +13,9 @@ import (
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// manPage formats a command's help as a man(7) page. It does not use cobra/doc, which parses help
-// as Markdown and so drops asterisks and indentation, and whose output fails "mandoc -T lint".
+// manPage formats a command's help as a man(7) page. Package cobra/doc is unsuitable for two
+// reasons. It parses the help as Markdown, which drops asterisks and indentation, and its output
+// fails "mandoc -T lint".
 func manPage(cmd *cobra.Command, date string) string {
 	var p roff
 	fmt.Fprintf(&p, ".TH %s 1 %s Starling\n.nh\n.ad l\n.SH NAME\n", strings.ToUpper(pageName(cmd)), date)

@@ -157,8 +157,8 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	return watchcmd.OutcomeOf(r)
 }
 
-// awaitReady waits until a rollout of the release that o describes could start. It returns the
-// result of checkCanShip and the timestamp to sign with.
+// awaitReady waits until the swarm is ready to roll out the release that o describes. It returns
+// the result of checkCanShip and the timestamp to use in signatures.
 func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
 	if before, err = checkCanShip(ctx, v, o, replace); err != nil {
 		return before, now, err
@@ -178,9 +178,9 @@ func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releas
 	return before, now, err
 }
 
-// checkCanShip detects problems that would otherwise reject the rollout only after signing. If an
-// earlier ship command signed the release but was interrupted before the rollout, it returns that
-// release. Otherwise it returns the zero value.
+// checkCanShip checks for problems that would prevent the rollout, so that they are reported before
+// the release is signed. If an earlier ship command signed the release but was interrupted before
+// the rollout, checkCanShip returns that release. Otherwise it returns the zero value.
 func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
 	if err := v.CheckCanStart(o.Component, replace); err != nil {
 		return before, err
@@ -270,10 +270,10 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 // bootstraps it 30 seconds after enough robots have joined.
 const bootstrapTimeout = 2 * time.Minute
 
-// awaitBootstrap waits for the swarm to bootstrap if any robot runs an adopted program, which is
-// one that was installed before Starling took over. A release that replaces such programs must go
-// to a canary first, whereas a release shipped before the bootstrap is installed by all robots at
-// once. s is the current status, and all yields later statuses.
+// awaitBootstrap waits for the swarm to bootstrap, but only if a robot runs an adopted program. An
+// adopted program is one that was installed before Starling. A release that replaces such a program
+// must go to a canary first, but a release shipped before the bootstrap would be installed by all
+// robots at once. s is the current status, and the last argument yields later statuses.
 func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
 	if s.Order != nil || s.Adopted == 0 {
 		return nil

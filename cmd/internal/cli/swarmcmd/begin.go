@@ -63,9 +63,9 @@ their places until the next start. Nothing else changes.`,
 	return cmd
 }
 
-// confirmNeedlessRebootstrap asks for confirmation if the swarm still has a quorum and no alarm. A
-// re-bootstrap is then unnecessary, and would end any running rollout. It prompts only on a
-// terminal.
+// confirmNeedlessRebootstrap asks for confirmation before an unnecessary re-bootstrap, which would
+// end any running rollout. A re-bootstrap is unnecessary if the swarm still has a quorum and no
+// alarm. The function prompts only on a terminal.
 func confirmNeedlessRebootstrap(ctx context.Context, c *cli.Env, cl *api.Client) error {
 	if _, ok := c.Terminal(); !ok {
 		return nil

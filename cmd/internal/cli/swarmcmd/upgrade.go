@@ -91,8 +91,8 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 	}
 }
 
-// checkLevelSupported returns an error that names the members that do not support the next feature
-// level, if there are any.
+// checkLevelSupported returns an error if any member does not support the next feature level. The
+// error names those members.
 func checkLevelSupported(s *node.Status) error {
 	if s.FeatureLevel == nil || len(s.FeatureLevel.WaitsFor) == 0 {
 		return nil

@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// act performs an action for the web page or the terminal tree; see action.Func. A wrong passphrase
-// yields ui.ErrPassphrase, and any other error is an *api.Problem.
+// act performs an action requested from the web page or from the tree view in the terminal; see
+// action.Func. A wrong passphrase yields ui.ErrPassphrase, and any other error is an *api.Problem.
 func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (action.Result, error) {
 	var out bytes.Buffer
 	sub := &cli.Env{
@@ -84,7 +84,8 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 	return nil, problem.Usage(fmt.Sprintf("no action %q", q.Kind))
 }
 
-// Actions returns the function that performs the actions of the web page and the terminal tree.
+// Actions returns the function that performs actions requested from the web page or from the tree
+// view in the terminal.
 func Actions(c *cli.Env) action.Func {
 	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		return act(ctx, c, passphrase, q)

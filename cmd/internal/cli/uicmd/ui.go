@@ -103,8 +103,8 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 	return cmd
 }
 
-// newWatcher returns a watcher of this swarm and its current status. It fails if the node is
-// unreachable. forecast is the path of a forecast file, or empty.
+// newWatcher returns a watcher for this swarm, and the node's current status. It fails if the node
+// is unreachable. forecast is the path of a forecast file, or empty.
 func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*viewmodel.Watcher, *node.Status, error) {
 	expected, err := readForecast(forecast)
 	if err != nil {
@@ -183,7 +183,8 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 	return page, history.Add(&viewmodel.Change{Time: last.Time, Forecast: expected})
 }
 
-// servePage serves the page until ctx ends, which is not an error. status is nil for a recording.
+// servePage serves the web page until ctx ends. The end of ctx is not an error. status is nil if
+// the page shows a recording.
 func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Status, o uiOptions) error {
 	local, err := ui.ListenLocal(o.port)
 	if err != nil {

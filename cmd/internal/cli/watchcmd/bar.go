@@ -26,7 +26,8 @@ type downloadBar struct {
 	last  string    // the last plain line, without its prefix
 }
 
-// show prints p; nil means that no robot downloads. Plain lines start with prefix.
+// show prints the download progress p, or erases the bar if p is nil, which means that no robot is
+// downloading. If the output is not a terminal, show prints separate lines that start with prefix.
 func (b *downloadBar) show(now time.Time, prefix string, p *downloadProgress) {
 	if p == nil {
 		b.erase()

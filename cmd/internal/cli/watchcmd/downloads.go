@@ -34,13 +34,15 @@ type downloadProgress struct {
 	stalledFor  time.Duration // the shortest of the stalls
 }
 
-// downloading reports whether a robot downloads the rollout's release, according to its last report.
+// downloading reports whether a robot is downloading the rollout's release, according to the
+// robot's last report.
 func downloading(n *node.NodeView, r *node.RolloutView) bool {
 	rep := reportOn(n, r)
 	return rep != nil && rep.Phase == member.Fetching.String()
 }
 
-// update takes the newest reports. It returns nil if no robot downloads.
+// update computes the combined download progress from the robots' newest reports. It returns nil if
+// no robot is downloading.
 func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgress {
 	if d.robots == nil {
 		d.robots = map[member.ID]*eta.Estimator{}

@@ -53,8 +53,9 @@ func treeView(c *cli.Env, act action.Func) *tree.View {
 	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(act)}
 }
 
-// withTreeErrors wraps act so that a wrong or missing passphrase yields tree.ErrPassphrase or
-// tree.ErrLocked. These errors make the tree view prompt for the passphrase.
+// withTreeErrors wraps the function act so that a wrong passphrase yields tree.ErrPassphrase and a
+// missing passphrase yields tree.ErrLocked. These errors make the tree view prompt for the
+// passphrase.
 func withTreeErrors(act action.Func) action.Func {
 	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		result, err := act(ctx, passphrase, q)
@@ -109,7 +110,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	return r, err
 }
 
-// live shows the view while the rollout is followed.
+// live displays the tree view and follows the rollout at the same time.
 func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Result, err error) {
 	socket, err := w.c.Socket()
 	if err != nil {

@@ -24,7 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// codeOf returns the result code of a wait that ends with this rollout status.
+// codeOf returns the result code for a command that has waited for a rollout, given the rollout's
+// status at the end of the wait.
 func codeOf(status string) api.Code {
 	switch status {
 	case order.Finished.String():
@@ -49,7 +50,8 @@ func OutcomeOf(r *node.RolloutView) error {
 	return nil
 }
 
-// NewWatch returns "starling watch". act performs the actions of the terminal tree.
+// NewWatch returns "starling watch". The function act performs the actions that the user requests
+// in the tree view.
 func NewWatch(c *cli.Env, act action.Func) *cobra.Command {
 	var lines bool
 	cmd := &cobra.Command{
@@ -92,8 +94,8 @@ Leaving the watch changes nothing. The exit code is that of rollout wait.`,
 	return cmd
 }
 
-// Follow prints the progress of a rollout until it is over or has one of the statuses in stop, and
-// returns it. An id of 0 is the last rollout.
+// Follow prints the progress of a rollout until the rollout has ended or has one of the statuses
+// listed in stop. It returns the rollout's last state. An id of 0 selects the most recent rollout.
 func Follow(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
 	var w *Watcher
 	bar := &downloadBar{out: c.Out}
@@ -109,8 +111,8 @@ func Follow(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, stop []s
 // errRestarted ends the watch of a rollout that a bench run has started again.
 var errRestarted = errors.New("the rollout was restarted")
 
-// followWith is operator.Watch, except that it continues with the next rollout if a bench run rolls
-// this one back to start it again.
+// followWith is like operator.Watch, but also follows restarts. A test bench run may roll the
+// rollout back in order to start it again. followWith then continues with the new rollout.
 func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	var next uint64
 	wasOpen := false

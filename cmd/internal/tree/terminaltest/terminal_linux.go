@@ -81,8 +81,8 @@ func (term *Terminal) modes() unix.Termios {
 	return *state
 }
 
-// Resize changes the window size. The kernel signals the processes that have this controlling
-// terminal.
+// Resize changes the window size. The kernel then sends SIGWINCH to the foreground processes of
+// this terminal.
 func (term *Terminal) Resize(width, height int) {
 	term.mu.Lock()
 	term.emulator.Resize(width, height)

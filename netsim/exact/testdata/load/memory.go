@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// memory exercises finalizers, pools and stack growth between collections, and then records the
-// order of a map with new pointers as keys.
+// memory exercises finalizers, pools and stack growth between garbage collections. It then records
+// the iteration order of a map whose keys are newly allocated pointers.
 func memory(t *exact.Writer) {
 	pool := sync.Pool{New: func() any { t.Event("pool grows"); return new([512]byte) }}
 	for i := range 10 {

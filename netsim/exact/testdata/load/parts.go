@@ -94,7 +94,8 @@ func timers(t *exact.Writer) {
 	wg.Wait()
 }
 
-// mutexes holds a lock for about the starvation threshold, and relocks it at once.
+// mutexes holds a lock for about as long as the starvation threshold of sync.Mutex, and locks it
+// again immediately after unlocking.
 func mutexes(t *exact.Writer) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -126,8 +127,8 @@ func spins(t *exact.Writer) {
 	wg.Wait()
 }
 
-// crowd overflows the processor's local run queue while goroutines yield, so that the global queue
-// determines the order.
+// crowd overflows the Go scheduler's local run queue while goroutines yield, so that the global run
+// queue determines the order in which they run.
 func crowd(t *exact.Writer) {
 	for round := range 5 {
 		var wg sync.WaitGroup

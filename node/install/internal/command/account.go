@@ -85,13 +85,13 @@ func (a Account) Credential() *syscall.Credential {
 	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: a.groups}
 }
 
-// Chown recursively makes the account the owner of a subdirectory of dir, whose relative path is
-// given in below. This is needed because the previous release may have run as another user. Chown
-// follows no symlinks out of the subdirectory.
+// Chown recursively makes the account the owner of a subdirectory of dir. The parameter below is
+// the subdirectory's relative path. The change is needed because the previous release may have run
+// as another user. Chown follows no symlinks out of the subdirectory.
 //
-// Chown does nothing if the account already owns the subdirectory, unless again is set. Set again
-// if root may have written to it. Root owns the subdirectory during the walk, so the next call
-// repeats an interrupted walk.
+// If the account already owns the subdirectory, Chown does nothing, unless the parameter again is
+// true. Pass true if root may have written to the subdirectory. While Chown is working, the
+// subdirectory belongs to root, so the next call repeats the work after an interruption.
 func (a Account) Chown(dir, below string, again bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {

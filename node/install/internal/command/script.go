@@ -99,9 +99,9 @@ func (c *Script) explain(ctx, timed context.Context, err error, stderr string) e
 	return e
 }
 
-// Tell runs a command in dir like a hook. It writes input to stdin as JSON and adds env to this
-// process's environment. The error is a *ScriptError, which wraps ErrLater if the command requests
-// a retry.
+// Tell runs a command in dir in the same way as a hook. The command receives input as JSON on
+// stdin. Its environment is this process's environment plus env. The error is a *ScriptError, which
+// wraps ErrLater if the command requests a retry.
 func (l Launcher) Tell(ctx context.Context, argv []string, dir string, env []string, input any, timeout time.Duration) error {
 	c := Script{Name: argv[0], Argv: argv, Dir: dir, Env: env, Input: input, Timeout: timeout, Launcher: l}
 	_, err := c.Run(ctx)

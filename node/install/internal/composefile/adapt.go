@@ -41,10 +41,11 @@ func adaptToPodmanCompose(s object) {
 	}
 }
 
-// quoteHealthcheck rewrites a CMD health check as a quoted shell command, if the tool t would
-// otherwise split its arguments incorrectly. Such splitting can make a failing check pass.
-// podman-compose before 1.5 passes the arguments to a shell with broken quotes, and podman's Docker
-// API joins them with spaces. Other checks stay unchanged, because the image may have no shell.
+// quoteHealthcheck rewrites a CMD health check as a quoted shell command, if the compose tool t
+// would otherwise split the check's arguments incorrectly. Such splitting can make a failing check
+// pass. podman-compose before 1.5 quotes the arguments incorrectly when it passes them to a shell,
+// and podman's Docker API joins them with spaces. Other checks stay unchanged, because the image
+// may have no shell.
 func quoteHealthcheck(s object, t Tool) {
 	test := as[[]any](at(s, "healthcheck", "test"))
 	if len(test) < 2 || test[0] != "CMD" {

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// resolveEnvironment gives a service the environment that a current version of Docker Compose would
-// give it. It may add a generated file to files.
+// resolveEnvironment sets a service's environment variables as a current version of Docker Compose
+// would set them. It may generate a file, which it adds to the map files.
 func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]byte) error {
 	s := p.service(service)
 	list := as[[]any](s["environment"])
@@ -57,9 +57,9 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	return err
 }
 
-// envFiles returns those env_file entries of the service s whose files exist. An entry is returned
-// as a path, or as its original mapping if it sets "format". A missing file is an error if it is
-// required.
+// envFiles returns the env_file entries of the service s, omitting entries whose files do not
+// exist. If a missing file is required, envFiles returns an error. An entry that sets "format" is
+// returned as its original mapping, and any other entry as a path.
 func (p *Project) envFiles(s object) (present []any, err error) {
 	for _, item := range as[[]any](s["env_file"]) {
 		path := as[string](item) + as[string](at(item, "path"))

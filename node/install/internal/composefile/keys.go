@@ -83,7 +83,7 @@ func (keys keySet) addObject(path string, o object, opaque bool) {
 	}
 }
 
-// within reports whether key is parent or lies below it.
+// within reports whether key equals parent or is nested in parent.
 func within(key, parent string) bool {
 	rest, ok := strings.CutPrefix(key, parent)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '=')

@@ -15,7 +15,8 @@ type StopGroup struct {
 	Grace    time.Duration // the longest stop_grace_period among them, or 0
 }
 
-// StopOrder returns all services, each in an earlier group than the services that it depends on.
+// StopOrder returns all services, in groups, in the order in which they must stop. Each service is
+// in an earlier group than the services that it depends on.
 func (p *Project) StopOrder() (groups []StopGroup) {
 	for left := p.names(); len(left) > 0; {
 		needed := map[string]bool{}

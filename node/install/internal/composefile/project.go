@@ -61,7 +61,8 @@ type Project struct {
 	env   map[string]string
 }
 
-// Load reads a compose file. env holds NAME=VALUE pairs, which override the .env file beside it.
+// Load reads a compose file. env holds NAME=VALUE pairs, which override the .env file in the
+// compose file's directory.
 func Load(path string, env []string) (*Project, error) {
 	p := &Project{dir: filepath.Dir(path), env: map[string]string{}}
 	for _, pair := range env {
@@ -96,7 +97,8 @@ func Load(path string, env []string) (*Project, error) {
 
 var errUnset = errors.New("set it under env in robot.yaml")
 
-// unsetVariable returns an error that wraps errUnset if err is about a required variable, or nil.
+// unsetVariable checks whether err reports a required variable that is not set. If so, it returns
+// an error that wraps errUnset. Otherwise it returns nil.
 func unsetVariable(err error) error {
 	if unset, ok := errors.AsType[*template.MissingRequiredError](err); ok {
 		return fmt.Errorf("the compose file needs %s: %w", unset.Variable, errUnset)
@@ -202,9 +204,9 @@ func (p *Project) RestartLimits() map[string]int {
 	return limits
 }
 
-// Overruled returns the variables whose value on this robot differs from their value when the
-// release was built. The robot's value cannot change the images and files that the build selected
-// with such a variable.
+// Overruled returns the variables that have a different value on this robot than they had when the
+// release was built. The build has already used these variables to select images and files, so the
+// robot's values cannot change that selection.
 func (p *Project) Overruled() []string {
 	fixed := at(p.model, "x-starling", "fixed")
 	return slices.DeleteFunc(sortedKeys(fixed), func(name string) bool {

@@ -171,8 +171,8 @@ func nameDevices(s object) {
 	}
 }
 
-// isAlias reports whether device is plugged in and name is only an alias for it. That is the case
-// if name differs from device, or if device is a symlink.
+// isAlias reports whether the device at the path device is plugged in, and name is only an alias
+// for that device. The name is an alias if it differs from the path, or if the path is a symlink.
 func isAlias(device, name string) bool {
 	node, err := os.Stat(device)
 	if err != nil || node.Mode()&fs.ModeDevice == 0 {

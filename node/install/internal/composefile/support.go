@@ -23,7 +23,8 @@ func ParseVersion(text string) (v Version) {
 	return v
 }
 
-// Before reports whether v is older than w. Development builds, which have no version, are current.
+// Before reports whether v is older than w. A development build, which has no version number,
+// counts as up to date.
 func (v Version) Before(w Version) bool {
 	return w == never || v != Version{} && slices.Compare(v[:], w[:]) < 0
 }
@@ -161,7 +162,7 @@ var recentKeys = strings.Fields(`annotations attach cgroup depends_on.required d
 	volumes.volume.subpath /configs.content /configs.environment /networks.enable_ipv4
 	/secrets.environment`)
 
-// RecentKeys returns the project's keys that some versions of Docker's tool reject.
+// RecentKeys returns the project's keys that some versions of Docker Compose reject.
 func (p *Project) RecentKeys() []string {
 	return slices.DeleteFunc(slices.Clone(recentKeys), func(key string) bool { return !p.Uses(key) })
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// VolumeName returns the name of the volume that stores the path target of a service. The engine's
-// name for the volume also has the project's name and an underscore as a prefix. podman-compose
-// names anonymous volumes in the same way, so their data carries over.
+// VolumeName returns the name of the volume that a service mounts at the container path target. The
+// container engine prefixes this name with the project's name and an underscore. podman-compose
+// names anonymous volumes in the same way, so the data in those volumes is preserved.
 func VolumeName(service, target string) string {
 	return fmt.Sprintf("%s_%x", service, sha256.Sum256([]byte(target)))
 }
@@ -27,9 +27,9 @@ func (p *Project) Volumes(ofImage map[string][]string) []string {
 	return sortedKeys(out.model["volumes"])
 }
 
-// nameVolumes replaces anonymous volumes, and the paths that images declare with VOLUME, by named
-// volumes, which outlive their containers. The volumes of a service with replicas stay anonymous,
-// because replicas must not share a volume.
+// nameVolumes replaces anonymous volumes with named volumes, which outlive their containers. It
+// also adds named volumes for the paths that images declare with VOLUME. The volumes of a service
+// with replicas stay anonymous, because replicas must not share a volume.
 func (p *Project) nameVolumes(ofImage map[string][]string) {
 	mounted := map[string][]string{} // targets by service
 	for _, group := range slices.Backward(p.StopOrder()) {
@@ -86,7 +86,8 @@ func target(mount any) string {
 	return path.Clean(parts[min(1, len(parts)-1)] + as[string](at(mount, "target")))
 }
 
-// covered reports whether a path of a service is at or below one of its mounts.
+// covered reports whether the container path file is at or below one of the mount points of the
+// service s.
 func covered(s object, file string) bool {
 	return slices.ContainsFunc(targets(s), func(target string) bool { return strings.HasPrefix(file+"/", target+"/") })
 }

@@ -156,8 +156,8 @@ func (c *Compose) command(file string) []string {
 	return argv
 }
 
-// upCommand renders the file and returns the command that runs it. Unsupported keys are only
-// logged here: they must not block a restart or a rollback.
+// upCommand renders the compose file and returns the command that starts the project. Unsupported
+// keys are only logged here, because they must not block a restart or a rollback.
 func (c *Compose) upCommand() ([]string, error) {
 	file, err := c.render()
 	if err != nil && !hasOwnTags(c.dir) { // the tool may understand an older release all the same

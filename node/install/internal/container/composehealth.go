@@ -148,8 +148,8 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 	return err
 }
 
-// evaluate returns an error for a service that has exited or is unhealthy, or else for one that is
-// still starting.
+// evaluate returns an error if a service has exited, is unhealthy or is still starting. An exited
+// or unhealthy service takes precedence over a starting service.
 func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 	var ended, unhealthy, starting error
 	existing := map[string]bool{}

@@ -41,7 +41,8 @@ func (r *restarter) restart(ctx context.Context, c *serviceContainer) error {
 	return err
 }
 
-// copyOutput appends the new output of a container to the log, if it was restarted.
+// copyOutput appends the new output of container c to the log. It does nothing unless r has
+// restarted c.
 func (r *restarter) copyOutput(ctx context.Context, c *serviceContainer) error {
 	state, now := r.restarted[c.Name], time.Now()
 	if state == nil {

@@ -81,8 +81,9 @@ const podmanScopes = "/run/systemd/system/libpod-.scope.d"
 
 // ShutdownProperties returns the systemd properties that let the named unit run its StopScript at
 // shutdown, before systemd stops the engine or its containers. podman runs containers in scope
-// units whose names are not known in advance. While the unit runs, it therefore installs a drop-in
-// that makes all those scopes stop after it.
+// units whose names are not known in advance. With podman, the unit therefore installs a drop-in
+// for all those scopes, and removes the drop-in when it stops. The drop-in makes the scopes stop
+// after the unit.
 func (c *Compose) ShutdownProperties(unit string) []string {
 	if !c.tool.Podman {
 		return []string{"After=docker.service"}
@@ -166,8 +167,8 @@ func (r *Runtime) StopCompose(ctx context.Context) error {
 	return nil
 }
 
-// remove removes the containers in all. It may need several attempts, because podman refuses to
-// remove a container while another container depends on it.
+// remove removes the given containers. It may need several attempts, because podman refuses to
+// remove a container on which another container depends.
 func (e *Engine) remove(ctx context.Context, all []string, anonymousVolumes bool) error {
 	args := []string{"rm", "--force"}
 	if anonymousVolumes {

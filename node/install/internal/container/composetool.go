@@ -77,7 +77,8 @@ func dockerCompose(ctx context.Context, e *Engine, docker string) *composeTool {
 	return nil
 }
 
-// dockerComposeOnPodman finds Docker's tool, provided that podman's API socket is listening.
+// dockerComposeOnPodman finds Docker Compose for use with podman. It returns nil unless podman's
+// API socket is listening.
 func dockerComposeOnPodman(ctx context.Context, e *Engine) *composeTool {
 	socket := "/run/podman/podman.sock"
 	if path, ok := strings.CutPrefix(os.Getenv("CONTAINER_HOST"), "unix://"); ok {
@@ -105,8 +106,8 @@ func podmanCompose(ctx context.Context, e *Engine) *composeTool {
 	return t
 }
 
-// selectTool returns the first tool that supports all keys of p, and otherwise the first tool.
-// p may be nil.
+// selectTool returns the first compose tool that supports all keys of p. If p is nil or no tool
+// supports all its keys, selectTool returns the first tool that it finds.
 func selectTool(ctx context.Context, e *Engine, p *composefile.Project) (first *composeTool, err error) {
 	for t := range composeTools(ctx, e) {
 		if p == nil || p.Unsupported(t.Tool) == nil {
@@ -146,8 +147,8 @@ func (t *composeTool) checkKeys(ctx context.Context, p *composefile.Project) err
 // and captures the key.
 var rejectedKey = regexp.MustCompile(`(?i)(?:unsupported (?:config )?option[^']*'|additional propert\w+ '?)(\w+)(?:'| is)|'(\w+)' (?:was unexpected|does not match any)`)
 
-// checkSyntax runs Docker Compose to validate the compose file. It skips this for podman-compose,
-// and if the installed version is certain to know all keys of p.
+// checkSyntax runs Docker Compose to validate the compose file. It does nothing if t is
+// podman-compose, or if t's version is certain to support all keys of p.
 func (t *composeTool) checkSyntax(ctx context.Context, p *composefile.Project, argv, env []string) error {
 	if t.PodmanCompose || len(p.RecentKeys()) == 0 && !t.Version.Before(composefile.Version{2}) {
 		return nil

@@ -34,8 +34,9 @@ func (c engineChoice) recorded() (string, error) {
 	return strings.TrimSpace(string(data)), err
 }
 
-// candidates returns the engines that the component may use. That is only the configured engine or
-// the engine of the last start, if there is one, and otherwise all installed engines.
+// candidates returns the engines that the component may use. If an engine is configured, it is the
+// only candidate. Otherwise the only candidate is the engine that the component used at its last
+// start. If no such engine is recorded, all installed engines are candidates.
 func (c engineChoice) candidates() ([]*Engine, error) {
 	if c.configured != "" {
 		return c.installed(c.configured)

@@ -21,8 +21,9 @@ type healthcheck struct {
 // healthcheckDefault is the interval and the timeout that engines use if the image sets none.
 const healthcheckDefault = 30 * time.Second
 
-// Watches returns the probes for a single-container release. They are the given probes, whose
-// commands are changed to run inside the named container, followed by the image's HEALTHCHECK.
+// Watches returns the probes for a single-container release. The result starts with the given
+// probes, whose commands are changed to run inside the named container. A probe for the image's
+// HEALTHCHECK follows them.
 func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []probe.Watch {
 	e, err := r.engine()
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 const loadedFile = "loaded"
 
 // Install loads the images of a slot into the engine. For a compose release, it first checks that
-// this robot supports the release, unless rollback is set.
+// this robot supports the release. If rollback is set, it skips that check.
 func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	dir := r.slotDir(spec.Slot)
 	held, err := r.imagesOf(spec.Slot)
@@ -229,9 +229,9 @@ func (i *Image) Tag() string { return i.RepoTags[0] }
 // containerd store.
 func (i *Image) id() string { return strings.TrimSuffix(filepath.Base(i.Config), ".json") }
 
-// load loads the images in dir into the engine. podman first copies them to a temporary file, which
-// a power cut would leave in /var/tmp. TMPDIR therefore points to a directory that the next load
-// clears.
+// load loads the images in dir into the engine. podman first copies the images to a temporary file,
+// which a power cut would leave behind in /var/tmp. This method therefore points TMPDIR to a
+// directory that the next call clears.
 func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (err error) {
 	tmp := filepath.Join(r.Dir, "loading")
 	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {

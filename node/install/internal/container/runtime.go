@@ -167,8 +167,8 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 	return nil
 }
 
-// stop stops containers with a grace period. A failure is only logged: a container that a power cut
-// left half created cannot be stopped, but can be removed.
+// stop stops containers with a grace period. A failure is only logged, because a power cut can
+// leave a container partly created. Such a container cannot be stopped, but can still be removed.
 func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration, names ...string) {
 	seconds := strconv.Itoa(int((grace + time.Second - 1) / time.Second))
 	if _, err := e.run(ctx, grace+engineTimeout, nil, append([]string{"stop", "-t", seconds}, names...)...); err != nil {
@@ -176,8 +176,8 @@ func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration
 	}
 }
 
-// saveOutput appends a container's last output to the payload's log, because removing the container
-// deletes it.
+// saveOutput appends a container's last output to the payload's log, because the engine deletes the
+// output when the container is removed.
 func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error {
 	output, err := e.output(ctx, name)
 	if err != nil {

@@ -40,13 +40,14 @@ func (c imageConfig) volumes() (paths []string) {
 	return slices.Compact(paths)
 }
 
-// containerVolume names the volume for a path of a release that is a single container.
+// containerVolume returns the name of the volume that a single-container release mounts at the
+// container path target.
 func containerVolume(target string) string {
 	return composefile.VolumeName(manifest.ContainerDriver, target)
 }
 
-// volumeOptions returns the "run" options that mount a named volume at each of paths. It skips the
-// paths at which options already mounts something.
+// volumeOptions returns the "run" options that mount a named volume at each of the given paths. It
+// skips a path if the existing options already mount something there.
 func volumeOptions(project string, paths, options []string) (out []string) {
 	mounted := mountTargets(options)
 	for _, target := range paths {

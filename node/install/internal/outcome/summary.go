@@ -26,9 +26,9 @@ const (
 	exitTextBytes = 64
 )
 
-// SummarizeLog returns the most significant line at the end of a log, or "". It ignores output
-// before offset from, unless the log has since been rotated. Paths inside the slot are made
-// relative.
+// SummarizeLog returns the most significant line at the end of a log, or "". The parameter from is
+// a byte offset. Output before that offset is ignored, unless the log has been rotated in the
+// meantime. Paths inside the slot are made relative.
 func SummarizeLog(log string, from int64, slot string) (string, error) {
 	in, err := os.Open(log)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +68,8 @@ func isTrace(line string) bool {
 	return call || slices.ContainsFunc(tracePrefixes, func(begin string) bool { return strings.HasPrefix(line, begin) })
 }
 
-// significantLine returns the last line that is not part of a stack trace, or else the last line.
+// significantLine returns the last line that is not part of a stack trace. If there is no such
+// line, it returns the last line.
 func significantLine(text string) string {
 	lines := strings.Split(strings.TrimRight(text, " \t\r\n"), "\n")
 	for i := len(lines) - 1; i >= 0; i-- {

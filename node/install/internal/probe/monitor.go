@@ -53,8 +53,8 @@ type result struct {
 	failed  string // the reason, once FailAfter is reached
 }
 
-// Run runs the configured watches, and the additional watches in further, until ctx is cancelled.
-// Each watch's start period (Watch.StartAfter) begins when Run is called.
+// Run runs the configured watches, and the additional watches that are passed to it, until ctx is
+// cancelled. Each watch's start period (Watch.StartAfter) begins when Run is called.
 func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	watches := slices.Concat(p.watches, further)
 	for i := range watches {
@@ -126,8 +126,8 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	}
 }
 
-// combine receives the result of each check, and sends the combined result of all watches whenever
-// that is a definite success or failure.
+// combine receives the result of each check and combines the results of all watches. Whenever the
+// combined result is a definite success or failure, combine sends it.
 func (p *Monitor) combine(ctx context.Context, last *latestResults, in <-chan result) error {
 	healthy := make([]bool, len(last.of)) // the latest result of each watch
 	for {

@@ -216,8 +216,8 @@ type Func func(context.Context) error
 // Probe calls f.
 func (f Func) Probe(ctx context.Context) error { return f(ctx) }
 
-// WithAccount returns a copy of p that runs its command as the given user. It is not a method,
-// because package install exports ExecProbe.
+// WithAccount returns a copy of p that runs its command as the given user. It is a function because
+// package install exports ExecProbe, so a method would become part of the public API.
 func WithAccount(p ExecProbe, as command.Account) ExecProbe {
 	p.as = as
 	return p

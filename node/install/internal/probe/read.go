@@ -28,7 +28,8 @@ func Reader(p Prober) ReadFunc {
 	return nil
 }
 
-// checkComplete returns a source's output, with an error if it was truncated at limit.
+// checkComplete returns data, the output of a metric source. If the output has reached limit bytes,
+// it may have been truncated, so checkComplete also returns an error.
 func checkComplete(data []byte, limit int, err error) ([]byte, time.Time, error) {
 	if err == nil && len(data) >= limit {
 		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)

@@ -74,8 +74,8 @@ const (
 	killWait = 10 * time.Second
 )
 
-// Terminate sends SIGTERM to the processes that list returns, and SIGKILL after the grace period.
-// It returns nil once the list is empty.
+// Terminate sends SIGTERM to the processes that the callback list returns, and SIGKILL after the
+// grace period. It returns nil once the callback returns no processes.
 func Terminate(ctx context.Context, grace time.Duration, list func() []Process) error {
 	// SIGKILL is sent even if ctx is cancelled, because the caller must know whether it worked.
 	if signalAll(ctx, syscall.SIGTERM, grace, list) || signalAll(context.WithoutCancel(ctx), syscall.SIGKILL, killWait, list) {

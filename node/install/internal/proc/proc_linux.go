@@ -98,8 +98,9 @@ func listAll() []stat {
 	return all
 }
 
-// Session returns the processes in the Unix session whose leader is or was pid. This is safe after
-// the leader has exited, because the kernel does not reuse its PID while the session has members.
+// Session returns the processes in the Unix session whose leader is or was the process pid. It is
+// safe to call after the leader has exited, because the kernel does not reuse the leader's PID
+// while the session has members.
 func Session(pid int) []Process {
 	if pid <= 1 { // in a container, processes started from outside are in session 0
 		return nil
@@ -171,9 +172,9 @@ func ancestors() map[int]bool {
 	return out
 }
 
-// readMarkers reads from a process's environment which slot it belongs to, and the PID of its
-// payload's main process. That PID is 0 if an older daemon started the payload. Hooks and driver
-// scripts are marked by other variables, and do not count as payloads.
+// readMarkers reads two values from a process's environment: the slot that the process belongs to,
+// and the PID of the payload's main process. If an older daemon started the payload, that PID is 0.
+// Hooks and driver scripts are marked by other variables, and do not count as payloads.
 func readMarkers(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {

@@ -35,8 +35,9 @@ func environmentLine(dir string) string {
 	return "EnvironmentFile=-" + strings.ReplaceAll(EnvironmentFile(dir), "%", "%%") + "\n"
 }
 
-// allowed returns the name of the marker target, an auxiliary systemd target that stays active
-// until a stop of the unit is requested. It distinguishes a manual stop from an exit.
+// allowed returns the name of the marker target. This auxiliary systemd target stays active until a
+// stop of the unit is requested. Its state therefore shows whether the unit was stopped manually or
+// exited on its own.
 func (u *Supervisor) allowed() string { return allowedOf(u.Name) }
 
 func allowedOf(unit string) string {
@@ -89,7 +90,8 @@ func unitName(unit string) string {
 	return unit
 }
 
-// writeAll writes pairs of name and content below dir, and reports whether any file changed.
+// writeAll writes files below dir, and reports whether any file changed. Each element of files
+// holds a file's name and its content.
 func writeAll(dir string, files [][2]string) (changed bool, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f[0])
@@ -115,9 +117,9 @@ func writeAll(dir string, files [][2]string) (changed bool, err error) {
 // system.
 var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
 
-// CheckFormerUnits returns an error if a unit other than the current one, which own names, has run
-// this component and is still active or enabled. It does not stop that unit, because the unit
-// belongs to the user.
+// CheckFormerUnits returns an error if another systemd unit has run this component before and is
+// still active or enabled. The parameter own is the name of the component's current unit.
+// CheckFormerUnits does not stop the other unit, because that unit belongs to the user.
 func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 	for _, dir := range unitDirs {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is valid

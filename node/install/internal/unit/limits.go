@@ -16,9 +16,9 @@ import (
 // "systemctl edit" writes.
 const limitsFile = "zz-starling-limits.conf"
 
-// SetLimits applies a release's resource limits to the unit, where they are lower than the limits
-// that the unit sets itself. The unit must be stopped. SetLimits first removes the previous
-// release's limits, so that it can read the unit's own limits from systemd.
+// SetLimits applies each of a release's resource limits that is lower than the unit's own limit.
+// The unit must be stopped. SetLimits first removes the previous release's limits, so that it can
+// read the unit's own limits from systemd.
 func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error {
 	name := filepath.Join(unitName(u.Name)+".d", limitsFile)
 	for _, dir := range u.UnitDirs {
@@ -70,10 +70,12 @@ func LimitProperties(l manifest.Limits) (out []string) {
 const memoryCgroupV1 = "/sys/fs/cgroup/memory"
 
 // noSwapCommand returns an ExecStartPre command line that keeps a service from swapping at its
-// memory limit, or "" if none is needed. mount is memoryCgroupV1. The command needs root.
+// memory limit, or "" if none is needed. The parameter mount is the mount point of the cgroup v1
+// memory controller (memoryCgroupV1). The command must run as root.
 //
-// systemd ignores MemorySwapMax under cgroup v1. A swappiness of 0 has the same effect at the limit
-// and, unlike memory.memsw.limit_in_bytes, needs no swap accounting in the kernel. The service sets
+// The command is needed because systemd ignores MemorySwapMax under cgroup v1. It sets the
+// service's swappiness to 0, which has the same effect at the limit. Unlike
+// memory.memsw.limit_in_bytes, swappiness needs no swap accounting in the kernel. The service sets
 // its own swappiness, because cgroups are read-only in the node's sandbox.
 func noSwapCommand(limits manifest.Limits, mount string) string {
 	if limits.MemoryBytes <= 0 || fsutil.Missing(mount+"/memory.swappiness") {

@@ -52,8 +52,9 @@ type ServiceSpec struct {
 }
 
 // Start starts the service and returns its state. If systemd refuses to start the service and the
-// release has no settings, the error wraps ErrUnable, which blames the robot. Such a release cannot
-// have caused the refusal, because systemd itself only starts a shell.
+// release has no settings, the error wraps ErrUnable, which means that the robot is at fault. A
+// release without settings cannot cause a refusal, because systemd starts only a shell and not the
+// release's program itself.
 func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	name := u.Name
 	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Env)
@@ -123,9 +124,9 @@ func serviceState(ctx context.Context, name string) (State, error) {
 // servicePollInterval is how often a stopping service is queried.
 const servicePollInterval = 200 * time.Millisecond
 
-// AwaitSettled is called after pid, the main process of the named service, has exited. It waits
-// until the service has either stopped or restarted, and returns its state. It returns nil if
-// systemd does not respond or the function abandoned returns true.
+// AwaitSettled waits until the named service has either stopped or restarted, and returns the
+// service's state. Call it after the service's main process, given as pid, has exited. It returns
+// nil if systemd does not respond, or if the callback abandoned returns true.
 func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bool) State {
 	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
@@ -202,9 +203,10 @@ func (u Service) mark(kind string) string {
 	return filepath.Join(systemd.RunDir, u.Name+kind)
 }
 
-// markProperties returns the properties that maintain the marker files. Their commands run as root,
-// whichever user runs the payload. The script checks SERVICE_RESULT, because ExecStop also runs
-// when systemd stops the service for its own reasons, such as a memory limit.
+// markProperties returns the systemd properties that maintain the marker files, which record
+// whether the service was stopped manually. The commands in these properties run as root, whichever
+// user runs the payload. The ExecStop script checks SERVICE_RESULT, because systemd also runs that
+// script when it stops the service for its own reasons, such as a memory limit.
 func (u Service) markProperties(spec ServiceSpec) ([]string, error) {
 	script := `[ "$SERVICE_RESULT" != success ] || : >` + u.mark(markStopped) + "\n" + spec.StopScript
 	stop := u.mark(".stop.sh")

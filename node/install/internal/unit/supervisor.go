@@ -67,10 +67,10 @@ func NewSupervisor(cfg Config) *Supervisor {
 	return u
 }
 
-// Adopt takes over the unit, whose current state is s. running reports whether the unit is running,
-// and foreign whether something other than a Supervisor started it. stopped is the reason for a
-// manual stop, or "". A running unit is monitored only if slotKnown is true, that is, if the caller
-// knows which slot it runs.
+// Adopt takes over the unit, whose current state is s. The result running reports whether the unit
+// is running. The result foreign reports whether something other than a Supervisor started the
+// unit. The result stopped is the reason for a manual stop, or "". Set slotKnown if the caller
+// knows which slot the unit runs; otherwise a running unit is not monitored.
 func (u *Supervisor) Adopt(ctx context.Context, s State, slotKnown bool) (running, foreign bool, stopped string) {
 	if s.manuallyStopped() {
 		u.expect(observation{watched: true, stopped: true})
@@ -84,7 +84,8 @@ func (u *Supervisor) Adopt(ctx context.Context, s State, slotKnown bool) (runnin
 	return running, foreign, ""
 }
 
-// Start suspends monitoring, calls prepare and restarts the unit. It logs the start with logAttrs.
+// Start suspends monitoring, calls the given prepare function and restarts the unit. It logs the
+// start with logAttrs.
 func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs ...any) error {
 	u.expect(observation{})
 	if err := prepare(); err != nil {
@@ -150,8 +151,8 @@ func (u *Supervisor) StopReason() string {
 	return outcome.ByHand + ": systemctl start " + human.ShellQuote(u.Name)
 }
 
-// stoppedDuringStart handles a manual stop that interrupted Start. Start succeeds, and Run then
-// reports the stop.
+// stoppedDuringStart handles a manual stop that interrupted Start. It returns nil so that Start
+// succeeds, and leaves the stop for Run to report.
 func (u *Supervisor) stoppedDuringStart() error {
 	u.Log.Info("somebody has stopped the unit while it was being started")
 	u.expect(observation{watched: true, up: true})

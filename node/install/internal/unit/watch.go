@@ -67,8 +67,8 @@ func (was observation) next(s State) (now observation, change transition) {
 	return now, change
 }
 
-// expect sets the state that Run expects the unit to be in. It also increments the epoch, a counter
-// that makes Run discard the observations that it made before this call.
+// expect sets the state that Run expects the unit to be in. It also increments a counter, the
+// epoch, so that Run discards the observations that were made before this call.
 func (u *Supervisor) expect(s observation) {
 	u.mu.Lock()
 	u.epoch++
@@ -83,8 +83,9 @@ func (u *Supervisor) observation() (uint64, observation) {
 	return u.epoch, u.seen
 }
 
-// saveObservation stores an observation that Run has reported. It discards the observation if
-// expect has been called since it was made, which is detected by comparing epoch.
+// saveObservation stores an observation that Run has reported. The parameter epoch is the epoch in
+// which the observation was made. If a call of Supervisor.expect has changed the epoch since then,
+// the observation is discarded.
 func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -132,7 +133,8 @@ func (u *Supervisor) listen(ctx context.Context) {
 }
 
 // Run monitors the unit until ctx is cancelled. It queries systemd only after a D-Bus signal or an
-// exit of the main process, so an unchanged unit costs nothing. If neither is available, it polls.
+// exit of the main process, so an unchanged unit costs nothing. If Run can neither receive D-Bus
+// signals nor wait for the main process, it polls systemd.
 func (u *Supervisor) Run(ctx context.Context) error {
 	var listener sync.WaitGroup
 	defer listener.Wait()
@@ -166,8 +168,9 @@ func (u *Supervisor) Run(ctx context.Context) error {
 	return nil
 }
 
-// wait blocks until the unit should be queried, and returns false if ctx is cancelled. pid is the
-// main process, or 0. again is set if the last query must be repeated.
+// wait blocks until the unit should be queried. It returns false if ctx is cancelled. The parameter
+// pid is the PID of the unit's main process, or 0. The parameter again is true if the last query
+// must be repeated.
 func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -201,8 +204,9 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	return ctx.Err() == nil
 }
 
-// report sends an exit, or a manual start or stop, on the matching channel, and reports whether it
-// was delivered. It gives up if expect is called meanwhile, because the event is then obsolete.
+// report sends an event (an exit, a manual start or a manual stop) on the matching channel, and
+// returns whether the event was delivered. If Supervisor.expect is called meanwhile, the event is
+// obsolete and is not sent.
 func (u *Supervisor) report(ctx context.Context, epoch uint64, change transition) bool {
 	slot, ok := u.RunningSlot()
 	if !ok {

@@ -33,7 +33,8 @@ func Ref(version string, counter uint64) manifest.Ref {
 	return manifest.Ref{Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
 }
 
-// View returns a view whose order has no rollout. change, if not nil, modifies the order.
+// View returns a view whose order has no rollout. If the function change is not nil, View calls it
+// to modify the order.
 func View(index uint64, change func(*order.Order)) *verified.View {
 	o := &order.Order{
 		Format: 1, Swarm: "orchard-3", Generation: 1, Index: index, Level: 1,
@@ -62,7 +63,8 @@ func InStage(s order.Status, stage order.Stage, reason string, open ...int) func
 	}
 }
 
-// FourVoters returns the view of member self in a swarm of members 0 to 5, of which 1 to 4 vote.
+// FourVoters returns a view of a swarm with the members 0 to 5, of which 1 to 4 are voters. The
+// parameter self is the member that the view belongs to.
 func FourVoters(self member.Index) *verified.View {
 	o := &order.Order{Components: []order.Component{{Name: "app"}, {Name: "maps"}}, Electorate: order.Electorate{Version: 1}}
 	r := &member.Roster{}
