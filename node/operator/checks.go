@@ -30,7 +30,7 @@ func checkFitsSwarm(v *Operator, p *Draft) error {
 		flag := fmt.Sprintf("--floor %s=%s:%d", f.Label, f.Value, f.MinAvailable)
 		switch {
 		case p.extract.Floors[i].Count() == 0:
-			bad = append(bad, fmt.Sprintf("%s: no robot has this label; there are %s", flag, v.Swarm().labelsInUse()))
+			bad = append(bad, fmt.Sprintf("%s: no robot has this label; there are %s", flag, v.Swarm().LabelsInUse()))
 		case f.MinAvailable == 0:
 			bad = append(bad, flag+": keeps nobody in service")
 		}
@@ -109,7 +109,7 @@ func checkTransferLevel(v *Operator, p *rollout.Plan) error {
 // selection, or for a plan that watches metrics. [Operator.Plan] makes the same check; call
 // CheckLevel to fail early, before a long build.
 func (v *Operator) CheckLevel(s Selection, watchesMetrics bool) error {
-	return cmp.Or(s.checkLevel(v.Status), checkMetricsLevel(watchesMetrics, v.Status))
+	return cmp.Or(s.CheckLevel(v.Status), checkMetricsLevel(watchesMetrics, v.Status))
 }
 
 // checkMetricsLevel rejects a plan that watches metrics if some members may be too old to read it.

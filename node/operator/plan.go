@@ -159,7 +159,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 			err = planner.Choose(p.Plan)
 		}
 	case p.Plan.Choice.Replaces != 0 && p.sealed == nil:
-		err = planner.rebase(p.Plan)
+		err = planner.Rebase(p.Plan)
 	}
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 		return nil, err
 	}
 	p.offline = offlineRobots(all, p.Preview)
-	p.ignoresPins = robotsIgnoringPins(v.Swarm().pinned(p.Plan.Component), all)
+	p.ignoresPins = robotsIgnoringPins(v.Swarm().Pinned(p.Plan.Component), all)
 	p.Cost, err = p.costOf(ctx, v, all)
 	return p, err
 }

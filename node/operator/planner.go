@@ -24,8 +24,8 @@ type Selection struct {
 // UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
 const UpgradeHint = "starling swarm upgrade; it names the machines that need a newer starling first"
 
-// checkLevel returns an error if some members may be too old to read a plan with this selection.
-func (s Selection) checkLevel(status *node.Status) error {
+// CheckLevel returns an error if some members may be too old to read a plan with this selection.
+func (s Selection) CheckLevel(status *node.Status) error {
 	if status.Order == nil || status.Order.Level >= rollout.ChoiceLevel || s.Only.IsZero() && s.Together.IsZero() && !s.InUse {
 		return nil
 	}
@@ -90,9 +90,9 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	if c.Together, err = p.Swarm.Select("--together", s.Together); err != nil {
 		return c, err
 	}
-	c.Together = c.Together.Minus(p.Swarm.pinned(component)).Trim() // pinned robots would block the group
+	c.Together = c.Together.Minus(p.Swarm.Pinned(component)).Trim() // pinned robots would block the group
 	c.InUse = s.InUse
-	if err := s.checkLevel(p.Swarm.Status); err != nil || !s.Replace {
+	if err := s.CheckLevel(p.Swarm.Status); err != nil || !s.Replace {
 		return c, err
 	}
 	return c, p.Swarm.CheckNotRollingOut(component, p.Release.Digest())

@@ -140,10 +140,10 @@ func TestImpossibleSelections(t *testing.T) {
 
 func TestCheckLevel(t *testing.T) {
 	old, inUse := newFleet(t, oldLevel).Swarm.Status, Selection{InUse: true}
-	require.Equal(t, api.Refused, api.ProblemOf(inUse.checkLevel(old)).Code)
-	require.NoError(t, inUse.checkLevel(newFleet(t, rollout.ChoiceLevel).Swarm.Status))
-	require.NoError(t, inUse.checkLevel(&node.Status{}), "the level is unknown before the bootstrap")
-	require.NoError(t, Selection{Replace: true}.checkLevel(old))
+	require.Equal(t, api.Refused, api.ProblemOf(inUse.CheckLevel(old)).Code)
+	require.NoError(t, inUse.CheckLevel(newFleet(t, rollout.ChoiceLevel).Swarm.Status))
+	require.NoError(t, inUse.CheckLevel(&node.Status{}), "the level is unknown before the bootstrap")
+	require.NoError(t, Selection{Replace: true}.CheckLevel(old))
 }
 
 func TestPinnedRobotsDoNotHoldUpOthersThatSwitchTogether(t *testing.T) {
@@ -188,10 +188,10 @@ func TestReplace(t *testing.T) {
 	require.EqualValues(t, 7, f.plan.Choice.Replaces)
 	require.Equal(t, active.Ref(), f.plan.From)
 	f.Swarm.Status.Beside[0].Stage = "soak"
-	require.NoError(t, f.rebase(&f.plan))
+	require.NoError(t, f.Rebase(&f.plan))
 	require.Equal(t, flawed.Ref(), f.plan.From)
 	f.PlanOf = func(*node.RolloutView) (*rollout.Plan, error) { return nil, errors.ErrUnsupported }
-	require.ErrorIs(t, f.rebase(&f.plan), errors.ErrUnsupported)
+	require.ErrorIs(t, f.Rebase(&f.plan), errors.ErrUnsupported)
 
 	f = replacing("soak", member.Set{}.With(9))
 	f.stages()

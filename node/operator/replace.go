@@ -21,11 +21,11 @@ func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) err
 	return nil
 }
 
-// rebase sets plan.From for a plan that replaces an open rollout. Normally the plan starts from the
+// Rebase sets plan.From for a plan that replaces an open rollout. Normally the plan starts from the
 // active release. If the open rollout has updated all robots and is in its final soak time, the
-// plan starts from that rollout's release. Choose already sets plan.From; call rebase if the open
+// plan starts from that rollout's release. Choose already sets plan.From; call Rebase if the open
 // rollout may have advanced since then.
-func (p *Planner) rebase(plan *rollout.Plan) error {
+func (p *Planner) Rebase(plan *rollout.Plan) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {
 		return nil
@@ -52,7 +52,7 @@ func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	if open == nil {
 		return problem(api.Refused, "the same without --replace", "no rollout of %s is open, so there is none to replace", plan.Component)
 	}
-	if err := p.rebase(plan); err != nil {
+	if err := p.Rebase(plan); err != nil {
 		return err
 	}
 	c.Replaces = open.ID

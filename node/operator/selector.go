@@ -77,7 +77,7 @@ func (s Swarm) Select(purpose string, sel Selector) (selected member.Set, err er
 		}
 	}
 	if selected.Count() == 0 && !sel.IsZero() {
-		return nil, problem(api.Usage, "the labels in use: "+s.labelsInUse(), "%s %s: no robot has this label", purpose, sel)
+		return nil, problem(api.Usage, "the labels in use: "+s.LabelsInUse(), "%s %s: no robot has this label", purpose, sel)
 	}
 	return selected, nil
 }

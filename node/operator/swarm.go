@@ -49,8 +49,8 @@ func (s Swarm) Voters() order.Electorate {
 	return e
 }
 
-// pinned returns the robots that are pinned to their version of a component.
-func (s Swarm) pinned(component string) (pinned member.Set) {
+// Pinned returns the robots that are pinned to their version of a component.
+func (s Swarm) Pinned(component string) (pinned member.Set) {
 	for _, m := range s.Roster.Robots() {
 		if m.Labels[member.PinLabel(component)] != "" {
 			pinned = pinned.With(int(m.Index))
@@ -62,8 +62,8 @@ func (s Swarm) pinned(component string) (pinned member.Set) {
 // maxListedLabels is the maximum number of labels in one message.
 const maxListedLabels = 12
 
-// labelsInUse lists the robots' labels for a message, such as "model=mk1 site=north".
-func (s Swarm) labelsInUse() string {
+// LabelsInUse lists the robots' labels for a message, such as "model=mk1 site=north".
+func (s Swarm) LabelsInUse() string {
 	used := map[string]bool{}
 	for _, m := range s.Roster.Robots() {
 		for key, value := range m.Labels {

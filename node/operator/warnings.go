@@ -36,7 +36,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", human.JoinFirst(unlike, 8, " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
-	if pins := v.Roster.Names(v.Swarm().pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
+	if pins := v.Roster.Names(v.Swarm().Pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", human.JoinFirst(pins, 8, " ")))
 	}
 	if pins := v.Roster.Names(p.ignoresPins); len(pins) > 0 {
