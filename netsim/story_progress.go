@@ -55,8 +55,8 @@ func (w *World) giveUp(failed, leave int, failure string) {
 	}
 }
 
-// noteIfLate records a hint for the user if step i begins after its scheduled time. It ignores a
-// delay that is no longer than one try of the previous step can take.
+// noteIfLate records a hint for the user if step i begins after its scheduled time. It ignores
+// delays up to the maximum duration of one attempt at the previous step.
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
 	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {

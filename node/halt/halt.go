@@ -134,14 +134,14 @@ func Load(path string) *File {
 	return f
 }
 
-// Stale reports whether t, a token that clears a halt, must be ignored. That is the case if the
-// halt file was unreadable and t may be older than the token that the file held. Such an old token
-// can arrive because members forward the newest token that they know, and the lost halt may have
-// reached only this robot.
+// Stale reports whether t, a token that clears a halt, must be ignored. This matters only if the
+// halt file was unreadable, because the file may have held a halt that is newer than t. An old
+// token can arrive because members forward the newest token that they know, and the newer halt may
+// have reached only this robot.
 //
-// A token that was signed after the file was lost is not stale. To tolerate clock skew, Stale also
-// accepts a token that is newer than all the tokens that it has already rejected, if it has
-// rejected any.
+// A token is not stale if it was signed after the file was found unreadable. To tolerate clock
+// skew, there is a second exception: once a token has been rejected, a token that is newer than all
+// rejected tokens is not stale.
 func (f *File) Stale(t *Token) bool {
 	if f.loadErr == nil || t.Halted || t.Counter > f.lostAt || (f.highestStale > 0 && t.Counter > f.highestStale) {
 		return false

@@ -60,8 +60,8 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	return s
 }
 
-// measuresOf pairs each metric source of m with the function that reads the source. The given
-// watches must start with one watch for each source, built from the result of asProbes.
+// measuresOf pairs each metric source of m with the function that reads the source. For each source
+// i, all[i] must hold the probe that asProbes returned for that source.
 func measuresOf(m manifest.Measure, all []Watch) (Measures, error) {
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {

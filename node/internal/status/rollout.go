@@ -70,10 +70,10 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 	return c
 }
 
-// pendingRobots returns the robots that have not reached the outcome of a rollout. After a
+// pendingRobots returns the robots that have yet to switch after a rollout has ended. After a
 // completed rollout, these are the robots that have a matching variant but do not run the release.
-// After a rollback, they are the robots that still run it. known is false while the rollout is in
-// progress, and on nodes that do not receive all robots' reports.
+// After a rollback, they are the robots that still run the release. The second result is false
+// while the rollout is in progress, and on nodes that do not receive all robots' reports.
 func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
 	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.OperatorNode) {
 		return nil, false

@@ -2,8 +2,8 @@ package verified
 
 import "github.com/starling-swarm/starling/consensus/order"
 
-// NextGenesis returns the genesis of the generation after that of v.Order. It increments the
-// rollout count, so that operator commands for earlier rollouts cannot be replayed.
+// NextGenesis returns the genesis that starts the next generation. It increments the rollout count,
+// so that operator commands for earlier rollouts cannot be replayed.
 func (v *View) NextGenesis(voters []order.Voter, reason string) *order.Genesis {
 	o := v.Order
 	return &order.Genesis{
