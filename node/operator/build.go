@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -29,6 +30,9 @@ type BuildOptions struct {
 // Build inspects the images of spec and writes the release to a .star file. It does not need a
 // connection to a swarm. If the images have faults, the error is a [*bundle.FaultsError].
 func Build(ctx context.Context, spec *bundle.Spec, o BuildOptions) (*manifest.Release, error) {
+	if o.File == "" || o.Key == nil {
+		return nil, errors.New("operator: BuildOptions.File and BuildOptions.Key are required")
+	}
 	if spec.Examined == nil { // read each tree only once
 		spec.Examined = &bundle.Examined{}
 		defer func() {

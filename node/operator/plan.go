@@ -43,6 +43,7 @@ type Draft struct {
 type PlanRequest struct {
 	// Plan holds the parameters, such as those of [rollout.DefaultPlan]. Operator.Plan fills in the
 	// swarm, the releases and the robots. A plan without dates starts now and expires in two weeks.
+	// Plan is required.
 	Plan *rollout.Plan
 	// Version is a published version of Plan.Component.
 	Version string
@@ -60,6 +61,9 @@ const planLife = 14 * 24 * time.Hour
 // Plan assigns the robots to stages, estimates the transfer, and rejects a plan that cannot succeed in
 // this swarm. It signs nothing.
 func (v *Operator) Plan(ctx context.Context, q PlanRequest) (*Draft, error) {
+	if q.Plan == nil {
+		return nil, errors.New("operator: PlanRequest.Plan is required; start from rollout.DefaultPlan")
+	}
 	if err := v.CheckBootstrapped(); err != nil {
 		return nil, err
 	}
