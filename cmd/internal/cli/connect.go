@@ -153,7 +153,11 @@ func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, 
 	data, err := cl.Trust(ctx)
 	if err == nil {
 		b, err := trust.DecodeBundle(data)
-		return b, cl, err
+		if err != nil {
+			cl.Close()
+			return nil, nil, err
+		}
+		return b, cl, nil
 	}
 	cl.Close()
 	if !problem.HasCode(err, api.Unreachable) {
