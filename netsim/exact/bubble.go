@@ -29,7 +29,7 @@ type Bubble struct {
 	// Stall is how much real time may pass without virtual time advancing. After that the program
 	// dumps all goroutines and exits with ExitStalled. Computation takes no virtual time, so Stall
 	// must exceed the longest computation at one instant. Time in which the process is suspended,
-	// as by Ctrl-Z, does not count. Zero means DefaultStall.
+	// as by Ctrl-Z, or waits for a processor does not count. Zero means DefaultStall.
 	Stall time.Duration
 
 	// Start is the virtual time at which body begins. Zero means Epoch. Certificates and plans need

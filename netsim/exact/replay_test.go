@@ -121,27 +121,29 @@ func TestEachPinMatters(t *testing.T) {
 func TestStall(t *testing.T) {
 	pinned, plain := needChild(t)
 	for name, path := range map[string]string{"pinned": pinned, "plain": plain} {
-		t.Run(name, func(t *testing.T) {
-			c := runChild(t, path, 1, "-parts", "stuck", "-stall", "400ms")
-			require.Equal(t, ExitStalled, c.code, c.errs)
-			require.Contains(t, c.errs, "virtual time has stood at 2000-01-01T00:00:00Z")
-			require.Contains(t, c.errs, "main.stuck", "the stack of the one who spins")
-		})
+		for _, part := range []string{"stuck", "blocked"} {
+			t.Run(name+"/"+part, func(t *testing.T) {
+				c := runChild(t, path, 1, "-parts", part, "-stall", "400ms")
+				require.Equal(t, ExitStalled, c.code, c.errs)
+				require.Contains(t, c.errs, "virtual time has stood at 2000-01-01T00:00:00Z")
+				require.Contains(t, c.errs, "main."+part, "the stack of the stalled goroutine")
+			})
+		}
 	}
 }
 
-// A process that is suspended for longer than Stall continues, and produces the same output as
-// without the pause.
+// A process that is suspended or starved of CPU time for longer than Stall continues, and produces
+// the same output as without the pauses.
 func TestAPauseIsNoStall(t *testing.T) {
 	slowtest.Skip(t)
 	pinned, _ := needChild(t)
 	const stall = 2 * time.Second
-	run := func(pause time.Duration) string {
+	run := func(part string, pauses int, pause time.Duration) string {
 		var out, errs bytes.Buffer
-		cmd := exec.CommandContext(t.Context(), pinned, "-parts", "paused", "-stall", stall.String())
+		cmd := exec.CommandContext(t.Context(), pinned, "-parts", part, "-stall", stall.String())
 		cmd.Env, cmd.Stdout, cmd.Stderr = Env(1), &out, &errs
 		require.NoError(t, cmd.Start())
-		for range 2 {
+		for range pauses {
 			var status syscall.WaitStatus
 			_, err := syscall.Wait4(cmd.Process.Pid, &status, syscall.WUNTRACED, nil)
 			require.NoError(t, err)
@@ -153,7 +155,8 @@ func TestAPauseIsNoStall(t *testing.T) {
 		require.Contains(t, out.String(), "digest: ")
 		return out.String()
 	}
-	require.Equal(t, run(0), run(stall*5/4))
+	require.Equal(t, run("paused", 2, 0), run("paused", 2, stall*5/4))
+	require.Equal(t, run("starved", 12, 0), run("starved", 12, stall/6))
 }
 
 func TestOverrun(t *testing.T) {

@@ -5,11 +5,16 @@ import (
 	"os"
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
 // heartbeat is the interval, in virtual time, at which the bubble signals the watchdog.
 const heartbeat = time.Second
+
+// idleCPU is the most CPU time that a blocked process uses between two checks of the watchdog. It
+// is less than one time slice of the operating system's scheduler.
+const idleCPU = 500 * time.Microsecond
 
 // A watchdog ends the program if virtual time stalls or passes the limit.
 type watchdog struct{ now atomic.Int64 } // virtual nanoseconds since 1970
@@ -35,21 +40,38 @@ func (h *watchdog) beat(b Bubble) {
 func (h *watchdog) watch(b Bubble) {
 	growStack() // before the simulation starts to allocate
 	last, stood, every := h.now.Load(), time.Duration(0), max(b.Stall/8, time.Millisecond)
-	tick := time.NewTicker(every)
+	tick, cpu := time.NewTicker(every), cpuTime()
 	for range tick.C {
+		used := cpuTime() - cpu
+		cpu += used
 		if now := h.now.Load(); now != last {
-			last, stood = now, 0
+			last, stood, rtStall = now, 0, int64(b.Stall)
 			continue
 		}
 		// Count ticks instead of reading the clock, because ticks are dropped while the process is
-		// suspended.
-		if stood += every; stood > b.Stall {
+		// suspended. A process that computes is charged only its CPU time, because at low priority
+		// on a busy host it may get a thousandth of a core.
+		charged := every
+		if used > idleCPU {
+			charged = min(used, every)
+		}
+		rtStall += int64(every - charged) // the runtime counts real time
+		if stood += charged; stood > b.Stall {
 			dump(fmt.Sprintf("virtual time has stood at %s for %v of real time: a goroutine spins, "+
 				"waits for a mutex, or for something outside the bubble",
 				time.Unix(0, last).UTC().Format(time.RFC3339Nano), stood.Round(time.Millisecond)))
 			os.Exit(ExitStalled)
 		}
 	}
+}
+
+// cpuTime returns the CPU time that the process has used, or zero if it is unknown.
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // growStack grows the caller's stack in advance. If the stack grew later, at a moment that depends

@@ -29,7 +29,7 @@ var loads = []struct {
 	{"swarm", swarm}, {"select", selects}, {"maps", maps}, {"timers", timers}, {"mutex", mutexes},
 	{"spin", spins}, {"crowd", crowd}, {"files", files}, {"random", randoms}, {"memory", memory},
 	{"pages", pages}, {"types", types}, {"stuck", stuck}, {"paused", paused},
-	{"forever", forever}, {"garbage", garbage}, {"shortcuts", shortcuts},
+	{"starved", starved}, {"blocked", blocked}, {"forever", forever}, {"garbage", garbage}, {"shortcuts", shortcuts},
 }
 
 func main() {

@@ -206,5 +206,26 @@ func paused(t *exact.Writer) {
 	t.Event("loose: %q", exact.Loose())
 }
 
+// starved gets a few milliseconds of CPU time between long waits, as at low priority on a busy
+// host. It suspends itself twelve times at one virtual instant.
+func starved(t *exact.Writer) {
+	for range 12 {
+		t.Event("stopped: %v", syscall.Kill(os.Getpid(), syscall.SIGSTOP))
+		for range 10 {
+			burn(500_000)
+			runtime.Gosched()
+		}
+	}
+	t.Event("loose: %q", exact.Loose())
+}
+
+// blocked waits for a mutex, so virtual time cannot advance and no CPU time is used.
+func blocked(*exact.Writer) {
+	var mu sync.Mutex
+	mu.Lock()
+	defer mu.Unlock()
+	mu.Lock()
+}
+
 // forever blocks forever.
 func forever(*exact.Writer) { <-make(chan int) }
