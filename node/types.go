@@ -47,6 +47,7 @@ type (
 	OrderView         = model.OrderView
 	PeerFaults        = model.PeerFaults
 	PlanTransfer      = model.PlanTransfer
+	ProgramState      = model.ProgramState
 	Quorum            = model.Quorum
 	ReleaseName       = model.ReleaseName
 	ReleaseView       = model.ReleaseView

@@ -17,6 +17,20 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
+// announce records that an action is about to start or stop the program.
+func (r *Runner) announce(a update.Action) {
+	switch a := a.(type) {
+	case update.Switch:
+		r.busy = true
+		r.program.starting(a.Content.Release.Digest)
+	case update.Start:
+		r.busy = true
+		r.program.starting(a.Content.Release.Digest)
+	case update.Stop:
+		r.busy = true
+	}
+}
+
 // execute starts an action of the state machine. Slow actions run in their own goroutine and report
 // their result as an event.
 func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action) {
@@ -25,10 +39,6 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 			r.send(ctx, f())
 			return nil
 		})
-	}
-	switch a.(type) {
-	case update.Switch, update.Start, update.Stop:
-		r.busy = true
 	}
 	switch a := a.(type) {
 	case update.Fetch:

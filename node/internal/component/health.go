@@ -17,23 +17,6 @@ const (
 	maxUnhealthyAfter = time.Minute
 )
 
-const (
-	// CrashLoopPrefix is the prefix of the reported reason for a crash loop: a committed program that
-	// has exited crashLoopExits times in a row, each time soon after its start.
-	CrashLoopPrefix = "its program keeps ending: "
-	crashLoopExits  = 3
-)
-
-// crashLoopReason returns the reason to report for a crash loop, or "". It is for display only,
-// because the state machine counts exits itself.
-func (r *Runner) crashLoopReason() string {
-	x := r.exit.Load()
-	if x == nil || r.fails.Load() < crashLoopExits || time.Since(time.Unix(0, r.startedAt.Load())) > 2*stableRunTime {
-		return ""
-	}
-	return human.Clip(CrashLoopPrefix+x.Text(), member.MaxReason)
-}
-
 // unhealthyAfter returns how long the probes must fail before the program is unhealthy.
 func (r *Runner) unhealthyAfter() time.Duration {
 	if m := time.Duration(r.u.Record().MinHealthy) * time.Second; m > 0 {
@@ -47,6 +30,7 @@ type probeFailure struct {
 	first, last time.Time // times of the first and last failure
 	after       time.Duration
 	reason      string // message and time of the first failure
+	cause       string // reason, not shortened
 	passing     bool   // the latest probe passed
 }
 
@@ -80,6 +64,7 @@ func (r *Runner) trackHealth(e update.Event) {
 			}
 			since := now.UTC().Format(", since Jan 2 15:04 UTC")
 			is.reason = human.Clip(p.Reason, member.MaxReason-len(since)) + since
+			is.cause = p.Reason + since
 		}
 		is.last, is.passing = time.Now(), false
 		how = " is not well: " + is.reason
@@ -103,8 +88,8 @@ func (r *Runner) trackHealth(e update.Event) {
 // release instead.
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
-	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {
-		s.Reason = r.crashLoopReason()
+	if s.Phase == member.Committed && s.Reason == "" && s.Program == member.ProgramCrashLooping {
+		s.Reason = human.Clip(CrashLoopPrefix+s.lastExit.Text(), member.MaxReason)
 	}
 	i := r.failure.Load()
 	if i == nil || s.Stopped != "" {
@@ -115,6 +100,9 @@ func (r *Runner) Status() Snapshot {
 			s.Reason = i.reason
 		}
 		return s
+	}
+	if !s.Program.NotRunning() {
+		s.Program, s.ProgramCause = member.ProgramUnhealthy, i.cause
 	}
 	if v := r.node.View(); s.Phase == member.Reverted && v != nil && v.Order != nil && v.Order.Quarantined(s.Release.Digest) {
 		s.Phase, s.Release, s.Result = member.Committed, s.Committed, member.Good

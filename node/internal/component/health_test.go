@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -75,30 +74,5 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 		feel(true, 1)
 		says(member.Good, "")
 		require.Equal(t, []string{"payload-health: app is not well: " + why, "payload-health: app is well again"}, n.notes)
-	})
-}
-
-// A committed program in a crash loop is reported even without probes, until it has run stably.
-func TestAProgramThatKeepsEnding(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, n := newLone(t)
-		runs := manifest.Ref{Version: "1.1.0", Counter: 2, Digest: manifest.Sum([]byte("1.1.0"))}
-		r.current.Store(&Snapshot{Status: update.Status{Phase: member.Committed, Release: runs, Running: runs, Result: member.Good}, Committed: runs})
-		ends := func() {
-			r.startedAt.Store(time.Now().UnixNano())
-			time.Sleep(5 * time.Second)
-			r.onExit(install.Exit{Code: 9, Reason: "exit status 9", Said: "cannot read format 2"})
-		}
-		ends()
-		ends()
-		require.Empty(t, r.Health().Reason, "it may be a hiccup")
-		ends()
-		h := r.Health()
-		require.NoError(t, h.Check())
-		require.Equal(t, CrashLoopPrefix+"exit status 9: cannot read format 2", h.Reason)
-		require.Equal(t, 1, n.told)
-		r.startedAt.Store(time.Now().UnixNano())
-		time.Sleep(3 * time.Minute)
-		require.Empty(t, r.Health().Reason)
 	})
 }

@@ -46,8 +46,9 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 	if time.Since(time.Unix(0, r.startedAt.Load())) > stableRunTime {
 		r.fails.Store(0)
 	}
-	if r.fails.Add(1) == crashLoopExits {
-		r.node.SendReport()
+	r.fails.Add(1)
+	if !r.busy || r.u.Record().Slots[x.Slot].Release.Digest == r.program.release { // not the program being replaced
+		r.program.exited(time.Now(), x)
 	}
 	r.node.RecordExit(r.cfg.Name, x)
 	return update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}

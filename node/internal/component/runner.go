@@ -53,6 +53,7 @@ type Runner struct {
 
 	// The fields below are owned by the event loop.
 	u           *update.Updater
+	program     programHistory
 	busy        bool               // the program is being started or stopped
 	cancelFetch context.CancelFunc // cancels the download in progress
 	// cancelProbes stops the running probes. It is nil if none are running.
@@ -73,7 +74,13 @@ type Snapshot struct {
 	Committed manifest.Ref // the release in the committed slot, which may always run
 	Filled    [2]bool      // whether each slot holds an image, complete or not
 
-	record update.Record
+	// Program is the state of the program of the release Running. ProgramCause explains a state that is
+	// failing or stopped, and is not shortened.
+	Program      member.ProgramState
+	ProgramCause string
+
+	record   update.Record
+	lastExit install.Exit // of the release Running
 }
 
 // Close stops serving the component's images. The program keeps running.
@@ -92,7 +99,15 @@ func (r *Runner) publish() {
 	if s.Phase != member.Armed && r.cancelGather != nil { // the robot is not ready any more, or is already switching
 		r.cancelGather()
 	}
+	if !r.busy && s.Up {
+		r.program.follow(time.Now(), s.Running.Digest) // the driver may have adopted the program, or deferred a switch
+	}
+	s.Program, s.ProgramCause = r.program.state(time.Now(), &s.Status, r.busy)
+	s.lastExit = r.program.exit
 	old := r.current.Swap(s)
+	if old != nil && old.Program != s.Program {
+		r.node.SendReport()
+	}
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
 		r.Reconcile() // the robot may be due for another release
 	}
@@ -127,11 +142,13 @@ func (r *Runner) Health() *member.Health {
 	} else if why := r.node.MachineProblem(); why != "" && s.Reason == "" {
 		s.Reason = human.Clip(why, member.MaxReason)
 	}
-	return &member.Health{
+	h := &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,
 		Phase: s.Phase, Result: s.Result, Healthy: s.Healthy, Progress: s.Progress, Crashes: s.Crashes, Failures: s.Failures,
 		Held: s.Held, Reason: s.Reason,
 	}
+	h.SetProgram(s.Program)
+	return h
 }
 
 // Run updates the component until ctx ends. The program keeps running after Run returns.
@@ -221,6 +238,9 @@ func (r *Runner) nextWakeup() time.Duration {
 	if next := r.cfg.Gate.State().Next; !next.IsZero() && (at.IsZero() || next.Before(at)) {
 		at = next
 	}
+	if next := r.program.settledAt(); next.After(time.Now()) && (at.IsZero() || next.Before(at)) {
+		at = next
+	}
 	if at.IsZero() {
 		return time.Minute
 	}
@@ -234,6 +254,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	case update.Activated, update.ActivateFailed, update.Stopped:
 		r.busy = false
 	}
+	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {
 		actions := r.u.Step(time.Now(), queue[0])
@@ -250,6 +271,9 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 			}
 		}
 		r.failPoints()
+		for _, a := range actions {
+			r.announce(a)
+		}
 		if len(actions) > 0 || len(queue) > 0 {
 			r.publish() // hooks read the published status
 		}

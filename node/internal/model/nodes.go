@@ -79,6 +79,17 @@ type ReportView struct {
 	Order          string       `json:"order"` // the newest order that the robot has verified, such as "g1/42"
 	Held           bool         `json:"held"`
 	Leaving        bool         `json:"leaving"`
+
+	// Program is the state of the program of the release Running, which is installed but may not be
+	// running. ProgramCause explains a failing or stopped program, if the cause is known. After a
+	// rollback it differs from Reason, which is about the release that was rolled back.
+	Program      ProgramState `json:"program"`
+	ProgramCause string       `json:"program_cause,omitempty"`
+	// Shortened reports that Reason or ProgramCause is incomplete, because this node could not fetch the
+	// full text from the robot.
+	Shortened bool `json:"shortened,omitempty"`
+	// Stale reports that the robot is offline, so the report shows its last known state.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // ReportOf returns a member's report for a component, or nil.

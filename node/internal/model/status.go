@@ -176,6 +176,10 @@ type ComponentView struct {
 	Progress  uint16       `json:"progress_permille"`
 	Result    string       `json:"result"`
 	Reason    string       `json:"reason,omitempty"`
+	// Program is the state of the program of the release Running. ProgramCause explains a failing or
+	// stopped program.
+	Program      ProgramState `json:"program"`
+	ProgramCause string       `json:"program_cause,omitempty"`
 	// Stopped is the reason why the program is not running: it was stopped manually, or this robot
 	// cannot start it.
 	Stopped        string `json:"stopped,omitempty"`

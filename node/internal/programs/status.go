@@ -57,6 +57,7 @@ func (ps *Set) Views() []model.ComponentView {
 			Name: r.Name(), Phase: s.Phase.String(), Release: model.ReleaseByRef(r.Name(), s.Release), Running: model.ReleaseByRef(r.Name(), s.Running),
 			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(), Reason: s.Reason,
 			Stopped: s.Stopped, HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
+			Program: s.Program, ProgramCause: s.ProgramCause,
 			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Gate().State()),
 		})
 	}

@@ -86,7 +86,12 @@ func (s *state) restoreReport(sealed []byte) {
 func differs(a, b *member.Health) bool {
 	prepares := func(p member.Phase) bool { return p >= member.Fetching && p <= member.Armed }
 	return a.Running != b.Running || a.Release != b.Release || a.Result != b.Result || a.Boot != b.Boot || a.Crashes != b.Crashes ||
-		a.Leaving != b.Leaving || a.Phase != b.Phase && !(prepares(a.Phase) && prepares(b.Phase))
+		a.Leaving != b.Leaving || stateChanged(a.Program(), b.Program()) || a.Phase != b.Phase && !(prepares(a.Phase) && prepares(b.Phase))
+}
+
+// stateChanged reports whether a program has begun or ceased to fail or to be stopped.
+func stateChanged(a, b member.ProgramState) bool {
+	return a != b && (a.Failing() || a.NotRunning() || b.Failing() || b.NotRunning())
 }
 
 func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {

@@ -66,9 +66,9 @@ func (p *Relay) Take() []*Message {
 
 // Repeats reports whether h merely repeats the earlier report, which is the first argument. This is
 // the case if the robot is not updating, and h differs only in its sequence number, its metrics and
-// a longer healthy time.
+// a longer healthy time. A new state of the program is never a repeat.
 func Repeats(before, h member.Health) bool {
-	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy {
+	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy || h.Program() != before.Program() {
 		return false
 	}
 	h.Sequence, h.Healthy, h.Metrics = before.Sequence, before.Healthy, before.Metrics

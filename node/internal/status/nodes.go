@@ -2,12 +2,14 @@ package status
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -87,15 +89,20 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 
 func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
 	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
-	return model.ReportView{
+	view := model.ReportView{
 		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
 		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
-		Held: r.Held, Leaving: r.Leaving,
+		Held: r.Held, Leaving: r.Leaving, Program: r.Program(),
 	}
+	if (view.Program.Failing() || view.Program.NotRunning()) && (r.Health.Release == r.Running || r.Running.IsZero()) {
+		view.ProgramCause = strings.TrimPrefix(r.Reason, component.CrashLoopPrefix)
+	}
+	return view
 }
 
 func addReport(w *model.NodeView, r model.ReportView) {
+	r.Stale = !w.Online()
 	w.Reports = append(w.Reports, r)
 	w.Held, w.Leaving = w.Held || r.Held, w.Leaving || r.Leaving
 }
