@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -45,17 +47,46 @@ func (n network) Listen(ctx context.Context, addr string, c pace.Class) (net.Lis
 }
 
 func (n network) Dial(ctx context.Context, addr string, c pace.Class) (net.Conn, error) {
+	if at, err := netip.ParseAddrPort(addr); err == nil && slices.Contains(n.inner(), at.Addr()) {
+		addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(int(at.Port())))
+	}
 	if c == pace.Control {
 		return asSocket(n.host.Urgent().Dial(ctx, addr))
 	}
 	return asSocket(n.host.Dial(ctx, addr))
 }
 
-func (n network) Host(addr string) (string, error) { return n.host.Host(addr) }
+// innerAddresses are the addresses that every machine has if the scenario sets
+// world.inner_addresses: those of a USB bridge, a sensor's cable and a container bridge. No other
+// machine is on these networks, and the first has the default route.
+var innerAddresses = []netip.Addr{netip.MustParseAddr("192.168.55.1"), netip.MustParseAddr("192.168.1.50"), netip.MustParseAddr("172.17.0.1")}
+
+func (n network) inner() []netip.Addr {
+	if n.w.scenario.World.InnerAddresses {
+		return innerAddresses
+	}
+	return nil
+}
+
+// sharedPrefixBits is the size of the shared network in a machine's routing table. A new address is
+// outside the previous network.
+const sharedPrefixBits = 16
+
+func (n network) Host(addr string) (string, error) {
+	if to, err := netip.ParseAddrPort(addr); err == nil && n.inner() != nil {
+		switch shared := netip.PrefixFrom(netip.MustParseAddr(n.host.IP()), sharedPrefixBits); {
+		case slices.Contains(n.inner(), to.Addr()):
+			return to.Addr().String(), nil
+		case !shared.Contains(to.Addr()):
+			return n.inner()[0].String(), nil
+		}
+	}
+	return n.host.Host(addr)
+}
 
 func (n network) Addresses() ([]netip.Addr, error) {
 	a, err := netip.ParseAddr(n.host.IP())
-	return []netip.Addr{a}, err
+	return append(slices.Clone(n.inner()), a), err
 }
 
 func (n network) WatchAddresses(ctx context.Context, changed func()) {
@@ -96,6 +127,11 @@ func (n network) Find(ctx context.Context, swarm string) ([]node.Neighbour, erro
 	defer s.mu.Unlock()
 	var out []node.Neighbour
 	me := n.host.Index()
+	if m, shown := s.by[me]; shown {
+		for _, m.Host = range n.inner() { // a machine responds to its own query
+			out = append(out, m)
+		}
+	}
 	for _, h := range n.w.net.Hosts() {
 		m, ok := s.by[h.Index()]
 		if !ok || m.Swarm != swarm || h.Index() == me || !n.w.net.Reach(me, h.Index()) || !n.w.net.Reach(h.Index(), me) {

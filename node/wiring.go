@@ -104,6 +104,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Callbacks to higher services.
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
+	n.discovery.Contact = n.syncer.Pull
 	n.documents.OnPlan = n.transfer.ApplyLimits
 	n.documents.OnWanted = func(k join.DocumentKind, err error) {
 		if k == join.PlanDocument {

@@ -92,6 +92,9 @@ type World struct {
 	Control Bytes `yaml:"control"`
 	// Links overrides the link properties that follow from radios and positions.
 	Links []Link `yaml:"links"`
+	// InnerAddresses gives every machine the same three additional addresses, on networks that reach
+	// no other machine. One of these networks has the default route.
+	InnerAddresses bool `yaml:"inner_addresses"`
 }
 
 // Voters configures which machines replicate the log.

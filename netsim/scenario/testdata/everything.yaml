@@ -5,6 +5,7 @@ seed: 18446744073709551615
 duration: 3600s
 to_the_end: true
 world:
+  inner_addresses: true
   area: [500, 400, 0]
   routing: star
   hub: base-1

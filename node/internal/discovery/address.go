@@ -5,9 +5,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/network"
@@ -50,69 +50,64 @@ func (ds *Service) fixedHost() string {
 	return ""
 }
 
+// majorityHoldPulls is for how many intervals of Timing.Pull another working network must have most
+// members before the node moves to it.
+const majorityHoldPulls = 4
+
 // updateHost selects the address at which other members reach this node, and reports whether it has
 // changed.
 func (ds *Service) updateHost() bool {
 	host := ds.fixedHost()
 	if host == "" {
-		old, _ := netip.ParseAddr(ds.Host())
-		own, seen := ds.ownAddresses(), ds.connectionsByAddress()
-		if seen[old] > 0 && slices.Contains(own, old) { // skip the route lookups, which cost a socket each
-			return false
-		}
-		if at := chooseAddress(old, own, seen, ds.routesByAddress()); at.IsValid() {
+		if at := ds.selector.observe(time.Now(), majorityHoldPulls*ds.Cluster.Timing.Pull, ds.gatherEvidence()); at.IsValid() {
 			host = at.String()
 		}
+		ds.confirmed.Store(ds.selector.confirmed)
 	}
 	if host == "" || host == ds.Host() {
-		return false // without an address, keep the last one: it may return
+		return false
 	}
 	ds.host.Store(&host)
 	return true
 }
 
+// gatherEvidence collects the input of the selector.
+func (ds *Service) gatherEvidence() *evidence {
+	e := &evidence{own: ds.ownAddresses(), connected: ds.RPC.Bulk.Ends()}
+	for a, count := range ds.RPC.Control.Ends() {
+		e.connected[a] = max(e.connected[a], count)
+	}
+	if at := ds.selector.current; len(e.connected) == 1 && e.connected[at] > 0 && slices.Contains(e.own, at) {
+		return e // the usual case; skip the route lookups, which cost a socket each
+	}
+	var alive []string
+	if g := ds.Cluster.Gossip; g != nil {
+		for _, m := range g.Members() {
+			if m.State == gossip.Alive && m.Index != ds.Cluster.View().Self && len(alive) < maxRoutes {
+				alive = append(alive, m.Addr())
+			}
+		}
+	}
+	e.alive = ds.routesByAddress(alive)
+	if e.routed = ds.routesByAddress(ds.reached.recent()); len(e.routed) == 0 {
+		e.routed = e.alive
+	}
+	if len(e.routed) == 0 {
+		stored := slices.Clone(ds.Cluster.Membership.Addrs)
+		for _, a := range ds.Book.upTo(maxRoutes) {
+			stored = append(stored, hostPort(a.Host, a.Bulk))
+		}
+		e.routed = ds.routesByAddress(stored)
+	}
+	return e
+}
+
+// Host returns the advertised IP address, or "" if this machine has not had an address yet.
 func (ds *Service) Host() string {
 	if host := ds.host.Load(); host != nil {
 		return *host
 	}
 	return ""
-}
-
-// chooseAddress selects the address to advertise. The list own holds this machine's addresses, most
-// likely to be reachable first. For each local address, the map seen counts the members that are
-// connected to that address. The map routed counts the routes to known members that use the address
-// as their source.
-//
-// If any address has a count in the map seen, that map decides. Otherwise the map routed decides.
-// The old address is kept if it has a nonzero count in the deciding map, or if no address has a
-// count in either map. Otherwise the address with the highest count is selected. If there is no
-// address, chooseAddress returns the zero Addr.
-func chooseAddress(old netip.Addr, own []netip.Addr, seen, routed map[netip.Addr]int) netip.Addr {
-	candidates := slices.Clone(own)
-	if lo := netip.MustParseAddr(loopbackHost); seen[lo]+routed[lo] > 0 { // there are members on this machine
-		candidates = append(candidates, lo)
-	}
-	if i := slices.Index(candidates, old); i > 0 {
-		candidates = slices.Insert(slices.Delete(candidates, i, i+1), 0, old)
-	}
-	for _, known := range []map[netip.Addr]int{seen, routed} {
-		best := netip.Addr{}
-		for _, a := range candidates {
-			if a == old && known[a] > 0 {
-				return a
-			}
-			if known[a] > known[best] {
-				best = a
-			}
-		}
-		if best.IsValid() {
-			return best
-		}
-	}
-	if len(candidates) == 0 {
-		return netip.Addr{}
-	}
-	return candidates[0]
 }
 
 // ownAddresses returns this machine's addresses, or nil if the network cannot list them.
@@ -125,32 +120,31 @@ func (ds *Service) ownAddresses() []netip.Addr {
 	if err != nil {
 		ds.Log.Warn("this machine's addresses are not known", "err", err)
 	}
+	ds.own.Store(&own)
 	return own
 }
 
-// connectionsByAddress counts the connected members by the local address of their connections.
-func (ds *Service) connectionsByAddress() map[netip.Addr]int {
-	out := ds.RPC.Bulk.Ends()
-	for a, count := range ds.RPC.Control.Ends() {
-		out[a] += count
+// lastOwnAddresses returns the latest result of ownAddresses, without a system call.
+func (ds *Service) lastOwnAddresses() []netip.Addr {
+	if own := ds.own.Load(); own != nil {
+		return *own
 	}
-	return out
+	return ds.ownAddresses()
 }
 
 // maxRoutes limits the number of route lookups.
 const maxRoutes = 32
 
-// routesByAddress looks up the route to each known address of the members and of the operator's
-// node. It returns the number of these routes for each local source address.
-func (ds *Service) routesByAddress() map[netip.Addr]int {
-	to := slices.Clone(ds.Cluster.Membership.Addrs)
-	for _, a := range ds.Book.upTo(maxRoutes) {
-		to = append(to, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk))))
-	}
+// routesByAddress looks up the route to each of the given addresses of members. It returns the number
+// of these routes for each local source address.
+func (ds *Service) routesByAddress(to []string) map[netip.Addr]int {
 	out := map[netip.Addr]int{}
 	for _, addr := range to[:min(len(to), maxRoutes)] {
 		if _, err := netip.ParseAddrPort(addr); err != nil {
 			continue // a host name, whose lookup may be slow
+		}
+		if ds.IsOwnAddress(addr) {
+			continue
 		}
 		if host, err := ds.Network.Host(addr); err == nil {
 			if at, err := netip.ParseAddr(host); err == nil {
@@ -165,6 +159,10 @@ func (ds *Service) routesByAddress() map[netip.Addr]int {
 // robot by a few seconds.
 const maxInviteAddresses = 6
 
+// maxInviteIPv6 limits the additional IPv6 addresses in an invite. One interface often has several,
+// which would displace the addresses of other interfaces.
+const maxInviteIPv6 = 2
+
 // InviteAddresses returns the addresses at which robots can reach this node to join: the advertised
 // address first, then those of its other interfaces.
 func (ds *Service) InviteAddresses(v *verified.View) []string {
@@ -172,19 +170,24 @@ func (ds *Service) InviteAddresses(v *verified.View) []string {
 	if !ok {
 		return nil
 	}
-	hosts := []string{self.Host}
-	if ds.fixedHost() == "" {
-		for _, a := range ds.ownAddresses() {
-			if !slices.Contains(hosts, a.String()) {
-				hosts = append(hosts, a.String())
+	out := []string{hostPort(self.Host, self.Bulk)}
+	if ds.fixedHost() != "" {
+		return out
+	}
+	own, ipv6 := ds.ownAddresses(), 0
+	dualStack := slices.ContainsFunc(own, netip.Addr.Is4)
+	for _, a := range own {
+		if a.String() == self.Host {
+			continue
+		}
+		if a.Is6() && dualStack {
+			if ipv6++; ipv6 > maxInviteIPv6 {
+				continue
 			}
 		}
+		out = append(out, hostPort(a.String(), self.Bulk))
 	}
-	var out []string
-	for _, h := range hosts[:min(len(hosts), maxInviteAddresses)] {
-		out = append(out, net.JoinHostPort(h, strconv.Itoa(int(self.Bulk))))
-	}
-	return out
+	return out[:min(len(out), maxInviteAddresses)]
 }
 
 // WatchInterfaces wakes AnnounceAddress when the machine's addresses change.
@@ -203,10 +206,14 @@ func (ds *Service) RecheckAddress() { async.Signal(ds.recheck) }
 func (ds *Service) AnnounceAddress(ctx context.Context) error {
 	tick := time.NewTicker(ds.Cluster.Timing.Pull) // incoming connections may reveal a better address
 	defer tick.Stop()
+	known := ds.lastOwnAddresses()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case changed := <-ds.recheckNow:
+			changed <- ds.announce()
+			continue
 		case <-tick.C:
 		case <-ds.recheck:
 			if !async.Sleep(ctx, addressDebounce) {
@@ -214,17 +221,30 @@ func (ds *Service) AnnounceAddress(ctx context.Context) error {
 			}
 		}
 		ds.closeStaleConnections()
-		if !ds.updateHost() {
-			continue
+		own := ds.lastOwnAddresses()
+		gained := slices.ContainsFunc(own, func(a netip.Addr) bool { return !slices.Contains(known, a) })
+		known = own
+		// After a move, gossip rejoins and searches at once. Otherwise its next search may be minutes away.
+		if !ds.announce() && gained && ds.hasChoice() && !ds.confirmed.Load() && ds.contactMembers(ctx, ds.Neighbours(ctx, ds.Cluster.View().Swarm)) {
+			ds.announce()
 		}
-		self, _ := ds.Self(ds.Cluster.View())
-		ds.Log.Info("others reach this node at another address now", "addr", self.Host)
-		ds.History.Record(model.Event{Kind: "address", Text: "others reach this machine at " + self.Host + " now"})
-		if err := ds.Cluster.Gossip.Move(net.JoinHostPort(self.Host, strconv.Itoa(int(self.Gossip)))); err != nil {
-			ds.Log.Warn("the others are not told of the new address", "err", err)
-		}
-		ds.History.NotifyChange()
 	}
+}
+
+// announce selects this node's address, and announces it if it has changed. It reports whether the
+// address has changed.
+func (ds *Service) announce() bool {
+	if !ds.updateHost() {
+		return false
+	}
+	self, _ := ds.Self(ds.Cluster.View())
+	ds.Log.Info("others reach this node at another address now", "addr", self.Host)
+	ds.History.Record(model.Event{Kind: "address", Text: "others reach this machine at " + self.Host + " now"})
+	if err := ds.Cluster.Gossip.Move(hostPort(self.Host, self.Gossip)); err != nil {
+		ds.Log.Warn("the others are not told of the new address", "err", err)
+	}
+	ds.History.NotifyChange()
+	return true
 }
 
 // closeStaleConnections closes the connections whose local address this machine has lost. If the

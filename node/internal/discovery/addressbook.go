@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"sort"
-	"strconv"
 	"sync"
 	"time"
 
@@ -23,7 +22,8 @@ import (
 // AddressBook stores the last known address of each member. An address is only a hint: the peer at
 // that address must still prove its key.
 type AddressBook struct {
-	path string
+	path  string
+	isOwn func(addr string) bool // reports whether addr leads to this node; may be nil
 
 	mu    sync.Mutex     // guards the fields below; never held across I/O
 	addrs []join.Address // ordered by member
@@ -42,8 +42,12 @@ func OpenAddressBook(path string) (*AddressBook, error) {
 }
 
 // Learn records a member's address. If the parameter first is set, Learn does not replace an
-// address that is already known for that member.
+// address that is already known for that member. Neither does an address that leads to this node
+// itself, which a member advertises while it guesses wrongly.
 func (b *AddressBook) Learn(a join.Address, first bool) {
+	if old, known := b.Lookup(a.Member); known && !first && old != a && b.isOwn != nil && b.isOwn(hostPort(a.Host, a.Bulk)) {
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at, known := b.find(a.Member)
@@ -127,6 +131,9 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 				}
 			}
 			seen = members
+			if !ds.confirmed.Load() && ds.hasChoice() {
+				ds.RecheckAddress()
+			}
 			ds.History.NotifyChange()
 			if len(members) > cluster.LargeSwarm { // changes come in bursts, and each scan covers all members
 				async.Sleep(ctx, largeSwarmScanInterval)
@@ -173,7 +180,7 @@ func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 		}
 	}
 	for i, host := range hosts {
-		hosts[i] = net.JoinHostPort(host, strconv.Itoa(int(port)))
+		hosts[i] = hostPort(host, port)
 	}
-	return hosts
+	return slices.DeleteFunc(hosts, ds.IsOwnAddress)
 }

@@ -33,3 +33,13 @@ func TestAddressBookHasEachMemberOnceAndInOrder(t *testing.T) {
 	_, known := b.Lookup(3)
 	require.False(t, known)
 }
+
+func TestAddressBookKeepsAMembersAddressRatherThanThisNodes(t *testing.T) {
+	b, err := OpenAddressBook(filepath.Join(t.TempDir(), "peers"))
+	require.NoError(t, err)
+	b.isOwn = func(addr string) bool { return addr == "192.168.55.1:7947" }
+	shared := join.Address{Member: 1, Host: "10.0.0.7", Bulk: 7947}
+	b.Learn(shared, false)
+	b.Learn(join.Address{Member: 1, Host: "192.168.55.1", Bulk: 7947}, false)
+	require.Equal(t, []join.Address{shared}, b.All())
+}

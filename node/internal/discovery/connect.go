@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -36,6 +38,9 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
 	}
+	if ds.hasChoice() && ds.IsOwnAddress(at.String()) {
+		return nil, fmt.Errorf("%w: %s is an address of this machine itself", model.ErrNobodyThere, at)
+	}
 	met := make(chan error, 1) // Meet has its own timeout and takes no context
 	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
 	select {
@@ -49,10 +54,38 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if err != nil {
 		return nil, err
 	}
+	ds.reached.set(at.String())
 	ds.RecheckAddress() // the route to that member may use another source address
 	r := &Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
 	r.Text = fmt.Sprintf("%s answers; %d members are within reach now", at, r.Alive)
 	return r, nil
+}
+
+// reachedLife is how long the address of a successful Reach remains a hint.
+const reachedLife = 10 * time.Minute
+
+// A reachedAddress holds the gossip address of the last successful Reach. The member there may
+// advertise a wrong address, so this may be the only address through which gossip can rejoin.
+type reachedAddress struct {
+	mu   sync.Mutex
+	addr string
+	at   time.Time
+}
+
+func (r *reachedAddress) set(addr string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addr, r.at = addr, time.Now()
+}
+
+// recent returns the address as a list, which is empty after reachedLife.
+func (r *reachedAddress) recent() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.addr == "" || time.Since(r.at) > reachedLife {
+		return nil
+	}
+	return []string{r.addr}
 }
 
 // resolveAddress resolves a host name or an IP address, with an optional port.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/network"
@@ -38,7 +37,9 @@ func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neigh
 	if err != nil {
 		ds.Log.Debug("nobody found near this machine", "err", err)
 	}
-	return sampleNeighbours(found)
+	ds.ownAddresses() // nothing else updates them before the node has joined
+	// This node responds to its own query on each of its interfaces.
+	return sampleNeighbours(slices.DeleteFunc(found, func(n network.Neighbour) bool { return ds.IsOwnAddress(network.BulkAddr(n)) }))
 }
 
 // maxNeighbours limits how many neighbours are contacted at a time. If a thousand robots in a hall
@@ -70,27 +71,36 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 // addresses in the address book, and the addresses of the operator's node from the invite. If all
 // other members are offline, every call also adds neighbours on the local network. If only some
 // members are offline, one in every neighbourSearchInterval calls does so.
+//
+// A node with several addresses first confirms one of them. Members that have received a wrong
+// address accept the right one only after they have declared this node dead.
 func (ds *Service) gossipSeeds(ctx context.Context) []string {
-	var out []string
+	out := ds.reached.recent()
 	v := ds.Cluster.View()
 	operator := v.Member(ds.Cluster.Membership.Operator)
 	for _, a := range ds.Book.All() {
 		if m, ok := ds.Cluster.Gossip.Lookup(a.Member); !ok || m.Host != a.Host || m.Port != a.Gossip { // otherwise gossip knows it
-			out = append(out, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Gossip))))
+			out = append(out, hostPort(a.Host, a.Gossip))
 		}
 		if operator == nil || a.Member != operator.Index {
 			continue
 		}
 		for _, addr := range ds.Cluster.Membership.Addrs {
 			if host, _, err := net.SplitHostPort(addr); err == nil && host != a.Host {
-				out = append(out, net.JoinHostPort(host, strconv.Itoa(int(a.Gossip))))
+				out = append(out, hostPort(host, a.Gossip))
 			}
 		}
 	}
+	var near []network.Neighbour
 	if ds.round++; ds.Cluster.MissesMembers(v, ds.round%neighbourSearchInterval == 0) {
-		for _, at := range ds.Neighbours(ctx, v.Swarm) {
-			out = append(out, netip.AddrPortFrom(at.Host, at.Gossip).String())
-		}
+		near = ds.Neighbours(ctx, v.Swarm)
 	}
-	return out
+	if ds.hasChoice() && ds.contactMembers(ctx, near) && ds.awaitRecheck(ctx) {
+		ds.round-- // so that the next call searches too
+		return nil // gossip restarts at the new address, and calls again
+	}
+	for _, at := range near {
+		out = append(out, netip.AddrPortFrom(at.Host, at.Gossip).String())
+	}
+	return slices.DeleteFunc(out, ds.IsOwnAddress)
 }

@@ -5,10 +5,10 @@ package discovery
 import (
 	"context"
 	"log/slog"
-	"net"
-	"strconv"
+	"net/netip"
 	"sync/atomic"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -38,13 +38,24 @@ type Service struct {
 	Absences Absences
 	Clones   Clones
 
-	host    atomic.Pointer[string] // the address at which others reach this node
-	recheck chan struct{}          // wakes AnnounceAddress; capacity 1
-	round   int                    // counts the calls of gossipSeeds
+	// Contact sends an authenticated request to the member with this key at a bulk address. It must
+	// be set before gossip starts.
+	Contact func(ctx context.Context, key envelope.Key, addr string) error
+
+	selector   selector                     // owned by StartGossip, and then by AnnounceAddress
+	host       atomic.Pointer[string]       // the address at which others reach this node
+	confirmed  atomic.Bool                  // a member has had a connection through host
+	own        atomic.Pointer[[]netip.Addr] // the latest result of ownAddresses
+	reached    reachedAddress
+	recheck    chan struct{}    // wakes AnnounceAddress; capacity 1
+	recheckNow chan chan<- bool // requests of awaitRecheck; unbuffered
+	round      int              // counts the calls of gossipSeeds
 }
 
 // New returns a service that has read nothing yet.
-func New(cfg Config) *Service { return &Service{Config: cfg, recheck: make(chan struct{}, 1)} }
+func New(cfg Config) *Service {
+	return &Service{Config: cfg, recheck: make(chan struct{}, 1), recheckNow: make(chan chan<- bool)}
+}
 
 // Open loads the address book and the record of offline members that an earlier run has stored. It
 // only logs errors, because the node works without these files.
@@ -53,6 +64,7 @@ func (ds *Service) Open() {
 	if ds.Book, err = OpenAddressBook(ds.Cluster.Dir.Path("peers")); err != nil {
 		ds.Log.Warn("addresses of the last run unreadable, starting without", "err", err)
 	}
+	ds.Book.isOwn = ds.IsOwnAddress
 	if err := ds.Absences.Open(ds.Cluster.Dir.Path("absences")); err != nil {
 		ds.Log.Warn("absences of the last run unreadable, starting without", "err", err)
 	}
@@ -67,7 +79,7 @@ func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) go
 	self, _ := ds.Self(v)
 	ds.Cluster.Gossip, err = gossip.New(gossip.Config{
 		Self: v.Self, Swarm: v.Swarm, Keys: v.KeysInUse, Packets: ds.Ports.Packets, Streams: ds.Ports.Streams, Dial: network.Dialer(ds.Network, pace.Control),
-		Advertise: net.JoinHostPort(self.Host, strconv.Itoa(int(self.Gossip))), Profile: ds.Cluster.Timing.Gossip,
+		Advertise: hostPort(self.Host, self.Gossip), Profile: ds.Cluster.Timing.Gossip,
 		Admit: admit, Seeds: func() []string { return ds.gossipSeeds(ctx) }, Meta: meta(v), Log: ds.Log,
 	})
 	return err

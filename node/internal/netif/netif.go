@@ -74,9 +74,10 @@ func sortByReachability(list []Address, gateways []string) {
 }
 
 // isVirtual reports whether an interface's name suggests that it connects only local containers or
-// virtual machines.
+// virtual machines. The USB bridge of a Jetson (l4tbr0) counts too: it has the same address on
+// every board, and a default route.
 func isVirtual(name string) bool {
-	return slices.ContainsFunc([]string{"docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali"}, func(p string) bool {
+	return slices.ContainsFunc([]string{"docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali", "l4tbr"}, func(p string) bool {
 		return strings.HasPrefix(name, p)
 	})
 }
