@@ -1,11 +1,13 @@
 package install
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -32,6 +34,9 @@ const (
 	MaxLeases = 16
 	// maxLeaseFile is the size limit of the lease file, in bytes.
 	maxLeaseFile = 16 << 10
+	// holdCheckpoint is how often the remaining time of holds is stored. A power cut extends a hold
+	// by at most this much.
+	holdCheckpoint = time.Minute
 )
 
 // A GateMode defines whether the gate (the update lock) is open while the application has no lease
@@ -82,7 +87,7 @@ type lease struct {
 //
 // A permit, which allows updates, does not survive a restart of this process. A hold, which blocks
 // them, does survive. It resumes with the time that it had left when it was last stored, because
-// the length of the downtime is unknown.
+// the application could not renew it during the downtime. Run keeps the stored time current.
 type Gate struct {
 	mode GateMode
 	path string // the lease file, in mode hold
@@ -93,12 +98,13 @@ type Gate struct {
 	writing chan struct{} // semaphore that serializes writes of the file
 
 	changed chan struct{} // signalled on every change; capacity 1
+	held    chan struct{} // wakes Run after a change; capacity 1
 }
 
 // NewGate returns a gate in the given mode. path is the file that stores the leases, and is needed
 // only in mode GateHold. If the file is corrupt, the gate stays closed for five minutes.
 func NewGate(mode GateMode, path string) (*Gate, error) {
-	g := &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
+	g := &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), held: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	switch mode {
 	case GateNone, GatePermit:
 		return g, nil
@@ -110,6 +116,51 @@ func NewGate(mode GateMode, path string) (*Gate, error) {
 		return g, nil
 	}
 	return nil, fmt.Errorf(`install: update lock in mode %q: want "permit", "hold" or none`, mode)
+}
+
+// Run stores the remaining time of the holds until ctx is cancelled: when a hold expires, once a
+// minute, and before it returns. Without Run, a restart revives an expired hold. Run logs a failed
+// write and retries it.
+func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
+	if g.mode != GateHold {
+		return
+	}
+	timer := time.NewTimer(holdCheckpoint)
+	defer timer.Stop()
+	for stale := false; ctx.Err() == nil; { // stale: the file may have more time left than the holds
+		wait := holdCheckpoint
+		g.mu.Lock()
+		for _, l := range g.leases {
+			wait, stale = min(wait, time.Until(l.until)), true
+		}
+		g.mu.Unlock()
+		if timer.Stop(); stale {
+			timer.Reset(wait)
+		}
+		select {
+		case <-g.held:
+			continue
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		if !g.dropExpired() && !stale {
+			continue
+		}
+		err := g.store()
+		if stale = err != nil; stale {
+			log.Warn("update lock not stored; an expired hold may return after a restart", "err", err)
+		}
+	}
+}
+
+// dropExpired removes the expired leases. It reports whether the gate had any lease.
+func (g *Gate) dropExpired() bool {
+	now := time.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	had := len(g.leases) > 0
+	g.leases = slices.DeleteFunc(slices.Clone(g.leases), func(l lease) bool { return !l.until.After(now) })
+	return had
 }
 
 // Changed returns a channel that is signalled after every change of the leases. Expiry is not
@@ -175,6 +226,7 @@ func (g *Gate) add(l lease) bool {
 
 func (g *Gate) notify() {
 	async.Signal(g.changed)
+	async.Signal(g.held)
 }
 
 // State returns the gate's current state.

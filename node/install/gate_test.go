@@ -1,7 +1,9 @@
 package install
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -83,6 +85,44 @@ func TestGateHold(t *testing.T) {
 	g, err := NewGate(GateNone, "")
 	require.NoError(t, err)
 	require.True(t, g.State().Open)
+}
+
+func TestRestartDoesNotExtendAHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "hold")
+		open := func() *Gate {
+			g, err := NewGate(GateHold, path)
+			require.NoError(t, err)
+			return g
+		}
+		run := func(g *Gate, d time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			g.Run(ctx, slog.New(slog.DiscardHandler))
+		}
+		afterPowerCut := func(d time.Duration) []Lease {
+			time.Sleep(d) // virtual time
+			synctest.Wait()
+			return open().State().Leases
+		}
+
+		g := open()
+		go run(g, time.Hour)
+		require.NoError(t, g.Hold("dock", 15*time.Second, ""))
+		require.NoError(t, g.Hold("mission", 2*time.Hour, ""))
+		require.Equal(t, []Lease{{Owner: "mission", Left: 2*time.Hour - 15*time.Second}}, afterPowerCut(15*time.Second))
+		require.Equal(t, 110*time.Minute-15*time.Second, afterPowerCut(10 * time.Minute)[0].Left)
+		require.Equal(t, time.Hour, afterPowerCut(24 * time.Hour)[0].Left, "downtime does not count")
+
+		run(open(), time.Hour-10*time.Second)
+		require.False(t, open().State().Open)
+		run(open(), 20*time.Second)
+		require.True(t, open().State().Open)
+
+		require.NoError(t, os.WriteFile(path, []byte("{torn"), 0o600))
+		run(open(), corruptLeaseHold+time.Second)
+		require.True(t, open().State().Open, "a corrupt file closes the gate only once")
+	})
 }
 
 func FuzzLeases(f *testing.F) {
