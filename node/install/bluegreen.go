@@ -48,6 +48,7 @@ func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if err := d.Switch(before.Slot); err != nil {
 		return err
 	}
+	d.began.clear()
 	d.recordPid(before)
 	d.setCurrent(before)
 	return nil

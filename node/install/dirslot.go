@@ -82,6 +82,7 @@ type DirSlot struct {
 	turns   chan Turn     // also unbuffered
 	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
+	began      startTime
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
 

@@ -36,6 +36,7 @@ type (
 type Probes struct {
 	monitor *probe.Monitor
 	more    Watching // may be nil
+	starter starter  // may be nil
 }
 
 // NewProbes validates the watches. Without watches, a payload is healthy as long as it runs.
@@ -50,9 +51,13 @@ type Watching interface {
 }
 
 // Also adds the probes that the driver d provides to the configured probes. The driver's probes run
-// each time the payload starts. If d does not implement Watching, the call has no effect. Call this
-// method before Run.
-func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
+// each time the payload starts. If d is a driver of this package that starts programs, a FileProbe
+// or HTTPProbe also ignores the files and servers that an earlier run left behind. Call this method
+// before Run.
+func (p *Probes) Also(d Driver) {
+	p.more, _ = d.(Watching)
+	p.starter, _ = d.(starter)
+}
 
 // Run runs the probes until ctx is cancelled. Call it again each time the payload starts, because
 // the period in which failures are ignored (Watch.StartAfter) is measured from the call.
@@ -63,7 +68,7 @@ func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
 	if p.more != nil {
 		further = slices.Concat(further, p.more.Watches())
 	}
-	return p.monitor.Run(ctx, further)
+	return p.monitor.Run(ctx, further, startOf(ctx, p.starter))
 }
 
 // Results returns the channel on which Run sends the combined results.

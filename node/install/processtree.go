@@ -2,28 +2,15 @@ package install
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/node/install/internal/proc"
-	"github.com/starling-swarm/starling/node/update"
 )
 
 // The pid file is only a hint. A payload and its descendants are identified by their session, their
 // environment and their parent processes. No other process is signalled, and no descendant outlives
 // the payload.
-
-// slotDirs maps each slot's directory, as it appears in a payload's environment, to the slot.
-func (d *DirSlot) slotDirs() map[string]update.Slot {
-	out := map[string]update.Slot{}
-	for _, s := range []update.Slot{update.A, update.B} {
-		if dir, err := filepath.EvalSymlinks(d.SlotDir(s)); err == nil {
-			out[dir] = s
-		}
-	}
-	return out
-}
 
 // allProcesses returns the processes of all of this component's payloads, including p, which may be
 // nil.

@@ -93,6 +93,7 @@ type Script struct {
 	stopped bool          // set by Find, before Run: the payload was stopped manually
 	allowed atomic.Bool   // set by Allow: the next start skips the check for a manual stop
 	slot    atomic.Uint32 // the update.Slot that was last seen running
+	began   startTime
 }
 
 // NewScript validates cfg and creates the slot directories.
@@ -197,6 +198,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 		}
 	}
 	d.expect(false)
+	d.began.mark()
 	for _, v := range []Verb{v, VerbVerify} {
 		if _, err := d.Call(ctx, v, p); err != nil {
 			return err

@@ -46,7 +46,7 @@ func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 			all[i].Prober = check
 		}
 	}
-	out, _ := measuresOf(m, all) // cannot fail: all of these probes are readable
+	out, _ := measuresOf(m, all, nil) // cannot fail: all of these probes are readable
 	return out
 }
 
@@ -61,8 +61,9 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 }
 
 // measuresOf pairs each metric source of m with the function that reads the source. For each source
-// i, all[i] must hold the probe that asProbes returned for that source.
-func measuresOf(m manifest.Measure, all []Watch) (Measures, error) {
+// i, all[i] must hold the probe that asProbes returned for that source. d may be nil.
+func measuresOf(m manifest.Measure, all []Watch, d starter) (Measures, error) {
+	probe.Guard(all, startOf(context.Background(), d)) // an engine query has its own timeout
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {
 		read := probe.Reader(all[i].Prober)
@@ -89,7 +90,7 @@ func measureIn(dir string) (manifest.Measure, error) {
 
 // releaseMeasures returns the metric sources of the release in Slot. env holds the robot's
 // variables.
-func (at ProbePlace) releaseMeasures(env map[string]string) (Measures, error) {
+func (at ProbePlace) releaseMeasures(env map[string]string, d starter) (Measures, error) {
 	m, err := measureIn(at.Slot)
 	if err != nil {
 		return Measures{}, err
@@ -98,7 +99,7 @@ func (at ProbePlace) releaseMeasures(env map[string]string) (Measures, error) {
 	if err != nil {
 		return Measures{}, err
 	}
-	return measuresOf(m, at.Watches(asProbes(m, s.Env)))
+	return measuresOf(m, at.Watches(asProbes(m, s.Env)), d)
 }
 
 // Measures returns the release's metric sources. Commands run as the payload's user or in its
@@ -116,16 +117,16 @@ func (d *DirSlot) Measures() (Measures, error) {
 	if err != nil {
 		return Measures{}, err
 	}
-	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)))
+	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)), d)
 }
 
 // Measures returns the release's metric sources.
-func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
+func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env, d) }
 
 // Measures returns the release's metric sources.
-func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
+func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env, nil) }
 
 // Measures returns the release's metric sources.
 func (d *Script) Measures() (Measures, error) {
-	return d.probePlace().releaseMeasures(d.cfg.Settings.Env)
+	return d.probePlace().releaseMeasures(d.cfg.Settings.Env, nil)
 }

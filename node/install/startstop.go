@@ -67,6 +67,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 		}
 	}
 	d.prepareDirs(l)
+	d.began.mark()
 	var p *process
 	switch {
 	case l.image != nil:

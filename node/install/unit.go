@@ -52,6 +52,7 @@ type Unit struct {
 	cfg        UnitConfig
 	log        *slog.Logger
 	supervisor *unit.Supervisor
+	began      startTime
 }
 
 // NewUnit validates cfg and creates the component's directories.
@@ -160,6 +161,7 @@ func (d *Unit) start(ctx context.Context, p Payload) error {
 			return err
 		}
 		d.configure(ctx, &p)
+		d.began.mark()
 		return nil
 	}, "slot", p.Slot, "release", p.Release.Version)
 }
@@ -170,6 +172,7 @@ func (d *Unit) Move(ctx context.Context, p Payload) error {
 		return err
 	}
 	d.configure(ctx, &p)
+	d.began.mark()
 	return d.point(linkRunning, p.Slot)
 }
 

@@ -30,7 +30,11 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 		return probe.Failing(err)
 	}
 	inContainer := func(argv []string) probe.Prober {
-		return probe.ContainerProbe{Launcher: e.launcher, Argv: append([]string{e.path, "exec", name}, argv...)}
+		words := []string{e.path, "exec"}
+		for _, variable := range probe.NoProxy { // the engines pass the host's proxy to containers
+			words = append(words, "--env", variable)
+		}
+		return probe.ContainerProbe{Launcher: e.launcher, Argv: append(append(words, name), argv...)}
 	}
 	for i := range all {
 		if check, is := all[i].Prober.(probe.ExecProbe); is {

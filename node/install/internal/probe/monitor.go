@@ -54,9 +54,11 @@ type result struct {
 }
 
 // Run runs the configured watches, and the additional watches that are passed to it, until ctx is
-// cancelled. Each watch's start period (Watch.StartAfter) begins when Run is called.
-func (p *Monitor) Run(ctx context.Context, further []Watch) error {
+// cancelled. Each watch's start period (Watch.StartAfter) begins when Run is called. The
+// parameter start is passed to Guard.
+func (p *Monitor) Run(ctx context.Context, further []Watch, start func() Start) error {
 	watches := slices.Concat(p.watches, further)
+	Guard(watches, start)
 	for i := range watches {
 		if err := watches[i].setDefaults(); err != nil {
 			return err

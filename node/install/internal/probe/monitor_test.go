@@ -42,7 +42,7 @@ func TestProbes(t *testing.T) {
 				require.NoError(t, err)
 				ctx, cancel := context.WithCancel(t.Context())
 				done := make(chan error, 1)
-				go func() { done <- p.Run(ctx, nil) }()
+				go func() { done <- p.Run(ctx, nil, nil) }()
 				for _, want := range c.want {
 					r := <-p.Results()
 					got := time.Since(begin).String() + " " + r.Reason
@@ -75,7 +75,7 @@ func TestProbesFold(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- p.Run(ctx, nil) }()
+		go func() { done <- p.Run(ctx, nil, nil) }()
 		r := <-p.Results()
 		require.True(t, r.OK)
 		require.Equal(t, 4*time.Second, time.Since(begin))
@@ -90,7 +90,7 @@ func TestProbesFold(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- p.Run(ctx, nil) }()
+		go func() { done <- p.Run(ctx, nil, nil) }()
 		require.True(t, (<-p.Results()).OK, "without probes a payload is well as long as it runs")
 		cancel()
 		require.NoError(t, <-done)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,11 @@ type Prober interface {
 	Probe(ctx context.Context) error
 }
 
-// An ExecProbe runs a command. Exit code 0 means healthy.
+// NoProxy holds the environment entries that keep a probe's command, such as curl, from using a
+// proxy. A proxy cannot reach the robot's local addresses, and may respond in the payload's place.
+var NoProxy = []string{"http_proxy=", "HTTP_PROXY=", "https_proxy=", "HTTPS_PROXY=", "all_proxy=", "ALL_PROXY="}
+
+// An ExecProbe runs a command, without the proxy variables. Exit code 0 means healthy.
 type ExecProbe struct {
 	Argv []string
 	Dir  string
@@ -66,22 +71,25 @@ func (p ExecProbe) run(ctx context.Context) ([]byte, error) {
 	if end, ok := ctx.Deadline(); ok {
 		timeout = time.Until(end)
 	}
-	c := command.Script{Name: p.Argv[0], Argv: p.Argv, Dir: p.Dir, Env: p.Env, Input: struct{}{}, Timeout: max(timeout, 1), Launcher: p.Launcher, Account: p.as, Quiet: true}
+	c := command.Script{Name: p.Argv[0], Argv: p.Argv, Dir: p.Dir, Env: slices.Concat(p.Env, NoProxy), Input: struct{}{}, Timeout: max(timeout, 1), Launcher: p.Launcher, Account: p.as, Quiet: true}
 	return c.Run(ctx)
 }
 
 // An HTTPProbe sends a GET request. A 2xx response means healthy.
 type HTTPProbe struct {
 	URL string
-	// Client sends the request; nil means a client that does not follow redirects.
+	// Client sends the request; nil means a client that uses no proxy and follows no redirects.
 	Client *http.Client
 }
 
+// probeClient connects anew for each request. An open connection could lead to the previous
+// release, and would hide that the payload accepts no more connections.
 var probeClient = &http.Client{
+	Transport:     &http.Transport{Proxy: nil, DisableKeepAlives: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// Probe sends the request. It reads the body so that the connection can be reused.
+// Probe sends the request and reads the start of the response.
 func (p HTTPProbe) Probe(ctx context.Context) error {
 	_, err := p.get(ctx, maxProbeBody)
 	return err

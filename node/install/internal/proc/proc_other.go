@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -16,6 +17,9 @@ import (
 const FindsByEnvironment = false
 
 func LeadsSession(int) bool { return false }
+
+// Leftovers returns nothing, because this system has no /proc.
+func Leftovers(time.Time, []string, string, int) []Process { return nil }
 
 // Payloads returns nothing. On this system, only the pid file identifies a payload.
 func Payloads(map[string]update.Slot) []Process { return nil }
