@@ -186,7 +186,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
-		n.voter.Run, n.reports.Send, n.reports.Forward, n.documents.FetchWanted, n.reports.Advertise,
+		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		n.discovery.WatchClones, n.freezes.Forward,
 	)

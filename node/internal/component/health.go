@@ -63,11 +63,13 @@ func (r *Runner) trackHealth(e update.Event) {
 				now = v.Now()
 			}
 			since := now.UTC().Format(", since Jan 2 15:04 UTC")
-			is.reason = human.Clip(p.Reason, member.MaxReason-len(since)) + since
-			is.cause = p.Reason + since
+			is.reason, is.cause = p.Reason+since, p.Reason+since
+			if len(is.reason) > member.MaxReason {
+				is.reason = human.Clip(p.Reason, member.MaxReason-len(Ellipsis+since)) + Ellipsis + since
+			}
 		}
 		is.last, is.passing = time.Now(), false
-		how = " is not well: " + is.reason
+		how = " is not well: " + is.cause
 	}
 	r.failure.Store(is)
 	if is.unhealthy() != was.unhealthy() {
@@ -89,7 +91,7 @@ func (r *Runner) trackHealth(e update.Event) {
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
 	if s.Phase == member.Committed && s.Reason == "" && s.Program == member.ProgramCrashLooping {
-		s.Reason = human.Clip(CrashLoopPrefix+s.lastExit.Text(), member.MaxReason)
+		s.setReason(CrashLoopPrefix + s.lastExit.Text())
 	}
 	i := r.failure.Load()
 	if i == nil || s.Stopped != "" {
@@ -97,7 +99,7 @@ func (r *Runner) Status() Snapshot {
 	}
 	if !i.unhealthy() {
 		if s.Phase == member.Committed && s.Reason == "" && !i.passing {
-			s.Reason = i.reason
+			s.Reason, s.fullReason = i.reason, i.cause
 		}
 		return s
 	}
@@ -108,7 +110,7 @@ func (r *Runner) Status() Snapshot {
 		s.Phase, s.Release, s.Result = member.Committed, s.Committed, member.Good
 	}
 	if s.Result != member.Failed && s.Release == s.Committed {
-		s.Result, s.Reason = member.Failed, i.reason
+		s.Result, s.Reason, s.fullReason = member.Failed, i.reason, i.cause
 	}
 	return s
 }

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -54,6 +53,7 @@ type Runner struct {
 	// The fields below are owned by the event loop.
 	u           *update.Updater
 	program     programHistory
+	reasons     reasonMemory
 	busy        bool               // the program is being started or stopped
 	cancelFetch context.CancelFunc // cancels the download in progress
 	// cancelProbes stops the running probes. It is nil if none are running.
@@ -79,8 +79,10 @@ type Snapshot struct {
 	Program      member.ProgramState
 	ProgramCause string
 
-	record   update.Record
-	lastExit install.Exit // of the release Running
+	record     update.Record
+	lastExit   install.Exit // of the release Running
+	causes     []string     // full texts from which Reason and Stopped may have been shortened
+	fullReason string       // set if the Runner has replaced Reason
 }
 
 // Close stops serving the component's images. The program keeps running.
@@ -103,7 +105,9 @@ func (r *Runner) publish() {
 		r.program.follow(time.Now(), s.Running.Digest) // the driver may have adopted the program, or deferred a switch
 	}
 	s.Program, s.ProgramCause = r.program.state(time.Now(), &s.Status, r.busy)
-	s.lastExit = r.program.exit
+	r.rememberReason(&rec)
+	s.lastExit, s.causes = r.program.exit, r.reasons.texts()
+	s.ProgramCause = Complete(s.ProgramCause, s.causes...)
 	old := r.current.Swap(s)
 	if old != nil && old.Program != s.Program {
 		r.node.SendReport()
@@ -134,21 +138,27 @@ func (r *Runner) note(kind, text string) {
 
 // Health returns the component's health report. The node fills in the remaining fields.
 func (r *Runner) Health() *member.Health {
+	h, _ := r.Report()
+	return h
+}
+
+// Report is like Health, but also returns the status behind the report, which has the full texts.
+func (r *Runner) Report() (*member.Health, Snapshot) {
 	s := r.Status()
 	if w := r.WaitReason(); w != "" {
-		s.Reason = human.Clip(w, member.MaxReason)
+		s.setReason(w)
 	} else if m := r.Modifications(); m != "" && s.Reason == "" {
-		s.Reason = human.Clip(m, member.MaxReason)
+		s.setReason(m)
 	} else if why := r.node.MachineProblem(); why != "" && s.Reason == "" {
-		s.Reason = human.Clip(why, member.MaxReason)
+		s.setReason(why)
 	}
 	h := &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,
 		Phase: s.Phase, Result: s.Result, Healthy: s.Healthy, Progress: s.Progress, Crashes: s.Crashes, Failures: s.Failures,
-		Held: s.Held, Reason: s.Reason,
+		Held: s.Held, Reason: Shorten(s.Reason),
 	}
 	h.SetProgram(s.Program)
-	return h
+	return h, s
 }
 
 // Run updates the component until ctx ends. The program keeps running after Run returns.
@@ -178,6 +188,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 			return nil
 		}
 	}
+	r.loadReason()
 	close(r.ready)
 	r.step(ctx, g, r.cfg.Gate.State().Event())
 	r.step(ctx, g, r.applyStopMarker(found).Event(r.recordLost || had && isBlank(r.u.Record())))
@@ -257,6 +268,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {
+		r.reasons.observe(queue[0])
 		actions := r.u.Step(time.Now(), queue[0])
 		queue = queue[1:]
 		if len(actions) > 0 {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -118,7 +117,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
 		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, model.ErrBlocked)
 	}
-	if err := r.Dispatch(ctx, update.Back{Reason: human.Clip(reason, member.MaxReason), ByHand: true}); err != nil {
+	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {
 		return nil, err
 	}
 	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -48,6 +47,7 @@ func (ps *Set) Views() []model.ComponentView {
 	for _, r := range ps.Visible() {
 		s := r.Status()
 		exit := r.LastExit()
+		s.Reason, s.Stopped = s.FullReason(), s.FullStopped()
 		if w := r.WaitReason(); w != "" {
 			s.Reason = w
 		} else if m := r.Modifications(); s.Reason == "" {
@@ -80,7 +80,7 @@ func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, n
 	for _, need := range rel.Needs {
 		r := ps.Named(need.Component)
 		if r == nil {
-			return human.Clip(fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), member.MaxReason), true
+			return fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), true
 		}
 		if has := r.Status().Committed; has.Counter < need.Counter {
 			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
@@ -89,7 +89,7 @@ func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, n
 	if len(waits) == 0 {
 		return "", false
 	}
-	return human.Clip(model.NeedWaits+strings.Join(waits, "; "), member.MaxReason), false
+	return model.NeedWaits + strings.Join(waits, "; "), false
 }
 
 // describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.

@@ -29,6 +29,7 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	if !rs.Health.Merge(h, sealed) {
 		return false
 	}
+	rs.Causes.observe(h)
 	rs.History.NotifyChange()
 	if h.Component != model.LevelComponent {
 		rs.Audit.RecordReport(h, sealed)

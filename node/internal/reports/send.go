@@ -10,13 +10,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/rpc"
@@ -42,10 +42,11 @@ func (rs *Service) Send(ctx context.Context) error {
 	defer tick.Stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rpc.MaxPushes)
-	send := func(health func() *member.Health) {
+	send := func(report func() (*member.Health, component.Snapshot)) {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
 		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
-		h := health()
+		h, status := report()
+		reported := h.Reason
 		v := rs.Cluster.View()
 		h.Robot, h.Boot, h.Sequence, h.Level = v.Self, boot, sequence, rs.Cluster.Level()
 		h.Generation, h.Order = v.Pointer().Generation, v.Pointer().Index
@@ -53,6 +54,11 @@ func (rs *Service) Send(ctx context.Context) error {
 		rs.countInUse(v, h)
 		deferPinned(v, h)
 		rs.deferUnable(v, h)
+		reason := status.FullReason()
+		if h.Reason != reported {
+			reason, h.Reason = h.Reason, component.Shorten(h.Reason)
+		}
+		rs.Causes.attach(h, reason, status.ProgramCause)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
 		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
 		rs.accept(h, sealed, false)
@@ -77,7 +83,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		round, lastSent = round+1, time.Now()
 		rs.rotateRecipient(round)
 		for _, r := range rs.Programs.Visible() {
-			send(r.Health)
+			send(r.Report)
 		}
 		if rs.reportsLevel(rs.Cluster.View()) {
 			send(levelReport)
@@ -176,7 +182,7 @@ func deferPinned(v *verified.View, h *member.Health) {
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
-		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, human.Clip(p.String(), member.MaxReason)
+		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, p.String()
 	}
 }
 
@@ -187,8 +193,8 @@ func (rs *Service) reportsLevel(v *verified.View) bool {
 	return len(rs.Programs.Components) == 0 && v.Order != nil && v.Order.Level < rs.Cluster.Level()
 }
 
-func levelReport() *member.Health {
-	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}
+func levelReport() (*member.Health, component.Snapshot) {
+	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}, component.Snapshot{}
 }
 
 // deferUnable marks a report as deferred if its robot can never install the target release, because

@@ -63,6 +63,7 @@ type Service struct {
 	Config
 	Audit     *recorder.Recorder // set before the node is ready
 	Relay     *Relay
+	Causes    *Causes
 	Sequence  atomic.Uint64 // the sequence number of this robot's last report
 	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
 
@@ -75,7 +76,7 @@ type Service struct {
 
 // New returns a Service. The node starts the Service's loops once the node is ready.
 func New(cfg Config) *Service {
-	return &Service{Config: cfg, Relay: NewRelay(), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
+	return &Service{Config: cfg, Relay: NewRelay(), Causes: newCauses(cfg), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
 // Protocols lists the protocols that the Service serves.
@@ -84,5 +85,6 @@ func (rs *Service) Protocols() []rpc.Protocol {
 		{Name: reportProtocol, Idempotent: true, MaxRequest: MaxBytes, Handler: rs.handleReport},
 		{Name: BatchProtocol, MaxRequest: MaxMessageBytes, Handler: rs.handleReports},
 		{Name: newerReportProtocol, MaxRequest: MaxBytes, Handler: rs.handleNewerReport},
+		{Name: causeProtocol, Idempotent: true, MaxRequest: maxComponentName, Handler: rs.Causes.handle},
 	}
 }

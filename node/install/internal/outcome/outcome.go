@@ -52,7 +52,7 @@ type Exit struct {
 	// Why is the driver's diagnosis, if it has one, such as "run has Windows' line ends; save it
 	// with Unix ones".
 	Why string
-	// Said is the last significant line of the payload's output, at most MaxSaid bytes. Log is the
+	// Said is the last significant line of the payload's output, at most 1000 bytes. Log is the
 	// path of the full output, or a command that shows it. Both are empty if unknown.
 	Said, Log string
 	// Left lists the payload's descendants that were still running and were terminated, such as

@@ -19,8 +19,10 @@ const (
 	// logTailBytes is how much of the end of a log is searched. A long stack trace may follow the
 	// error message.
 	logTailBytes = 32 << 10
-	// MaxSaid is the maximum length of Exit.Said, in bytes.
+	// MaxSaid is the length, in bytes, up to which a line is guaranteed to be quoted whole.
 	MaxSaid = 160
+	// MaxLine is the maximum length of a line that is quoted as a cause, in bytes.
+	MaxLine = 1000
 	// exitTextBytes is the share of a health report that Exit.Text may use. The caller adds its own
 	// text.
 	exitTextBytes = 64
@@ -105,9 +107,9 @@ func Shorten(line string) string {
 
 var colours = regexp.MustCompile(`\x1b\[[0-9;:]*m`)
 
-// Printable returns line without colours or control characters, cut to MaxSaid bytes.
+// Printable returns line without colours or control characters, cut to MaxLine bytes.
 func Printable(line string) string {
-	return strings.TrimSpace(human.OneLine(colours.ReplaceAllString(line, ""), MaxSaid))
+	return strings.TrimSpace(human.OneLine(colours.ReplaceAllString(line, ""), MaxLine))
 }
 
 func LastLine(text string) string {

@@ -32,14 +32,14 @@ func TestLastWords(t *testing.T) {
 		{"Node.js", old + "node:internal/modules/cjs/loader:1078\n  throw err;\n  ^\n\nError: Cannot find module 'x'\n    at Module._load (node:internal:922:27)\n    at node:internal/main:23:47 {\n  code: 'MODULE_NOT_FOUND',\n  requireStack: []\n}\n\nNode.js v18.19.0\n", "Error: Cannot find module 'x'"},
 		{"Java", old + "Exception in thread \"main\" java.lang.IllegalStateException: no camera\n\tat Nav.main(Nav.java:3)\n", "Exception in thread \"main\" java.lang.IllegalStateException: no camera"},
 		{"nothing but a trace", old + "  indented\n  all of it\n", "all of it"},
-		{"long", old + strings.Repeat("ä", 200), strings.Repeat("ä", MaxSaid/2)},
+		{"long", old + strings.Repeat("ä", MaxLine), strings.Repeat("ä", MaxLine/2)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, []byte(c.log), 0o600))
 			got, err := SummarizeLog(path, int64(len(old)), "/s/a")
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
-			require.True(t, utf8.ValidString(got) && len(got) <= MaxSaid)
+			require.True(t, utf8.ValidString(got) && len(got) <= MaxLine)
 		})
 	}
 	got, err := SummarizeLog(filepath.Join(t.TempDir(), "none"), 0, "/s/a")
