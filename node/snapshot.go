@@ -22,6 +22,7 @@ func (n *Node) snapshot() *status.Snapshot {
 		return s
 	}
 	s.Members, s.LeftUnheard, s.Health = c.Members(), c.Gossip.LeftUnheard, n.reports.Health
+	s.Causes = n.reports.Causes
 	s.Release, s.Served = c.Releases.Get, n.transfer.Exchange.Stats
 	if s.View.Electorate != nil {
 		s.Leader, s.LeaderKnown = n.voter.Leader(s.View, s.Members)

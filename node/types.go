@@ -65,6 +65,7 @@ type (
 	Transfer          = model.Transfer
 	TrustView         = model.TrustView
 	Voter             = model.Voter
+	Wait              = model.Wait
 	Warning           = model.Warning
 )
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -196,6 +197,10 @@ func fingerprint(s *node.Status) (string, error) {
 		r, n := *c.Rollout, *c.Rollout.Counts
 		n.OldestSeconds, r.Counts = 0, &n
 		c.Rollout = &r
+	}
+	c.Waits = slices.Clone(c.Waits)
+	for i := range c.Waits {
+		c.Waits[i].Ends = time.Time{} // an estimate that varies with each report
 	}
 	c.Here = append([]node.ComponentView(nil), c.Here...)
 	for i := range c.Here {

@@ -124,7 +124,7 @@ func componentStatus(c *node.ComponentView) string {
 	if c.Stopped != "" {
 		return c.Name + " does not run: " + c.Stopped
 	}
-	return fmt.Sprintf("%s runs %s, phase %s", c.Name, c.Running, c.Phase)
+	return fmt.Sprintf("%s %s, phase %s", c.Name, c.Describe(), c.Phase)
 }
 
 // alive feeds the watchdog if the node responds within half of the watchdog timeout.

@@ -28,7 +28,7 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	if !quorumPossible(&v.Status.Quorum) {
 		return noQuorum(v.Status, "nothing was done")
 	}
-	v.notify("waiting for deciding robots: %s", v.Status.Quorum.Text)
+	v.notify("waiting for deciding robots: %s; timeout in %s", v.Status.Quorum.Text, quorumTimeout)
 	short, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	for s, err := range v.Client.Watch(short) {

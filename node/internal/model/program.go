@@ -1,7 +1,66 @@
 package model
 
-import "github.com/starling-swarm/starling/gossip/member"
+import (
+	"fmt"
+
+	"github.com/starling-swarm/starling/gossip/member"
+)
 
 // ProgramState is the state of a component's program. Package member defines the values, because
 // health reports carry them.
 type ProgramState = member.ProgramState
+
+// Describe states which release is installed and whether it runs, as a sentence without a subject:
+// "runs 1.0", or "has 1.0 installed, but it is crash-looping". It leaves out the cause.
+func (r *ReportView) Describe() string { return describeProgram(r.Running, r.Program, r.Stale) }
+
+// Describe is like [ReportView.Describe].
+func (c *ComponentView) Describe() string { return describeProgram(c.Running, c.Program, false) }
+
+func describeProgram(installed *ReleaseName, s ProgramState, stale bool) string {
+	switch {
+	case stale && installed != nil && (s.NotRunning() || s.Failing()):
+		return fmt.Sprintf("had %s installed at its last report, and it was %s", installed, s)
+	case stale:
+		return fmt.Sprintf("had %s installed at its last report", installed)
+	case installed == nil:
+		return "runs nothing"
+	case s.NotRunning():
+		return fmt.Sprintf("has %s installed, but it is %s", installed, s)
+	case s == member.ProgramUnhealthy:
+		return fmt.Sprintf("runs %s, which is unhealthy", installed)
+	case s == member.ProgramUnknown:
+		return fmt.Sprintf("has %s installed (unknown whether it is running)", installed)
+	}
+	return fmt.Sprintf("runs %s", installed)
+}
+
+// DescribeProblem describes a program that is failing or stopped, with the cause, as a sentence
+// without a subject. If a newer release failed first, it keeps the causes of the two releases apart.
+// It returns "" for any other program.
+func (r *ReportView) DescribeProblem() string {
+	if r.Running == nil || !r.Program.Failing() && !r.Program.NotRunning() {
+		return ""
+	}
+	if r.Result != member.Failed.String() || r.Release == nil || r.Release.Digest == r.Running.Digest {
+		return withCause(r.Describe(), r.ProgramCause)
+	}
+	failed := "failed with " + r.Release.String()
+	if why := r.failureReason(); why != "" {
+		failed += " (" + why + ")"
+	}
+	if r.Stale || !r.Program.Failing() {
+		return withCause(failed+", and "+r.Describe(), r.ProgramCause)
+	}
+	return withCause(fmt.Sprintf("%s, and %s fails too: it is %s", failed, r.Running, r.Program), r.ProgramCause)
+}
+
+// failureReason returns the part of Reason that is about Release.
+func (r *ReportView) failureReason() string { return r.Reason }
+
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}

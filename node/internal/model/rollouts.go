@@ -47,6 +47,14 @@ type RolloutCounts struct {
 	Fetching      int       `json:"fetching"`  // downloading, or ready to switch
 	Failed        int       `json:"failed"`
 	Deferred      int       `json:"deferred"`
+
+	// NotRunning counts the robots that have committed the release, but whose program is down,
+	// crash-looping or stopped. They are not counted as Committed.
+	NotRunning int `json:"not_running"`
+	// Offline counts the robots among Committed that are offline, so their last report may be outdated.
+	Offline int `json:"offline"`
+	// Unknown counts the robots from which SeenBy has no report. They may be in any state.
+	Unknown int `json:"unknown"`
 }
 
 // Rollouts lists the rollouts that this node knows, newest first.
@@ -65,3 +73,16 @@ type RolloutDetail struct {
 	Details []string `json:"details"` // further sentences about its progress; most complete on a voter
 	Events  []Event  `json:"events"`
 }
+
+// A Wait describes what the update of a component is waiting for.
+type Wait struct {
+	Component string `json:"component"`
+	Reason    string `json:"reason"`
+	Until     string `json:"until"` // the condition that ends the wait
+	// Ends is the expected end of the wait. It is absent if the end does not depend on time alone.
+	Ends time.Time `json:"ends,omitzero"`
+}
+
+// String returns the reason and the end condition. The text contains no times, so it stays the same
+// during the wait.
+func (w Wait) String() string { return w.Reason + "; until " + w.Until }

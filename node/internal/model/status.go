@@ -41,6 +41,8 @@ type Status struct {
 	Rollout    *RolloutView     `json:"rollout,omitempty"` // the most recently started rollout
 	// Beside lists the concurrent rollouts of other components that this node knows.
 	Beside []RolloutView `json:"beside,omitempty"`
+	// Waits lists what rollouts, rollbacks and robots that catch up are waiting for.
+	Waits []Wait `json:"waits,omitempty"`
 	// Others lists the releases that robots run although they are not active, according to the
 	// reports that this node has received.
 	Others    []RunsOn        `json:"others,omitempty"`
@@ -254,6 +256,8 @@ type Explanation struct {
 	Text    string   `json:"text"`
 	Details []string `json:"details"`
 	Next    string   `json:"next"`
+	// Until is the condition that ends the node's wait. It is absent if the node is not waiting.
+	Until string `json:"until,omitempty"`
 }
 
 // EnoughRobots is the prefix of Quorum.Text when enough robots have joined to bootstrap the swarm.

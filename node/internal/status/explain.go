@@ -37,6 +37,7 @@ func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	}
 	x.Node = w.ID
 	sn.explainNode(v, w, x)
+	x.Until = sn.robotWaitEnd(v, w, x)
 	return x, nil
 }
 
@@ -146,6 +147,8 @@ func (sn *Snapshot) explainUnreachable(w *model.NodeView, x *model.Explanation) 
 	explainAs(x, "out_of_reach", "switch it on, or bring it within reach; it catches up by itself", "%s is out of reach from %s%s", w.ID, x.SeenBy, since)
 }
 
+const oneAtATime = "voters switch one at a time"
+
 // explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
 	rep := model.ReportOf(w, name)
@@ -182,14 +185,21 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		because = ": " + rep.Reason
 	}
 	switch phase := rep.Phase; {
-	case unhealthy(rep):
+	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial.String() && phase != member.Reverting.String() &&
+		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
+		code, next := "ill", unhealthyHint(v.Order, name, running(rep))
+		if rep.Result == member.Failed.String() && !unhealthy(rep) { // both releases fail
+			code, next = "failed", repairHint(w.ID)
+		}
+		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
+	case unhealthy(rep) && !rep.Program.NotRunning():
 		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
-	case strings.HasPrefix(rep.Reason, component.CrashLoopPrefix):
-		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s, and %s", w.ID, rep.Running, rep.Reason)
 	case phase == member.Reverting.String() && gate != "":
-		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s runs %s and is to go back: %s", w.ID, rep.Running, gate+because)
+		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s %s and is to go back: %s", w.ID, rep.Describe(), gate+because)
+	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
+		explainAs(x, "failed", repairHint(w.ID), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", logsHint(name), "%s failed with %s and runs %s%s", w.ID, rep.Release, rep.Running, because)
+		explainAs(x, "failed", logsHint(name), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand):
 		explainAs(x, "stopped", "whoever stopped it starts it when that is safe; until then the robot keeps its release, and a trial waits", "%s runs nothing: %s is %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
@@ -197,6 +207,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case rep.TrialWaits():
 		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again, and its trial waits; to take the release back: starling rollback",
 			"%s cannot start %s%s", w.ID, rep.Release, because)
+	case phase == member.Trial.String() && rep.Program.NotRunning():
+		explainAs(x, "trial", wait, "%s is on trial and %s", w.ID, rep.DescribeProblem())
 	case phase == member.Trial.String():
 		explainAs(x, "trial", wait, "%s runs %s on trial", w.ID, rep.Release)
 	case gate != "" && t.Cause != rollout.Stay:
@@ -208,7 +220,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
 		explainAs(x, "deferred", missingComponentHint, "%s can never run %s: it %s", w.ID, to, rep.Reason)
 	case rep.Result == member.Deferred.String():
-		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
+		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again by itself; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
 		explainAs(x, "fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
@@ -224,9 +236,11 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case phase == member.Armed.String():
 		explainAs(x, "armed", wait, "%s is waiting for permission to switch to %s%s", w.ID, rep.Release, because)
 	case t.Cause == rollout.Stay:
-		explainAs(x, "stays", "nothing", "%s runs %s%s%s", w.ID, rep.Running, stayReason(v.Order, name, running(rep), t.Reason), because)
+		explainAs(x, "stays", "nothing", "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
 		explainAs(x, "batch_not_open", wait, "%s has %s at phase %s: %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
+	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":
+		explainAs(x, "moving", wait, "%s is waiting for its turn to switch to %s: %s, and %s is switching", w.ID, to, oneAtATime, sn.switchingVoter(v, w.Index))
 	default:
 		explainAs(x, "moving", wait, "%s is to run %s (%s), and is at phase %s%s", w.ID, to, model.WithMemberNames(v, t.Reason), phase, because)
 	}

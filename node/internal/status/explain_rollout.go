@@ -29,6 +29,9 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 			out = append(out, line)
 		}
 	}
+	if w := sn.waitOf(v, r.Component); w.Reason != "" {
+		out = append(out, "waiting: "+w.String())
+	}
 	if t := sn.PlanLimits; t != nil {
 		out = append(out, t.Text)
 	}
@@ -36,6 +39,11 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	of := r.Opened
 	if missing, known := sn.pendingRobots(v, r); known {
 		of = missing
+		for _, h := range sn.Health.All() { // the reason of the rollout may not name their causes in full
+			if h.Component == r.Component && (h.Program().Failing() || h.Result == member.Failed && h.Health.Release == r.Release.Digest) {
+				of = of.With(int(h.Robot))
+			}
+		}
 	}
 	way := sn.explainBlockers(v, r, p, sn.Nodes().Nodes, of)
 	for _, x := range way[:min(len(way), model.MaxNamed)] {
@@ -70,7 +78,7 @@ func (sn *Snapshot) voterDetails(v *verified.View) []string {
 	}
 	for i, line := range sn.State.ExplainState() {
 		if i > 0 { // the first line repeats rollout.Explain
-			out = append(out, model.WithMemberNames(v, line))
+			out = append(out, sn.completeReason(v, v.Order.Rollout.Component, model.WithMemberNames(v, line)))
 		}
 	}
 	return out
@@ -95,7 +103,7 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 	for _, i := range r.Opened.All() {
 		m := v.Roster.At(member.Index(i))
 		h, _, ok := sn.Health.Newest(member.Index(i), r.Component)
-		if m == nil || m.Labels["role"] == "hil" || !ok || !hasCommitted(&h, r) {
+		if m == nil || m.Labels["role"] == "hil" || !ok || !hasCommitted(&h, r) || h.Program().NotRunning() {
 			continue
 		}
 		run, sum = append(run, robot{string(m.ID), h.Healthy}), sum+uint64(h.Healthy)

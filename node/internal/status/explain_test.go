@@ -126,7 +126,7 @@ func TestCountsSayWhoWasHeard(t *testing.T) {
 		}
 		n.Health.Merge(h, nil)
 	}
-	require.Equal(t, model.RolloutCounts{SeenBy: "op", Robots: 2, Opened: 2, Open: 2}, *n.countRollout(v, v.Order.Rollout))
+	require.Equal(t, model.RolloutCounts{SeenBy: "op", Robots: 2, Opened: 2, Open: 2, Unknown: 2}, *n.countRollout(v, v.Order.Rollout))
 	say(1, member.Fetching, member.Unknown, false)
 	say(2, member.Trial, member.Unknown, true)
 	c := n.countRollout(v, v.Order.Rollout)

@@ -128,3 +128,9 @@ func unhealthyHint(o *order.Order, component string, d manifest.Digest) string {
 func logsHint(component string) string {
 	return "what it printed is in slots/" + component + "/log of its node's directory, or in its journal; then build a better one: starling ship PATH --version V"
 }
+
+// repairHint returns the next step for a robot on which a release has failed for what may be a local
+// reason.
+func repairHint(robot member.ID) string {
+	return fmt.Sprintf("find the cause with: starling logs %s; after repairing the robot: starling node retry %[1]s", robot)
+}

@@ -2,14 +2,12 @@ package status
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -49,7 +47,9 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 		w := sn.viewNode(v, m, there)
 		w.Leader = w.Voter && known && leader == m.Index
 		for _, r := range reports[m.Index] {
-			addReport(&w, sn.viewReport(v, r))
+			view := sn.viewReport(v, r)
+			sn.addCauses(&w, &r.Health, &view)
+			addReport(&w, view)
 		}
 		w.Goodbye = w.State == gossip.Left.String() || w.State == gossip.Dead.String() && w.Leaving || sn.LeftUnheard(m.Index)
 		out.Nodes = append(out.Nodes, w)
@@ -89,16 +89,12 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 
 func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
 	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
-	view := model.ReportView{
+	return model.ReportView{
 		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
 		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
 		Held: r.Held, Leaving: r.Leaving, Program: r.Program(),
 	}
-	if (view.Program.Failing() || view.Program.NotRunning()) && (r.Health.Release == r.Running || r.Running.IsZero()) {
-		view.ProgramCause = strings.TrimPrefix(r.Reason, component.CrashLoopPrefix)
-	}
-	return view
 }
 
 func addReport(w *model.NodeView, r model.ReportView) {

@@ -1,15 +1,17 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
@@ -25,7 +27,7 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 	view := &model.RolloutView{
 		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
-		Reason: model.WithMemberNames(v, r.Reason), Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
+		Reason: sn.completeReason(v, r.Component, model.WithMemberNames(v, r.Reason)), Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
 	}
 	if missing, known := sn.pendingRobots(v, r); known {
 		view.Missing = model.MemberNames(v, missing)
@@ -51,13 +53,20 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 			continue
 		}
 		if !heard {
+			if !sn.hasReported(m.Index) { // otherwise it lacks the component
+				c.Unknown++
+			}
 			continue
 		}
 		switch about := h.Release == r.Release.Digest; {
 		case about && h.Result == member.Failed:
 			c.Failed++
+		case hasCommitted(&h, r) && h.Program().NotRunning():
+			c.NotRunning++
 		case hasCommitted(&h, r): // even while the robot is installing another release
-			c.Committed++
+			if c.Committed++; !sn.isOnline(v, m.Index) {
+				c.Offline++
+			}
 		case !about:
 		case h.Result == member.Deferred:
 			c.Deferred++
@@ -68,6 +77,13 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 		}
 	}
 	return c
+}
+
+// hasReported reports whether this node has a robot's report on any component.
+func (sn *Snapshot) hasReported(robot member.Index) bool {
+	all := sn.Health.All()
+	_, found := slices.BinarySearchFunc(all, robot, func(r member.Report, i member.Index) int { return cmp.Compare(r.Robot, i) })
+	return found
 }
 
 // pendingRobots returns the robots that have yet to switch after a rollout has ended. After a
@@ -124,19 +140,41 @@ func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only membe
 // ended, it also names the pending robots.
 func (sn *Snapshot) rolloutText(v *verified.View) string {
 	o, text := v.Order, model.WithMemberNames(v, rollout.Explain(v.Order))
+	if o.Rollout != nil {
+		text = sn.completeReason(v, o.Rollout.Component, text)
+	}
 	set, known := sn.pendingRobots(v, o.Rollout)
 	if !known {
 		return text
 	}
-	missing := model.MemberNames(v, set)
-	names := human.JoinFirst(missing, model.MaxNamed, ", ")
-	switch {
-	case o.Rollout.Status == order.Finished && len(missing) == 0:
+	var reported, unknown []string
+	allRun := true
+	for _, i := range set.All() {
+		robot := member.Index(i)
+		h, _, _ := sn.Health.Newest(robot, o.Rollout.Component)
+		g, seen := sn.Members[robot]
+		switch name := v.NameOf(robot); {
+		case !sn.hasReported(robot):
+			unknown = append(unknown, name)
+		case o.Rollout.Status == order.Reverted && seen && g.State > gossip.Suspect:
+			reported, allRun = append(reported, name+" (offline)"), false
+		default:
+			reported, allRun = append(reported, name), allRun && !h.Program().NotRunning()
+		}
+	}
+	switch finished := o.Rollout.Status == order.Finished; {
+	case finished && set.Count() == 0:
 		return strings.Replace(text, rollout.FinishedWords, "is done", 1)
-	case o.Rollout.Status == order.Finished:
-		return fmt.Sprintf("%s; %d of %d robots do not run it yet: %s", text, len(missing), sn.countParticipants(v), names)
-	case len(missing) > 0:
-		return fmt.Sprintf("%s; %d still run %s: %s", text, len(missing), o.Rollout.Release.Version, names)
+	case len(reported) == 0:
+	case finished:
+		text += fmt.Sprintf("; %d of %d robots do not run it yet: %s", len(reported), sn.countParticipants(v), nameList(reported))
+	case allRun:
+		text += fmt.Sprintf("; %d still run %s: %s", len(reported), o.Rollout.Release.Version, nameList(reported))
+	default:
+		text += fmt.Sprintf("; %d still have %s installed: %s", len(reported), o.Rollout.Release.Version, nameList(reported))
+	}
+	if len(unknown) > 0 {
+		text += "; no report yet from " + nameList(unknown)
 	}
 	return text
 }

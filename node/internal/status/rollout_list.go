@@ -42,6 +42,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	for i := len(events) - 1; i >= 0; i-- {
 		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
 			r := pastRollout(e)
+			r.Text, r.Reason = sn.completeReason(v, r.Component, r.Text), sn.completeReason(v, r.Component, r.Reason)
 			inferOutcome(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
 			out.Rollouts = append(out.Rollouts, r)
 		}

@@ -55,6 +55,8 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		stands(head + "is finished") // r02's first report may still arrive
 		time.Sleep(firstReportGrace)
 		n.Now = time.Now()
+		stands(head+"is finished; no report yet from r02", "r02")
+		says(2, manifest.Sum([]byte("1.0.0")), member.Staged)
 		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
 		staged := reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")
 		v.Order.Time, v.Learnt = time.Now().Unix(), time.Now()

@@ -32,7 +32,8 @@ type Snapshot struct {
 	Members     map[member.Index]gossip.Member
 	LeftUnheard func(member.Index) bool // see gossip.Membership
 	Health      *reports.Table
-	Events      []model.Event // oldest first
+	Causes      *reports.Causes // may be nil
+	Events      []model.Event   // oldest first
 	// Leader is the presumed Raft leader, if LeaderKnown.
 	Leader      member.Index
 	LeaderKnown bool

@@ -58,6 +58,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 			s.Beside = sn.concurrent(v)
 		}
 	}
+	s.Waits = sn.waits(v)
 	s.Seeds, s.Adopted = sn.Seeds(v), adopted(sn.Health.All())
 	s.Warnings, s.Summary = sn.warnings(v, m, s), summary(v, s)
 	return s

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// addCauses sets the full reason and the program's cause in view, which is the view of w's report h.
+// If this node cannot get a full text, the shortened text names the command that shows the rest.
+func (sn *Snapshot) addCauses(w *model.NodeView, h *member.Health, view *model.ReportView) {
+	troubled := view.Program.Failing() || view.Program.NotRunning()
+	full, pending := sn.Causes.Lookup(h.Robot, h.Component)
+	announced := reports.HasCause(h)
+	clipped := strings.Contains(h.Reason, component.Ellipsis) || len(h.Reason) == member.MaxReason
+
+	switch {
+	case announced && full.Reason != "" && full.Short == h.Reason:
+		view.Reason = full.Reason
+	case clipped:
+		if view.Shortened = true; !pending {
+			view.Reason += " [shortened; " + sn.fullCauseHint(w, announced) + "]"
+		}
+	}
+	switch {
+	case !troubled:
+	case announced && full.Program != "" && full.Running == h.Running:
+		view.ProgramCause = full.Program
+	case h.Release == h.Running || h.Running.IsZero() || view.Program == member.ProgramStopped && h.Result != member.Failed:
+		view.ProgramCause = strings.TrimPrefix(view.Reason, component.CrashLoopPrefix)
+	}
+	if troubled && announced && view.ProgramCause == "" {
+		if view.Shortened = true; !pending {
+			view.ProgramCause = "[cause not received; " + sn.fullCauseHint(w, announced) + "]"
+		}
+	}
+	view.ProgramCause = strings.TrimPrefix(view.ProgramCause, "stopped ") // the state is shown in front of it
+}
+
+// fullCauseHint names the command that shows a robot's full cause. fetchable is false for an older
+// build, which does not send it.
+func (sn *Snapshot) fullCauseHint(w *model.NodeView, fetchable bool) string {
+	command := "starling node show " + string(w.ID)
+	if !fetchable {
+		command = "starling logs " + string(w.ID)
+	}
+	switch {
+	case !w.Online():
+		return fmt.Sprintf("when %s is online: %s", w.ID, command)
+	case !sn.OperatorNode:
+		return "on the operator's laptop: " + command
+	}
+	return "see: " + command
+}
+
+// completeReason restores the robots' reasons in a text about a rollout of the named component. Health
+// reports and the replicated log shorten them.
+func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
+	const logEllipsis = "…"
+	if !strings.Contains(text, component.Ellipsis) && !strings.Contains(text, logEllipsis) {
+		return text
+	}
+	var full []string
+	for _, h := range sn.Health.All() {
+		if robot := v.NameOf(h.Robot) + ": "; h.Component == name && strings.Contains(text, robot) {
+			newest, earlier := sn.Causes.Reasons(h.Robot, name)
+			full = append(full, robot+newest, robot+earlier)
+		}
+	}
+	return component.Complete(strings.ReplaceAll(text, logEllipsis, component.Ellipsis), full...)
+}

@@ -1,0 +1,264 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/plans"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+const (
+	untilUnfrozen = "an operator runs: starling freeze --clear"
+	untilQuorum   = "enough voters are online"
+	untilTurnEnds = "each has passed its health check, or has failed it"
+)
+
+// waits returns what the updates of each component are waiting for.
+func (sn *Snapshot) waits(v *verified.View) (out []model.Wait) {
+	if v.Order == nil || v.Roster == nil {
+		return nil
+	}
+	for _, c := range v.Order.Components {
+		if w := sn.waitOf(v, c.Name); w.Reason != "" {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// waitOf returns what the update of a component is waiting for. Reason is empty if nothing waits.
+func (sn *Snapshot) waitOf(v *verified.View, component string) model.Wait {
+	for _, b := range sn.Concurrent {
+		if b.Order.Rollout.Component == component {
+			v = b
+		}
+	}
+	var w model.Wait
+	if r := v.Order.Rollout; r != nil && r.Component == component && !r.Status.Final() && r.Status != order.RollingOff {
+		w = sn.rolloutWait(v, r)
+	} else {
+		w = sn.switchWait(v, component)
+	}
+	w.Component = component
+	return w
+}
+
+// rolloutWait describes the wait of a rollout that is running or held.
+func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
+	p := sn.Plans[r.Plan]
+	switch q := sn.Quorum(); {
+	case v.Alarm != "":
+		return model.Wait{Reason: "updates are suspended", Until: "an operator runs: starling recover"}
+	case v.Halted:
+		return model.Wait{Reason: "updates are frozen", Until: untilUnfrozen}
+	case !q.OK:
+		return model.Wait{Reason: fmt.Sprintf("no quorum: %d of %d voters are reachable, and %d are needed", q.Alive, len(q.Voters), q.Need), Until: untilQuorum}
+	case r.Status == order.Held:
+		return model.Wait{Reason: "the rollout is held", Until: "an operator resumes it or rolls it back"}
+	case r.Stage == order.Sim || r.Stage == order.HIL:
+		w := model.Wait{Reason: "the plan requires a signed test result", Until: "it is submitted, or the plan expires"}
+		if p != nil {
+			w.Ends = time.Unix(p.Expires, 0).UTC()
+		}
+		return w
+	case p == nil || r.Stage < order.Canary:
+		return model.Wait{}
+	case r.Open.Count() > 0:
+		return batchWait(v, r, p)
+	case r.Opened.Count() == 0:
+		return model.Wait{Reason: "no batch is open yet", Until: "robots are available, and no other rollout has a batch open"}
+	}
+	return sn.stageWait(v, r, p)
+}
+
+func batchWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
+	return model.Wait{
+		Reason: fmt.Sprintf("batch %d is updating (%s)", r.Batch, nameList(model.MemberNames(v, r.Open))),
+		Until: fmt.Sprintf("each robot has been healthy for %s; one that has not switched within %s is deferred",
+			duration(uint64(p.MinHealthySeconds)), duration(uint64(p.InstallDeadlineSeconds))),
+	}
+}
+
+// stageWait describes the wait of a stage whose batches are over: for its soak time, or for deferred
+// robots.
+func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
+	g := plans.GateOf(p, r.Stage)
+	if g == nil {
+		return model.Wait{}
+	}
+	var deferred []string
+	var left, sum time.Duration
+	soaking, steady := 0, !p.Choice.InUse // steady: the soak time passes as fast as the clock
+	for _, i := range r.Opened.All() {
+		h, at, heard := sn.Health.Newest(member.Index(i), r.Component)
+		switch {
+		case !heard:
+			steady = false
+		case hasCommitted(&h, r):
+			healthy := time.Duration(h.Healthy)*time.Second + sn.Now.Sub(at)
+			left, sum, soaking = max(left, time.Duration(g.SoakSeconds)*time.Second-healthy), sum+healthy, soaking+1
+			steady = steady && sn.isOnline(v, h.Robot) && !h.Program().NotRunning() && !h.Program().Failing()
+		case h.Result != member.Failed:
+			deferred = append(deferred, v.NameOf(h.Robot))
+		}
+	}
+	if soaking > 0 {
+		left = max(left, (time.Duration(g.ExposureSeconds)*time.Second-sum)/time.Duration(soaking))
+	}
+	if len(deferred) > 0 && (soaking == 0 || left <= 0) {
+		return model.Wait{Reason: "deferred: " + nameList(deferred), Until: "they are ready, or an operator runs: starling rollout skip ROBOT"}
+	}
+	if g.SoakSeconds == 0 && g.ExposureSeconds == 0 {
+		return model.Wait{}
+	}
+	w := model.Wait{Reason: "soak time of stage " + r.Stage.String(), Until: "each updated robot has been healthy for " + duration(uint64(g.SoakSeconds))}
+	if g.ExposureSeconds > 0 {
+		w.Until += ", and all together for " + duration(g.ExposureSeconds)
+	}
+	if p.Choice.InUse {
+		w.Until += ", counting only time in use"
+	}
+	if steady && left > 0 {
+		w.Ends = sn.Now.Add(left).UTC().Truncate(time.Second)
+	}
+	return w
+}
+
+// switchWait describes the online robots that switch outside a batch: to leave a release that was
+// rolled back, or to catch up.
+func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
+	var switching, voters, others, locked []string
+	for _, h := range sn.Health.All() {
+		m := v.Roster.At(h.Robot)
+		if h.Component != component || m == nil || m.Revoked || h.Leaving || !sn.isOnline(v, h.Robot) {
+			continue
+		}
+		name, voter := string(m.ID), takesTurns(v, h.Robot)
+		if h.Phase == member.Trial || h.Phase == member.Reverting && !h.Held {
+			if voter {
+				switching = append(switching, name)
+			} else {
+				others = append(others, name)
+			}
+			continue
+		}
+		t := rollout.TargetFor(v.Order, h.Robot, component, sn.refOf(h.Running))
+		switch rel := sn.Release(t.Release.Digest); {
+		case t.May != rollout.MayArm || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
+		case h.Result == member.Failed && h.Health.Release == t.Release.Digest: // it has a warning
+		case t.Cause != rollout.GoingBack && (v.Halted || isPinned(v, m, component, h.Running)):
+		case h.Held:
+			locked = append(locked, name)
+		case h.Result == member.Deferred: // its explanation names the cause
+		case voter:
+			voters = append(voters, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	switch {
+	case len(voters) > 0 && !sn.Quorum().OK:
+		return model.Wait{Reason: "no quorum, which a voter needs to switch: " + nameList(voters), Until: untilQuorum}
+	case len(voters) > 0:
+		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
+	case len(switching)+len(others) > 0:
+		return model.Wait{Reason: "still switching: " + nameList(slices.Concat(switching, others)), Until: untilTurnEnds}
+	case len(locked) > 0:
+		return model.Wait{Reason: "the update lock is closed on " + nameList(locked), Until: "the robot's application opens it"}
+	}
+	return model.Wait{}
+}
+
+// describeTurns names the voter that is switching and those that come next. Their order is not fixed:
+// the first voter to repeat its request gets the next turn.
+func describeTurns(switching, waiting []string) string {
+	text := oneAtATime + ", to keep the quorum; "
+	if len(switching) > 0 {
+		text += "now: " + nameList(switching) + "; "
+	}
+	if len(waiting) > 1 {
+		return text + "next, in any order: " + nameList(waiting)
+	}
+	return text + "next: " + nameList(waiting)
+}
+
+// takesTurns reports whether a robot must wait for the other voters before it switches.
+func takesTurns(v *verified.View, robot member.Index) bool {
+	return v.Electorate != nil && len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot)
+}
+
+// switchingVoter returns the name of a voter other than except that is between two releases, or "".
+func (sn *Snapshot) switchingVoter(v *verified.View, except member.Index) string {
+	for _, h := range sn.Health.All() {
+		if h.Robot != except && takesTurns(v, h.Robot) && !h.Leaving && (h.Phase == member.Trial || h.Phase == member.Reverting) {
+			return v.NameOf(h.Robot)
+		}
+	}
+	return ""
+}
+
+func (sn *Snapshot) isOnline(v *verified.View, i member.Index) bool {
+	g, heard := sn.Members[i]
+	return i == v.Self || heard && g.State <= gossip.Suspect
+}
+
+// robotWaitEnd returns what ends the wait that x explains, or "" if the robot is not waiting.
+func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.Explanation) string {
+	var p *rollout.Plan
+	if r := plans.OpenRollout(v); r != nil {
+		p = sn.Plans[r.Plan]
+	}
+	switch x.Code {
+	case "off", "out_of_reach":
+		return "it is online again"
+	case "halted":
+		return untilUnfrozen
+	case "pinned":
+		return "its pin is cleared or expires"
+	case "gate_closed":
+		return "its application opens the update lock"
+	case "stopped":
+		return "the program is started, or the robot reboots"
+	case "deferred":
+		return "the cause is gone; the robot checks again at least every two minutes"
+	case "fetch_waits":
+		return "the cause is gone; the download then continues by itself"
+	case "gathering":
+		return "the other robots are ready, or are deferred"
+	case "armed":
+		return "a voter grants the permission; the robot retries at least once a minute"
+	case "batch_not_open":
+		if r := plans.OpenRollout(v); r != nil {
+			if wait := sn.rolloutWait(v, r); wait.Reason != "" {
+				return "its batch opens; before that, the rollout is waiting: " + wait.String()
+			}
+		}
+		return "its batch opens"
+	case "trial":
+		if p != nil && w.Runs(p.Component, p.Release.Digest) {
+			return fmt.Sprintf("it has been healthy for %s; otherwise it rolls back within %s",
+				duration(uint64(p.MinHealthySeconds)), duration(uint64(p.HealthyDeadlineSeconds)))
+		}
+		return "it has passed its health check, or has failed it"
+	case "moving":
+		if other := sn.switchingVoter(v, w.Index); other != "" && strings.Contains(x.Text, oneAtATime) {
+			return other + " has passed its health check, or has failed it"
+		}
+	}
+	return ""
+}
+
+func nameList(names []string) string { return human.JoinFirst(names, model.MaxNamed, ", ") }
+
+func duration(seconds uint64) string {
+	return human.FormatDuration(time.Duration(seconds) * time.Second)
+}

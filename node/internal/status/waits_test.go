@@ -1,0 +1,145 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+var release10, release11 = clustertest.Ref("1.0.0", 1).Digest, clustertest.Ref("1.1.0", 2).Digest
+
+// A fleet is the operator's snapshot of two online voters during a rollout of 1.1.0.
+type fleet struct {
+	*Snapshot
+	sequence uint64
+}
+
+func newFleet(s order.Status, stage order.Stage) *fleet {
+	v := clustertest.View(2, clustertest.InStage(s, stage, "", 1, 2))
+	f := &fleet{Snapshot: snapshotOf(v)}
+	f.OperatorNode, f.LeftUnheard = true, func(member.Index) bool { return false }
+	f.Members = map[member.Index]gossip.Member{1: {Index: 1, State: gossip.Alive}, 2: {Index: 2, State: gossip.Alive}}
+	return f
+}
+
+func (f *fleet) report(robot member.Index, state member.ProgramState, h member.Health) {
+	f.sequence++
+	h.Robot, h.Sequence, h.Component = robot, f.sequence, "app"
+	h.SetProgram(state)
+	f.Health.Merge(&h, nil)
+}
+
+func (f *fleet) explain(t *testing.T, robot string) *model.Explanation {
+	x, err := f.Explain(robot)
+	require.NoError(t, err)
+	return x
+}
+
+func committedOn(d manifest.Digest) member.Health {
+	return member.Health{Release: d, Running: d, Phase: member.Committed, Result: member.Good}
+}
+
+func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
+	f := newFleet(order.Reverted, order.Done)
+	f.report(1, member.ProgramRunning, committedOn(release11))
+	f.report(2, member.ProgramRunning, committedOn(release11))
+	require.Equal(t, "voters switch one at a time, to keep the quorum; next, in any order: r01, r02", f.waits(f.View)[0].Reason)
+
+	f.report(2, member.ProgramStarting, member.Health{Release: release10, Running: release10, Phase: member.Trial})
+	require.Equal(t, "voters switch one at a time, to keep the quorum; now: r02; next: r01", f.waits(f.View)[0].Reason)
+	x := f.explain(t, "r01")
+	require.Equal(t, "r01 is waiting for its turn to switch to 1.0.0: voters switch one at a time, and r02 is switching", x.Text)
+	require.Contains(t, x.Until, "r02 has passed its health check")
+
+	locked := committedOn(release11)
+	locked.Held = true
+	f.report(1, member.ProgramRunning, locked)
+	f.report(2, member.ProgramRunning, committedOn(release10))
+	require.Equal(t, "the update lock is closed on r01; until the robot's application opens it", f.waits(f.View)[0].String())
+
+	f.report(1, member.ProgramRunning, committedOn(release10))
+	require.Empty(t, f.waits(f.View))
+}
+
+func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(order.Running, order.Canary)
+		r := f.View.Order.Rollout
+		f.Plans[r.Plan] = &rollout.Plan{MinHealthySeconds: 60, InstallDeadlineSeconds: 1800, CanaryGate: rollout.Gate{SoakSeconds: 600}}
+		waits := func(want string) model.Wait {
+			t.Helper()
+			w := f.waits(f.View)[0]
+			require.Equal(t, want, w.String())
+			require.Contains(t, f.explain(t, "").Details, "waiting: "+want)
+			return w
+		}
+		waits("batch 1 is updating (r01, r02); until each robot has been healthy for 1m; one that has not switched within 30m is deferred")
+
+		r.Open = nil
+		soaking := committedOn(release11)
+		soaking.Healthy = 100
+		f.report(1, member.ProgramRunning, soaking)
+		f.report(2, member.ProgramRunning, member.Health{Release: release11, Running: release10, Phase: member.Staged, Result: member.Deferred})
+		const soak = "soak time of stage canary; until each updated robot has been healthy for 10m"
+		require.Equal(t, 500*time.Second, waits(soak).Ends.Sub(f.Now))
+		f.report(1, member.ProgramStopped, soaking)
+		require.Zero(t, waits(soak).Ends, "a stopped program gains no soak time")
+
+		soaking.Healthy = 600
+		f.report(1, member.ProgramRunning, soaking)
+		waits("deferred: r02; until they are ready, or an operator runs: starling rollout skip ROBOT")
+
+		r.Status = order.Held
+		waits("the rollout is held; until an operator resumes it or rolls it back")
+		delete(f.Members, 2)
+		waits("no quorum: 1 of 2 voters are reachable, and 2 are needed; until enough voters are online")
+	})
+}
+
+func TestInstalledIsNotRunning(t *testing.T) {
+	f := newFleet(order.Finished, order.Done)
+	f.View.Order.Components[0].Active = clustertest.Ref("1.1.0", 2)
+	counts := func() []int {
+		c := f.countRollout(f.View, f.View.Order.Rollout)
+		return []int{c.Committed, c.Offline, c.NotRunning, c.Unknown}
+	}
+	looping := committedOn(release11)
+	looping.Reason = component.CrashLoopPrefix + "exit status 9"
+	f.report(1, member.ProgramCrashLooping, looping)
+	require.Equal(t, []int{0, 0, 1, 1}, counts())
+	require.Regexp(t, `^r01 has \w+ installed, but it is crash-looping: exit status 9$`, f.explain(t, "r01").Text)
+
+	f.report(1, member.ProgramDown, member.Health{Release: release11, Running: release10, Phase: member.Reverted, Result: member.Failed, Reason: "exit status 42"})
+	x := f.explain(t, "r01")
+	require.Regexp(t, `^r01 failed with \w+ \(exit status 42\), and \w+ fails too: it is down$`, x.Text)
+	require.Contains(t, x.Next, "starling node retry r01")
+
+	f.report(2, member.ProgramRunning, committedOn(release11))
+	f.Members[2] = gossip.Member{Index: 2, State: gossip.Dead}
+	require.Equal(t, []int{1, 1, 0, 0}, counts())
+	require.Regexp(t, `^had \w+ installed at its last report$`, f.Nodes().Nodes[2].Reports[0].Describe())
+}
+
+func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
+	f := newFleet(order.Finished, order.Done)
+	short := component.Shorten(strings.Repeat("no lidar ", 20))
+	f.report(1, member.ProgramRunning, member.Health{Running: release10, Reason: short, Metrics: []member.Metric{{Name: "cause", Value: 1}}})
+	f.report(2, member.ProgramRunning, member.Health{Running: release10, Reason: short}) // an older build
+	f.Members[1] = gossip.Member{Index: 1, State: gossip.Dead}
+	all := f.Nodes().Nodes
+	require.True(t, all[1].Reports[0].Shortened)
+	require.Equal(t, short+" [shortened; when r01 is online: starling node show r01]", all[1].Reports[0].Reason)
+	require.Equal(t, short+" [shortened; see: starling logs r02]", all[2].Reports[0].Reason)
+}
