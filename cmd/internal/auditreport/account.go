@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -134,6 +135,15 @@ func isSwitching(r *member.Health) bool {
 // robot's name in front.
 func (s *swarm) describeReport(r *member.Health) string {
 	text := "runs " + s.version(r.Running)
+	switch state := r.Program(); {
+	case r.Running.IsZero():
+	case state.NotRunning():
+		text = fmt.Sprintf("has %s installed (not running: %s)", s.version(r.Running), state)
+	case state == member.ProgramUnhealthy:
+		text += " (unhealthy)"
+	case state == member.ProgramUnknown:
+		text = fmt.Sprintf("has %s installed (unknown whether it is running)", s.version(r.Running))
+	}
 	switch {
 	case r.Leaving:
 		return "is being switched off; it " + text
@@ -158,6 +168,9 @@ func (s *swarm) describeReport(r *member.Health) string {
 	}
 	if r.Reason != "" {
 		text += ": " + r.Reason
+	}
+	if len(r.Reason) >= member.MaxReason-utf8.UTFMax && strings.Contains(r.Reason, "...") {
+		text += " [shortened in the signed report; the robot's history has all of it: starling preserve ROBOT]"
 	}
 	return text
 }

@@ -26,6 +26,8 @@ type Component struct {
 	// Phase and LastReport come from the robot's last signed report.
 	Phase      string `json:"phase"`
 	LastReport Line   `json:"said"`
+	// Program tells whether the installed release was running, according to that report.
+	Program member.ProgramState `json:"program"`
 
 	Variant string          `json:"variant,omitempty"`
 	Image   manifest.Digest `json:"image,omitzero"`
@@ -69,7 +71,7 @@ func (s *Sheet) component(name string, all []*account) Component {
 	d := r.report.Running
 	c := Component{
 		Name: name, Version: h.version(d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
-		LastReport: Line{Time: r.at, Text: h.describeReport(r.report)}, Why: []string{},
+		LastReport: Line{Time: r.at, Text: h.describeReport(r.report)}, Program: r.report.Program(), Why: []string{},
 	}
 	if isSwitching(r.report) {
 		s.note("NOT CERTAIN: %s was switching %s to another release, and may have done so before it said so", s.Robot.ID, name)

@@ -234,3 +234,12 @@ func TestAChangedFileIsRefused(t *testing.T) {
 		data[i] ^= 1
 	}
 }
+
+func TestAProgramThatDidNotRunIsNotShownAsRunning(t *testing.T) {
+	o := newOrchard(t)
+	h := member.Health{Format: 1, Sequence: 2, Component: "app", Phase: member.Committed, Running: manifest.Sum([]byte("old"))}
+	h.SetProgram(member.ProgramDown)
+	s, _ := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/app", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
+	require.Contains(t, s.Text(), "NOT RUNNING: down")
+	require.NotContains(t, s.Components[0].LastReport.Text, "runs")
+}

@@ -84,6 +84,9 @@ func (p *page) component(c *Component) {
 	if !c.SinceExact {
 		since += " at the latest"
 	}
+	if c.Program.NotRunning() {
+		since += "; NOT RUNNING: " + string(c.Program)
+	}
 	p.printf("")
 	p.printf("%s: %s, %s", c.Name, c.Version, since)
 	p.row("said", "%s %s", stamp(c.LastReport.Time, p.At), c.LastReport.Text)

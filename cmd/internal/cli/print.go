@@ -149,19 +149,37 @@ func FormatCounts(n *node.RolloutCounts) string {
 	if n == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%d of %d robots run it", n.Committed, n.Robots-n.Apart)
+	robots := n.Robots - n.Apart
+	if robots > 0 && (n.Heard == 0 || n.Unknown == robots) {
+		return fmt.Sprintf("not known yet which robots run it: %s has no report from them", n.SeenBy)
+	}
+	text := fmt.Sprintf("%d of %d robots run it", n.Committed, robots)
+	if n.Unknown > 0 {
+		text = fmt.Sprintf("of %d robots, %d have not reported yet; of the others, %d run it", robots, n.Unknown, n.Committed)
+	}
+	if n.Offline > 0 {
+		text += fmt.Sprintf(" (%d of them offline, as last reported)", n.Offline)
+	}
 	if n.Apart > 0 {
 		text += fmt.Sprintf(", %d do not take part", n.Apart)
 	}
 	for _, w := range []struct {
 		n    int
 		name string
-	}{{n.Switching, "switch"}, {n.Fetching, "get ready"}, {n.Failed, "failed"}, {n.Deferred, "deferred"}} {
+	}{{n.NotRunning, "installed but not running"}, {n.Switching, "switch"}, {n.Fetching, "get ready"}, {n.Failed, "failed"}, {n.Deferred, "deferred"}} {
 		if w.n > 0 {
 			text += fmt.Sprintf(", %d %s", w.n, w.name)
 		}
 	}
 	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, human.FormatAge(n.OldestSeconds))
+}
+
+// FormatWait describes a wait, with its expected end if it has one.
+func FormatWait(w node.Wait, now time.Time) string {
+	if !w.Ends.After(now) {
+		return w.String()
+	}
+	return fmt.Sprintf("%s (in about %s)", w, FormatEstimate(w.Ends.Sub(now)))
 }
 
 // JoinIDs joins member IDs with spaces.

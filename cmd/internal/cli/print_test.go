@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node"
 )
 
 func TestWordsForNumbers(t *testing.T) {
@@ -18,5 +19,16 @@ func TestWordsForNumbers(t *testing.T) {
 		{human.FormatLabels(map[string]string{"site": "north", "model": "mk1"}), "model=mk1 site=north"},
 	} {
 		require.Equal(t, c.want, c.got)
+	}
+}
+
+func TestUnknownRobotsAreNotCountedAsZero(t *testing.T) {
+	for want, n := range map[string]node.RolloutCounts{
+		"not known yet which robots run it: op has no report":                         {Robots: 4, Unknown: 4},
+		"of 4 robots, 3 have not reported yet; of the others, 1 run it;":              {Robots: 4, Heard: 1, Unknown: 3, Committed: 1},
+		"3 of 4 robots run it (1 of them offline, as last reported), 1 installed but": {Robots: 4, Heard: 4, Committed: 3, Offline: 1, NotRunning: 1},
+	} {
+		n.SeenBy = "op"
+		require.Contains(t, FormatCounts(&n), want)
 	}
 }

@@ -99,6 +99,12 @@ func (s *summary) name(r *node.ReleaseName) string {
 	return r.String()
 }
 
+// program states which release is installed, and whether it runs.
+func (s *summary) program(c *node.ComponentView) string {
+	s.name(c.Running)
+	return c.Describe()
+}
+
 // writeRunning describes what the robot ran, according to the robot and to the operator's node.
 func (s *summary) writeRunning() {
 	s.head("What ran")
@@ -117,11 +123,11 @@ func (s *summary) writeRunning() {
 			s.printf("label %s", human.FormatLabels(map[string]string{k: status.Self.Labels[k]}))
 		}
 		for _, c := range status.Here {
-			s.printf("%s: runs %s, in phase %s; the last that proved good is %s; %d crashes, %d failed probes", c.Name, s.name(c.Running), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
+			s.printf("%s: %s, in phase %s; the last that proved good is %s; %d crashes, %d failed probes", c.Name, s.program(&c), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
 			if c.Release != nil && (c.Running == nil || c.Release.Digest != c.Running.Digest) {
 				s.printf("    last update: %s, %s", s.name(c.Release), c.Result)
 			}
-			for _, more := range [][2]string{{"reason", c.Reason}, {"stopped", c.Stopped}, {"last ended", c.LastExit}} {
+			for _, more := range [][2]string{{"reason", c.Reason}, {"stopped", c.Stopped}, {string(c.Program), c.ProgramCause}, {"last ended", c.LastExit}} {
 				if more[1] != "" {
 					s.printf("    %s: %s", more[0], more[1])
 				}
@@ -138,6 +144,9 @@ func (s *summary) writeRunning() {
 	s.printf("to the operator's node it was %s, for %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
 	for _, r := range m.Reports {
 		s.printf("%s: it reported %s before that it ran %s, %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, r.Reason)
+		if r.Program.NotRunning() {
+			s.printf("    that release was installed, but its program was %s %s", r.Program, r.ProgramCause)
+		}
 	}
 	if status = (node.Status{}); len(m.Reports) == 0 && s.read(operator+"status.json", &status) {
 		s.printf("the operator's node has had no report of it since it was started")

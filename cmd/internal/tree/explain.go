@@ -82,7 +82,11 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 	case p.answer == nil:
 		add("asking about "+p.robot+"…", nil, "")
 	default:
-		add(p.answer.Text, p.answer.Details, p.answer.Next)
+		details := p.answer.Details
+		if p.answer.Until != "" {
+			details = append([]string{"until " + p.answer.Until}, details...)
+		}
+		add(p.answer.Text, details, p.answer.Next)
 		lines = append(lines, st.wrap(faint, "", p.robot+" as seen by "+string(p.answer.SeenBy)+" at "+clock(p.answer.Time), s.width, unlimited)...)
 	}
 	return lines

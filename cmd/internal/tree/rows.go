@@ -89,6 +89,8 @@ func (b *branch) count() string {
 		return fmt.Sprint(len(b.robots))
 	case len(b.stage.Robots) == 0:
 		return ""
+	case b.stage.Unknown > 0 && b.stage.Run == 0:
+		return fmt.Sprintf("?/%d", len(b.stage.Robots))
 	}
 	return fmt.Sprintf("%d/%d", b.stage.Run, len(b.stage.Robots))
 }

@@ -69,7 +69,7 @@ func (s *screen) header() []string {
 	}
 	status := "  " + st.mark(r.Mark) + " " + st.sanitize(r.Status)
 	if r.Robots > 0 {
-		status += fmt.Sprintf("  %d/%d run it", r.Run, r.Robots)
+		status += "  " + viewmodel.FormatRunning(r.Run, r.Unknown, r.Robots)
 	}
 	title := st.cut(st.sanitize(fmt.Sprintf("#%d %s %s", r.ID, r.Component, release)), s.width-widthOf(status))
 	seen := "as seen by " + h.SeenBy + " at " + clock(s.seenAt())

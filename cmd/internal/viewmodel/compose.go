@@ -149,7 +149,7 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 // program converts a robot's report to a Program. r is the component's rollout, or nil.
 func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
 	p := Program{
-		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: DescribeReport(rep),
+		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: DescribeReport(rep), State: rep.Program,
 		ReportedAt: ago(l.Nodes.Time, rep.AgeSeconds), HealthySeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
 	}
 	if rep.Phase == member.Fetching.String() {
@@ -167,6 +167,10 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 		p.Batch = r.Batch
 	}
 	switch p.Mark = l.markOf(&p, r); {
+	case rep.Program.Failing() && p.Mark != Busy:
+		p.Mark = Failed
+	case rep.Program == member.ProgramStopped:
+		p.Mark = Waiting
 	case rep.Result == member.Failed.String() && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
 	case rep.Result == member.Failed.String():
 		p.Mark = Failed
@@ -181,14 +185,14 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 func (l *Responses) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
 	out := []Program{}
 	for _, o := range own.Programs {
-		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "runs " + cmp.Or(o.Running, "nothing"), ReportedAt: own.Time}
+		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "has " + cmp.Or(o.Running, "nothing") + " installed", ReportedAt: own.Time}
 		p.Mark = l.markOf(&p, rolloutOf(rollouts, o.Component))
 		if p.Mark == Busy || p.Mark == Waiting {
 			p.Text += ", at phase " + o.Phase
 		}
 		for _, probe := range o.Probes {
 			if probe.Result == "fails" {
-				p.Mark, p.Text = Failed, "runs "+o.Running+", and its probe "+probe.Name+" fails"
+				p.Mark, p.Text = Failed, "has "+o.Running+" installed, and its probe "+probe.Name+" fails"
 			}
 		}
 		out = append(out, p)

@@ -174,3 +174,15 @@ func TestOnlyMembersAreAsked(t *testing.T) {
 	require.Contains(t, w.look.OwnErrors, "a")
 	require.Len(t, w.look.OwnErrors, 1)
 }
+
+func TestOnlyRunningProgramsAreCounted(t *testing.T) {
+	dead := says("1.1", "committed", "1.1")
+	dead.Program, dead.ProgramCause = member.ProgramCrashLooping, "exit status 3"
+	l := lookAt(0, says("1.1", "committed", "1.1"), dead, node.ReportView{})
+	l.Nodes.Nodes[2].Reports, l.Status.Rollout.Counts.Unknown = nil, 1
+	f := BuildFrame(l, nil)
+	r := f.Head.Rollouts[0]
+	require.Equal(t, "1/2 run it, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
+	require.Equal(t, Failed, f.Members[1].Mark)
+	require.Equal(t, "has 1.1 installed, but it is crash-looping: exit status 3", f.Members[1].Text)
+}

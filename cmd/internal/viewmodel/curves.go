@@ -72,7 +72,7 @@ func (c *Curves) add(f *Frame, r *Rollout) {
 		c.Rehearsed = f.Time
 	}
 	ends := r.Final && (r.Status != order.Finished.String() || r.Run >= r.Robots)
-	if n := len(c.Points); c.ended && ends || f.Head.StaleReason != "" || n > 0 && !ends && f.Time.Sub(c.Points[n-1].Time) < c.step {
+	if n := len(c.Points); c.ended && ends || r.Unknown > 0 && r.Unknown >= r.Robots || f.Head.StaleReason != "" || n > 0 && !ends && f.Time.Sub(c.Points[n-1].Time) < c.step {
 		return
 	}
 	if c.ended = ends; len(c.Points) == maxPoints {

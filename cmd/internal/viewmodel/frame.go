@@ -77,6 +77,9 @@ type Rollout struct {
 	Robots  int `json:"robots"`
 	Fetched int `json:"fetched"`
 	Run     int `json:"run"`
+	// Unknown counts the target robots without a report. Run excludes them, and robots whose program
+	// is not running.
+	Unknown int `json:"unknown,omitempty"`
 	// Stages lists all stages as reported by the voter StagesBy. If no voter responds, it holds
 	// only the current stage, with all robots whose batch has opened.
 	Stages   []Stage             `json:"stages"`
@@ -94,6 +97,8 @@ type Stage struct {
 	Robots []string `json:"robots"`
 	Run    int      `json:"run"`
 	Batch  []string `json:"batch"`
+	// Unknown counts the stage's robots without a report.
+	Unknown int `json:"unknown,omitempty"`
 	// All marks the final soak stage, in which no robot switches and all are monitored.
 	All  bool   `json:"all,omitempty"`
 	Rule string `json:"rule,omitempty"` // a description of the stage's gate
@@ -128,12 +133,14 @@ type Member struct {
 // A Program is one component on one robot.
 type Program struct {
 	Component string `json:"component"`
-	Runs      string `json:"runs"`              // the running version, or empty
+	Runs      string `json:"runs"`              // the installed version, or empty
 	Release   string `json:"release,omitempty"` // the version that Phase refers to
 	Phase     string `json:"phase"`
 	Mark      Mark   `json:"mark"`
 	Text      string `json:"text"`
 	Progress  uint16 `json:"progress_permille"` // download progress of the image
+	// State is the state of the program of the version Runs. It is empty if no report has it.
+	State node.ProgramState `json:"state,omitempty"`
 	// Batch is the batch of the component's rollout in which the robot was observed to switch, or
 	// 0.
 	Batch uint16 `json:"batch,omitempty"`

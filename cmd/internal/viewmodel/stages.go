@@ -1,6 +1,7 @@
 package viewmodel
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -38,15 +39,16 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 		out.Details, out.Next = nonNil(x.Details), x.Next
 	}
 	if n := r.Counts; n != nil {
-		out.Robots = n.Robots - n.Apart
+		out.Robots, out.Unknown = n.Robots-n.Apart, n.Unknown
 	}
 	for _, m := range members {
 		if p := m.Program(r.Component); hasCommitted(p, out.To) {
 			out.Run, out.Fetched = out.Run+1, out.Fetched+1
-		} else if p != nil && p.Release == out.To && slices.Contains(phasesWithImage, p.Phase) {
+		} else if p != nil && (p.Runs == out.To && p.Phase != member.Reverting.String() || p.Release == out.To && slices.Contains(phasesWithImage, p.Phase)) {
 			out.Fetched++
 		}
 	}
+	out.Unknown = min(out.Unknown, countUnknown(slices.Collect(maps.Keys(members)), members)) // a robot's own view may fill the gap
 	course := l.Courses[r.ID]
 	if course == nil {
 		out.Stages = []Stage{openStage(r, members)}
@@ -77,9 +79,10 @@ func statusMark(status string) Mark {
 	return Failed
 }
 
-// hasCommitted reports whether p, which may be nil, has committed the given version.
+// hasCommitted reports whether p, which may be nil, has committed the given version and is not
+// known to have stopped running it.
 func hasCommitted(p *Program, version string) bool {
-	return p != nil && p.Runs == version && p.Phase != member.Trial.String() && p.Phase != member.Reverting.String()
+	return p != nil && p.Runs == version && !p.State.NotRunning() && p.Phase != member.Trial.String() && p.Phase != member.Reverting.String()
 }
 
 // countCommitted counts the robots that have committed the release of r.
@@ -92,19 +95,29 @@ func countCommitted(r *node.RolloutView, robots []string, members map[string]*Me
 	return n
 }
 
+// countUnknown counts the named robots about whose programs nothing is known.
+func countUnknown(names []string, members map[string]*Member) (n int) {
+	for _, name := range names {
+		if m := members[name]; m != nil && m.Robot && len(m.Programs) == 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // openStage builds the rollout's current stage from r alone. It is the fallback when no voter has
 // reported the full list of stages.
 func openStage(r *node.RolloutView, members map[string]*Member) Stage {
 	return Stage{
 		Name: StageName(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
-		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Batch: nonNil(r.Open),
+		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Unknown: countUnknown(r.Opened, members), Batch: nonNil(r.Open),
 	}
 }
 
 func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, now time.Time) Stage {
 	c := &course.Stages[i]
 	s := Stage{
-		Name: StageName(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Batch: []string{},
+		Name: StageName(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Unknown: countUnknown(c.Robots, members), Batch: []string{},
 		All: c.Stage == order.Soak.String(), Rule: describeGate(c, course.InUse), SoakSeconds: c.SoakSeconds,
 	}
 	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)

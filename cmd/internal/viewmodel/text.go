@@ -65,18 +65,33 @@ func DescribeReport(rep *node.ReportView) string {
 		why = ": " + rep.Reason
 	}
 	switch {
-	case rep.Release == nil:
-		return fmt.Sprintf("runs %s%s", rep.Running, why)
-	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest:
+	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.Phase != member.Trial.String() && rep.Phase != member.Reverting.String(),
+		rep.Program == member.ProgramUnhealthy && rep.Phase == member.Reverted.String():
+		return rep.DescribeProblem()
+	case rep.Release == nil, rep.Stale && rep.Release.Ref() == rep.Running.Ref():
+		return rep.Describe() + why
+	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest && !rep.Program.NotRunning():
 		return fmt.Sprintf("runs %s and is not well%s", rep.Running, why)
 	case rep.Result == member.Failed.String():
-		return fmt.Sprintf("failed with %s, runs %s%s", rep.Release, rep.Running, why)
+		return fmt.Sprintf("failed with %s, %s%s", rep.Release, rep.Describe(), why)
 	case rep.Phase == member.Committed.String():
-		return fmt.Sprintf("runs %s", rep.Running)
+		return rep.Describe()
 	case rep.Phase == member.Idle.String():
 		return fmt.Sprintf("keeps %s%s", rep.Running, why)
 	}
 	return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
+}
+
+// FormatRunning returns a short count of the robots that run a release, such as "3/4 run it". Robots
+// without a report are counted apart, because they may run it too.
+func FormatRunning(running, unknown, robots int) string {
+	switch {
+	case unknown == 0:
+		return fmt.Sprintf("%d/%d run it", running, robots)
+	case unknown >= robots:
+		return "no reports yet"
+	}
+	return fmt.Sprintf("%d/%d run it, %d unknown", running, robots-unknown, unknown)
 }
 
 // describeGate describes the conditions that a stage must meet before the rollout continues.

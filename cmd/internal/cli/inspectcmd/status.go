@@ -123,6 +123,9 @@ func printStatus(c *cli.Env, s *node.Status) {
 	for i := range s.Beside {
 		rows = append(rows, []string{"beside it", s.Beside[i].Text}, []string{"", cli.FormatCounts(s.Beside[i].Counts)})
 	}
+	for _, w := range s.Waits {
+		rows = append(rows, []string{"waiting", w.Component + ": " + cli.FormatWait(w, s.Time)})
+	}
 	rows = append(rows, localRows(s)...)
 	rows = append(rows, seedRows(s)...)
 	rows = append(rows, transferRows(&s.Transfer)...)
@@ -139,7 +142,7 @@ func printStatus(c *cli.Env, s *node.Status) {
 func localRows(s *node.Status) [][]string {
 	var rows [][]string
 	for _, here := range s.Here {
-		text := fmt.Sprintf("%s runs %s, phase %s", here.Name, here.Running, here.Phase)
+		text := fmt.Sprintf("%s %s, phase %s", here.Name, here.Describe(), here.Phase)
 		switch {
 		case here.Stopped != "":
 			text = fmt.Sprintf("%s does not run, though %s may: %s", here.Name, here.Running, here.Stopped)
@@ -147,6 +150,9 @@ func localRows(s *node.Status) [][]string {
 			text += ": " + here.Reason
 		}
 		rows = append(rows, []string{"here", text})
+		if here.Program.Failing() && here.ProgramCause != "" && here.Stopped == "" {
+			rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", here.Running, here.Program, here.ProgramCause)})
+		}
 		if here.Log != "" && here.Running != nil {
 			rows = append(rows, []string{"its output", here.Log})
 		}

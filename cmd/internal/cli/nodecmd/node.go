@@ -44,6 +44,9 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
+		if w.Role == member.Robot.String() && !w.Revoked && !w.Self {
+			runs = "unknown"
+		}
 		for _, r := range w.Reports {
 			runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
 			break
@@ -57,18 +60,37 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		}
 	}
 	c.Table(rows)
+	for i := range all.Nodes {
+		w := &all.Nodes[i]
+		for _, r := range w.Reports { // the table shows only the first component, and no causes
+			if problem := r.DescribeProblem(); problem != "" && !w.Revoked && !r.Stale {
+				c.Print("! %s: %s %s", w.ID, r.Component, problem)
+			}
+		}
+	}
 	c.Print("as seen by %s", all.SeenBy)
 }
 
-// formatPhase returns a report's phase, with its progress if it has any.
+// formatPhase returns a report's phase, with its progress if it has any. It adds a remark if the
+// installed release is not known to run well.
 func formatPhase(r *node.ReportView) string {
-	switch {
-	case r.Phase == member.Fetching.String():
-		return "fetching " + cli.FormatPermille(int(r.Progress))
-	case r.TrialWaits():
-		return "trial (not running)"
+	phase := r.Phase
+	if r.Phase == member.Fetching.String() {
+		phase += " " + cli.FormatPermille(int(r.Progress))
 	}
-	return r.Phase
+	switch {
+	case r.Stale:
+		return phase + " (last known)"
+	case r.TrialWaits():
+		return phase + " (not running)"
+	case r.Program.NotRunning():
+		return fmt.Sprintf("%s (not running: %s)", phase, r.Program)
+	case r.Program == member.ProgramUnhealthy:
+		return phase + " (unhealthy)"
+	case r.Program == member.ProgramUnknown:
+		return phase + " (program state unknown)"
+	}
+	return phase
 }
 
 // formatAgentRelease returns the release of Starling itself that a member runs, or "-".
@@ -132,6 +154,9 @@ func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Li
 		rows = append(rows, reportRows(&r)...)
 	}
 	rows = append(rows, []string{"why", x.Text})
+	if x.Until != "" {
+		rows = append(rows, []string{"until", x.Until})
+	}
 	for _, other := range x.Details {
 		rows = append(rows, []string{"", other})
 	}
@@ -145,8 +170,8 @@ func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Li
 
 // reportRows returns the table rows for a robot's report on one component.
 func reportRows(r *node.ReportView) [][]string {
-	what := "runs " + r.Running.String()
-	phase := formatPhase(r)
+	what := r.Describe()
+	phase, _, _ := strings.Cut(formatPhase(r), " (") // the remark is part of what
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
 		what += fmt.Sprintf("; %s is at phase %s", r.Release, phase)
 	} else {
@@ -162,6 +187,9 @@ func reportRows(r *node.ReportView) [][]string {
 	}
 	if r.Reason != "" {
 		rows = append(rows, []string{"", "its words: " + r.Reason})
+	}
+	if r.ProgramCause != "" && !strings.Contains(r.Reason, r.ProgramCause) {
+		rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", r.Running, r.Program, r.ProgramCause)})
 	}
 	return rows
 }

@@ -1,11 +1,14 @@
 package nodecmd
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -35,4 +38,18 @@ func TestAReportIsShownWhole(t *testing.T) {
 	r.Release, r.Phase, r.Result, r.Reason = r.Running, "committed", "good", ""
 	require.Equal(t, []string{"app", "runs 1.1, phase committed, result good; reported 3s ago"}, reportRows(r)[0])
 	require.Len(t, reportRows(r), 3)
+}
+
+func TestListShowsAProgramThatDoesNotRun(t *testing.T) {
+	v1 := &node.ReleaseName{Version: "1.0"}
+	report := node.ReportView{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramDown, ProgramCause: "exit status 3"}
+	stale := node.ReportView{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramRunning, Stale: true}
+	var out bytes.Buffer
+	printNodes(&cli.Env{Out: &out}, &node.Nodes{Nodes: []node.NodeView{
+		{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{report}},
+		{ID: "r2", Role: "robot", State: "dead", Reports: []node.ReportView{stale}},
+		{ID: "r3", Role: "robot", State: "unheard"},
+	}})
+	require.Regexp(t, `r1 .* 1\.0 +committed \(not running: down\) .*\nr2 .* 1\.0 +committed \(last known\) .*\nr3 .* unknown `, out.String())
+	require.Contains(t, out.String(), "! r1: app has 1.0 installed, but it is down: exit status 3\n")
 }

@@ -74,7 +74,7 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 			c.Print("%s goes back, and is not started: %s", out.Name, out.Stopped)
 			return
 		}
-		c.Print("%s goes back; it is at phase %s and runs %s", out.Name, out.Phase, out.Running)
+		c.Print("%s goes back; it is at phase %s and %s", out.Name, out.Phase, out.Describe())
 	})
 }
 
@@ -128,7 +128,9 @@ func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Roll
 // awaitRolledBack waits until all robots that can roll back automatically have stopped running a
 // release. It lists the robots that still run it.
 func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
+	stop := watchcmd.NoteWaits(ctx, c, cl, component)
 	left, err := operator.AwaitRollback(ctx, cl, component, was)
+	stop()
 	if err != nil {
 		return err
 	}

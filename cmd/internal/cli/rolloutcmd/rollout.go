@@ -158,6 +158,9 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
 			}
 			return c.Result(x, func() {
 				c.Print("%s", x.Text)
+				if x.Until != "" {
+					c.Print("  until %s", x.Until)
+				}
 				for _, d := range x.Details {
 					c.Print("  %s", d)
 				}

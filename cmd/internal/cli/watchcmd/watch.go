@@ -140,6 +140,7 @@ type Watcher struct {
 	c         *cli.Env
 	cl        *api.Client
 	line      string
+	wait      string            // the last wait that was printed
 	robots    map[string]string // the last text printed for each robot
 	bar       *downloadBar
 	downloads *downloads // nil until a robot downloads
@@ -155,6 +156,7 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	w.showRobots(at, all, r)
 	w.showRollout(at, s, r)
 	if !w.c.JSON && !w.c.Quiet {
+		w.showWait(at, s, r)
 		w.showDownloads(ctx, at, all, r)
 	}
 	return nil
@@ -203,7 +205,10 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	}
 	line += blockedReason(s, r)
 	if n := r.Counts; n != nil {
-		line += fmt.Sprintf("   %d/%d run it", n.Committed, n.Robots-n.Apart)
+		line += "   " + viewmodel.FormatRunning(n.Committed, n.Unknown, n.Robots-n.Apart)
+		if n.NotRunning > 0 {
+			line += fmt.Sprintf(", %d not running", n.NotRunning)
+		}
 		if n.Failed > 0 {
 			line += fmt.Sprintf(", %d failed", n.Failed)
 		}
@@ -254,7 +259,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 			continue
 		}
 		w.robots[string(n.ID)] = text
-		if first && strings.HasPrefix(text, "runs") {
+		if first && (strings.HasPrefix(text, "runs") || !n.Online() && !slices.Contains(r.Open, string(n.ID))) {
 			continue // it was updated before the watch began
 		}
 		if w.c.JSON {

@@ -3,6 +3,7 @@ package watchcmd
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,4 +50,16 @@ func TestEveryStatusHasANextStep(t *testing.T) {
 	for _, s := range rolloutStates {
 		require.NotEmpty(t, operator.NextStep(&node.RolloutView{Status: s}))
 	}
+}
+
+func TestWatchPrintsEachWaitOnce(t *testing.T) {
+	var out bytes.Buffer
+	w := &Watcher{c: &cli.Env{Out: &out}, bar: &downloadBar{out: &out}}
+	now := time.Now()
+	s := &node.Status{Time: now, Waits: []node.Wait{{Component: "maps", Reason: "other"}, {Component: "app", Reason: "soak time", Until: "it is over", Ends: now.Add(time.Minute)}}}
+	for range 2 {
+		w.showWait("12:00:00", s, &node.RolloutView{ID: 3, Component: "app"})
+		s.Time = s.Time.Add(time.Second)
+	}
+	require.Equal(t, "12:00:00  #3   waiting: soak time; until it is over (in about 1m)\n", out.String())
 }

@@ -21,6 +21,7 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
       <p class="verdict">
         <Sign mark={m.mark} /> {explained?.text ?? `${m.name} ${m.text}`}
       </p>
+      {explained?.until && <p>until {explained.until}</p>}
       {explained?.details.map((line) => <p>{line}</p>)}
       <Next text={explained?.next} />
       <dl>

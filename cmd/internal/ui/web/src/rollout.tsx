@@ -30,9 +30,7 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
         <span class={"status " + (frozen ? "waiting" : r.mark)}>
           <Sign mark={frozen ? "waiting" : r.mark} /> {frozen ? "frozen" : r.status}
         </span>
-        <span>
-          {r.run} of {count(r.robots, "robot")} run it
-        </span>
+        <span>{running(r)}</span>
       </p>
       {act && (
         <p class="buttons">
@@ -84,7 +82,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
       <div>
         <p>
           <strong>{s.name}</strong>
-          {s.robots.length > 0 && ` ${s.run} of ${s.robots.length}`} <span class="faint">{s.rule}</span>
+          {s.robots.length > 0 && ` ${s.unknown && !s.run ? "?" : s.run} of ${s.robots.length}`} <span class="faint">{s.rule}</span>
         </p>
         {left > 0 && (
           <p class="watch">
@@ -119,4 +117,11 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
       </div>
     </li>
   );
+}
+
+/** Counts the robots that run the release. Robots without a report are counted apart. */
+function running(r: { run: number; robots: number; unknown?: number }): string {
+  const unknown = r.unknown ?? 0;
+  if (unknown > 0 && unknown >= r.robots) return "no reports yet";
+  return `${r.run} of ${count(r.robots - unknown, "robot")} run it` + (unknown > 0 ? `, ${unknown} unknown` : "");
 }
