@@ -25,6 +25,8 @@ func byCounter(a, b Listed) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Ref.Counter, b.Ref.Counter))
 }
 
+type releaseName struct{ component, version string }
+
 // A Set is a verified bundle. It is immutable and safe for concurrent use.
 type Set struct {
 	bundle       *Bundle
@@ -34,8 +36,10 @@ type Set struct {
 	owner        envelope.Keys // keys of role targets
 	operator     envelope.Keys // keys of role timestamp
 	holders      map[envelope.Key]string
-	publisher    envelope.Key // signer of the timestamp
-	releases     []Listed     // sorted by byCounter
+	publisher    envelope.Key        // signer of the timestamp
+	releases     []Listed            // sorted by byCounter
+	byName       map[releaseName]int // indexes of releases
+	byDigest     map[manifest.Digest]int
 	files        map[string]*metadata.TargetFiles
 	signedAt     time.Time
 	expires      time.Time
@@ -56,6 +60,10 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	}
 	if s.releases, err = listed(p.targets); err != nil {
 		return nil, err
+	}
+	s.byName, s.byDigest = make(map[releaseName]int, len(s.releases)), make(map[manifest.Digest]int, len(s.releases))
+	for i, l := range slices.Backward(s.releases) { // the first of two equal keys wins
+		s.byName[releaseName{l.Component, l.Ref.Version}], s.byDigest[l.Ref.Digest] = i, i
 	}
 	if s.owner, err = rootRole(p.root(), metadata.TARGETS); err != nil {
 		return nil, err
@@ -162,8 +170,17 @@ func (s *Set) Expired(at time.Time) bool {
 
 // Release returns the release of component with this version, if it is listed.
 func (s *Set) Release(component, version string) (Listed, bool) {
-	i := slices.IndexFunc(s.releases, func(l Listed) bool { return l.Component == component && l.Ref.Version == version })
-	if i < 0 {
+	i, ok := s.byName[releaseName{component, version}]
+	if !ok {
+		return Listed{}, false
+	}
+	return s.releases[i], true
+}
+
+// ReleaseByDigest returns the release with this digest, if it is listed.
+func (s *Set) ReleaseByDigest(d manifest.Digest) (Listed, bool) {
+	i, ok := s.byDigest[d]
+	if !ok {
 		return Listed{}, false
 	}
 	return s.releases[i], true

@@ -1,11 +1,9 @@
 package model
 
 import (
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -33,9 +31,8 @@ func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	if v == nil || v.Trust == nil {
 		return out
 	}
-	all := v.Trust.Releases()
-	if i := slices.IndexFunc(all, func(l trust.Listed) bool { return l.Ref.Digest == d }); i >= 0 {
-		out.Component, out.Version, out.Counter = all[i].Component, all[i].Ref.Version, all[i].Ref.Counter
+	if l, ok := v.Trust.ReleaseByDigest(d); ok {
+		return ReleaseByRef(l.Component, l.Ref)
 	}
 	return out
 }
@@ -100,4 +97,6 @@ type ReleaseView struct {
 	Variants    []string `json:"variants"` // empty if this node lacks the release document
 	Notes       string   `json:"notes,omitempty"`
 	Held        []string `json:"held"` // variants whose image this node serves
+	// InUse explains why robots may need the release, for example as a rollback target or for a pin.
+	InUse string `json:"in_use,omitempty"`
 }

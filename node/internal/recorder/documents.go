@@ -82,13 +82,9 @@ func (r *Recorder) recordDecision(e event) {
 
 // releases returns the owner-signed releases that the order names or that robots run.
 func (s *state) releases(v *verified.View) (all []manifest.Digest) {
-	listed := map[manifest.Digest]bool{}
-	for _, l := range v.Trust.Releases() {
-		listed[l.Ref.Digest] = true
-	}
 	met := map[manifest.Digest]bool{}
 	add := func(d manifest.Digest) {
-		if !met[d] && len(all) < maxReleases && (listed[d] || s.has(audit.Release, d.String())) {
+		if _, listed := v.Trust.ReleaseByDigest(d); !met[d] && len(all) < maxReleases && (listed || s.has(audit.Release, d.String())) {
 			all = append(all, d)
 		}
 		met[d] = true

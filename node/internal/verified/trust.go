@@ -210,8 +210,10 @@ func sameRoles(a, b *trust.Set) bool {
 
 // unlisted returns the releases that the first set lists and the second set does not.
 func unlisted(in, from *trust.Set) []trust.Listed {
-	there := from.Releases()
-	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool { return slices.Contains(there, l) })
+	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
+		there, _ := from.Release(l.Component, l.Ref.Version)
+		return there == l
+	})
 }
 
 // LostTrust describes the local changes that the swarm's metadata lacks, and how to publish them.
