@@ -39,7 +39,7 @@ func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().NodeByID(id) }
 
 // Releases lists the releases in the trust metadata.
-func (n *Node) Releases() *Releases { return n.snapshot().Releases() }
+func (n *Node) Releases() *Releases { return n.images.MarkInUse(n.snapshot().Releases()) }
 
 // Rollouts lists the current rollouts and the past rollouts in this node's history. A past rollout
 // has the last state that this node observed.

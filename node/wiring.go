@@ -54,9 +54,10 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
 	cache := images.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
 	n.images = &storage.Images{
-		Cluster: c, Cache: cache, Documents: n.documents, Programs: n.programs, History: n.history, Log: log,
+		Cluster: c, Cache: cache, Documents: n.documents, Plans: tracker, Programs: n.programs, History: n.history, Log: log,
 		ReserveBytes: cfg.ReserveBytes, StoreHigh: cfg.StoreHigh, StoreLow: cfg.StoreLow,
 	}
+	c.Docs.Protect(n.images.DocumentsInUse)
 	n.transfer = transfer.New(transfer.Config{
 		Cluster: c, RPC: n.rpc, Faults: faults, Documents: n.documents, Plans: tracker, Programs: n.programs, Cache: cache, History: n.history, Log: log,
 		Limits:     artifacts.Limits{Up: cfg.UploadBytesPerSec, Down: cfg.DownloadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec},

@@ -1446,7 +1446,7 @@ components:
     ComponentView:
       type: object
       description: A ComponentView is the state of one component on this robot.
-      required: [name, phase, slot, progress_permille, result, healthy_seconds, crashes, probe_failures, attempts_left, gate]
+      required: [name, phase, slot, progress_permille, result, program, healthy_seconds, crashes, probe_failures, attempts_left, gate]
       properties:
         name:
           type: string
@@ -1467,6 +1467,12 @@ components:
           type: string
         reason:
           type: string
+        program:
+          type: string
+          description: '`program` is the state of the program of the release `running`. `program_cause` explains a failing or stopped program.'
+        program_cause:
+          type: string
+          description: '`program` is the state of the program of the release `running`. `program_cause` explains a failing or stopped program.'
         stopped:
           type: string
           description: '`stopped` is the reason why the program is not running: it was stopped manually, or this robot cannot start it.'
@@ -2763,6 +2769,9 @@ components:
           items:
             type: string
           description: variants whose image this node serves
+        in_use:
+          type: string
+          description: '`in_use` explains why robots may need the release, for example as a rollback target or for a pin.'
     Releases:
       type: object
       description: Releases lists the signed releases that this node knows.
@@ -2816,7 +2825,7 @@ components:
     ReportView:
       type: object
       description: A ReportView is a robot's latest health report for one component.
-      required: [component, age_seconds, phase, progress_permille, result, healthy_seconds, crashes, probe_failures, order, held, leaving]
+      required: [component, age_seconds, phase, progress_permille, result, healthy_seconds, crashes, probe_failures, order, held, leaving, program]
       properties:
         component:
           type: string
@@ -2851,6 +2860,18 @@ components:
           type: boolean
         leaving:
           type: boolean
+        program:
+          type: string
+          description: '`program` is the state of the program of the release `running`, which is installed but may not be running. `program_cause` explains a failing or stopped program, if the cause is known. After a rollback it differs from `reason`, which is about the release that was rolled back.'
+        program_cause:
+          type: string
+          description: '`program` is the state of the program of the release `running`, which is installed but may not be running. `program_cause` explains a failing or stopped program, if the cause is known. After a rollback it differs from `reason`, which is about the release that was rolled back.'
+        shortened:
+          type: boolean
+          description: '`shortened` reports that `reason` or `program_cause` is incomplete, because this node could not fetch the full text from the robot.'
+        stale:
+          type: boolean
+          description: '`stale` reports that the robot is offline, so the report shows its last known state.'
     Revocation:
       type: object
       description: A Revocation is the result of Revoke.

@@ -11,7 +11,8 @@ import (
 
 // Store limits the image cache. When usage exceeds High, unused cached images are removed, oldest
 // first, until usage falls to Low. Images that the swarm runs, is updating to or may roll back to
-// are never removed, and neither are images in a slot.
+// are never removed, and neither are images in a slot. Unless High is off, the same happens when
+// there are more than 128 cached images and packs, until 96 are left.
 type Store struct {
 	// High is either the total usage of the disk, such as 85%, or the size of the cached images,
 	// such as 20GiB. "off" removes nothing. The default is 85%.

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // ErrNotFound is returned for an image that this node does not have. Import its .star file.
@@ -116,6 +117,29 @@ func (s *Cache) At(d manifest.Digest) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.all[d].img
+}
+
+// Len returns the number of served images and packs outside the slots.
+func (s *Cache) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all)
+}
+
+// Held returns the digests of the images that are served from the cache or from a slot, in no
+// particular order. An image that is in both appears twice.
+func (s *Cache) Held() []manifest.Digest {
+	s.mu.Lock()
+	all := slices.AppendSeq(make([]manifest.Digest, 0, len(s.all)+2*len(s.slots)), maps.Keys(s.all))
+	s.mu.Unlock()
+	for _, r := range s.slots {
+		for _, slot := range []update.Slot{update.A, update.B} {
+			if img := r.At(slot); img != nil {
+				all = append(all, img.Digest())
+			}
+		}
+	}
+	return all
 }
 
 // swap stops serving the image with digest d. If the image given as next is not zero, it takes the

@@ -1,10 +1,13 @@
 package images
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -15,14 +18,6 @@ type Use struct {
 	Names []string // "app 1.2 mk1" for each variant that uses the image, or "pack …"
 	Pack  bool
 	Need
-}
-
-// A Need is the reason for keeping an image. The zero value means that the image is not needed.
-type Need struct {
-	Reason string
-	// Required is set for the swarm's active release, rollout target and rollback target. Other images
-	// may be removed manually.
-	Required bool
 }
 
 // Uses maps image digests to their uses.
@@ -36,98 +31,117 @@ func (u Uses) Names(d manifest.Digest) []string {
 	return u[d].Names
 }
 
-// Uses returns the names of each image and whether it is needed, based on the locally known
-// releases.
-func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
+// Uses returns the names of the given images and of all delta packs, and whether they are needed.
+// An image is missing from the result if no stored release or pack notice refers to it.
+func (s *Cache) Uses(v *verified.View, known *verified.Releases, needs *Needs, images []manifest.Digest) Uses {
 	uses := Uses{}
-	use := func(d manifest.Digest) *Use {
-		if uses[d] == nil {
-			uses[d] = &Use{}
-		}
-		return uses[d]
-	}
-	all := known.All()
-	for _, rel := range all {
-		need := s.NeedOf(v, known, rel)
-		for _, variant := range rel.Variants {
-			u := use(variant.Manifest)
-			u.Names = append(u.Names, displayName(rel)+" "+variant.Name)
-			if need.Reason != "" && !s.InSlot(variant.Manifest) && (u.Reason == "" || need.Required && !u.Required) {
+	for _, d := range images {
+		u, inSlot := &Use{}, s.InSlot(d)
+		for _, rel := range known.WithImage(d) {
+			for _, variant := range rel.Variants {
+				if variant.Manifest == d {
+					u.Names = append(u.Names, displayName(rel.Release)+" "+variant.Name)
+				}
+			}
+			if need := needs.Of(rel.Component, rel.Ref); need.Reason != "" && !inSlot && (u.Reason == "" || need.Required && !u.Required) {
 				u.Need = need
 			}
+			uses[d] = u
 		}
 	}
-	for _, to := range all {
-		for _, from := range all {
-			s.packUses(v, known, from, to, use)
+	for _, x := range s.notices(v) {
+		if u := packUse(known, needs, x); len(u.Names) > 0 {
+			uses[x.Pack] = u
 		}
 	}
 	return uses
 }
 
-// packUses records the name of each delta pack between two releases, and why the pack is needed.
-// The function use returns the entry to fill in for a pack. A pack is needed for the same reason as
-// the release that it produces. A pack is never marked as required, because it can be rebuilt.
-func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *manifest.Release, use func(manifest.Digest) *Use) {
-	if from.Component != to.Component || from.Counter == to.Counter {
-		return
+// notices returns the stored pack notices that have a valid signature.
+func (s *Cache) notices(v *verified.View) (out []*delta.Notice) {
+	all, err := s.docs.All(join.DeltaDocument)
+	if err != nil {
+		s.log.Warn("cannot list the notices of delta packs", "err", err)
 	}
-	for i := range to.Variants {
-		w := variantBefore(from, &to.Variants[i])
-		if w == nil || w.Manifest == to.Variants[i].Manifest {
-			continue
-		}
-		x, err := s.Notice(v, w.Manifest, to.Variants[i].Manifest)
+	for _, d := range all {
+		data, err := s.docs.Get(join.DeltaDocument, d)
 		if err != nil {
 			continue
 		}
-		u := use(x.Pack)
-		u.Pack = true
-		u.Names = append(u.Names, "pack "+to.Component+" "+from.Version+" → "+to.Version+" "+to.Variants[i].Name)
-		if why := s.NeedOf(v, known, to).Reason; why != "" {
-			u.Need = Need{Reason: why}
+		var claimed delta.Notice
+		if e, err := envelope.Decode(data, envelope.Delta); err != nil || e.Open(delta.NoticeFormat, &claimed) != nil {
+			continue
+		}
+		if x, err := OpenNotice(v, data, claimed.From, claimed.To); err == nil {
+			out = append(out, x)
 		}
 	}
+	return out
 }
 
-// NeedOf returns why the current order needs a release.
-func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest.Release) Need {
-	o, d := v.Order, rel.Digest()
+// packUse returns the names of a delta pack, and why the pack is needed. A pack is needed for the
+// same reason as a release that it produces. It is never required, because it can be rebuilt. If
+// several releases have the pack's old image, the name has the newest of them.
+func packUse(known *verified.Releases, needs *Needs, x *delta.Notice) *Use {
+	u := &Use{Pack: true}
+	for _, to := range known.WithImage(x.To) {
+		for _, variant := range to.Variants {
+			if variant.Manifest != x.To {
+				continue
+			}
+			for _, from := range slices.Backward(known.WithImage(x.From)) {
+				if old := variantBefore(from.Release, &variant); from.Component == to.Component && old != nil && old.Manifest == x.From {
+					u.Names = append(u.Names, "pack "+to.Component+" "+from.Version+" → "+to.Version+" "+variant.Name)
+					u.Reason = cmp.Or(needs.Of(to.Component, to.Ref).Reason, u.Reason)
+					break
+				}
+			}
+		}
+	}
+	return u
+}
+
+// Seeded returns the signed releases that describe the served images, sorted by component and
+// counter: the releases that the order names, and for each image the newest release. An image that
+// stays the same over many releases therefore adds only one.
+func (s *Cache) Seeded(v *verified.View, known *verified.Releases) []trust.Listed {
+	held := s.Held()
+	all := make([]trust.Listed, 0, len(held))
+	add := func(d manifest.Digest) bool {
+		l, ok := v.Trust.ReleaseByDigest(d)
+		if ok {
+			all = append(all, l)
+		}
+		return ok
+	}
+	for _, r := range namedReleases(v.Order) {
+		add(r.Digest)
+	}
+	for _, image := range held {
+		for _, rel := range slices.Backward(known.WithImage(image)) {
+			if add(rel.Ref.Digest) {
+				break
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b trust.Listed) int {
+		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Ref.Counter, b.Ref.Counter))
+	})
+	return slices.Compact(all)
+}
+
+// namedReleases returns the active and previous releases of an order, and those of its open rollout.
+func namedReleases(o *order.Order) (refs []manifest.Ref) {
 	if o == nil {
-		return Need{Reason: "the swarm has not started"}
+		return nil
 	}
-	if r := o.Rollout; r != nil && !r.Status.Final() && (r.Release.Digest == d || r.From.Digest == d) {
-		return Need{fmt.Sprintf("rollout %d", r.ID), true}
+	for _, c := range o.Components {
+		refs = append(refs, c.Active, c.Previous)
 	}
-	c := o.Component(rel.Component)
-	switch {
-	case c == nil:
-		return Need{Reason: "nothing of this component runs yet"}
-	case c.Active.Digest == d:
-		return Need{"active", true}
-	case c.Previous.Digest == d:
-		return Need{"the way back from what is active", true}
-	case o.Quarantined(d):
-		return Need{}
-	case rel.Counter > c.Active.Counter:
-		return Need{Reason: "newer than what is active"}
-	case isFallback(known, c.Active, d):
-		return Need{Reason: "a fallback of what is active"}
-	case o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Component == rel.Component && isFallback(known, o.Rollout.Release, d):
-		return Need{Reason: "a fallback of what the swarm goes to"}
+	if r := o.Rollout; r != nil && !r.Status.Final() {
+		refs = append(refs, r.Release, r.From)
 	}
-	if known.Intermediate(v, c.Active, d, s.want) {
-		return Need{Reason: "an intermediate release on the way to the active one"}
-	}
-	return Need{}
-}
-
-// isFallback reports whether the given release lists d as a fallback, that is, as a release that
-// robots may roll back to. If the given release's document is not stored locally, isFallback
-// returns true.
-func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
-	rel := known.Get(from.Digest)
-	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })
+	return refs
 }
 
 // MissingRelease checks that this node has the document of every release that the order o names. If
@@ -135,17 +149,7 @@ func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) 
 // Otherwise it returns "". While a release's document is missing, any image might belong to that
 // release.
 func (s *Cache) MissingRelease(o *order.Order) (why string) {
-	if o == nil {
-		return ""
-	}
-	var refs []manifest.Ref
-	for _, c := range o.Components {
-		refs = append(refs, c.Active, c.Previous)
-	}
-	if r := o.Rollout; r != nil && !r.Status.Final() {
-		refs = append(refs, r.Release, r.From)
-	}
-	for _, r := range refs {
+	for _, r := range namedReleases(o) {
 		if _, err := s.docs.Get(join.ReleaseDocument, r.Digest); !r.Digest.IsZero() && err != nil {
 			s.want(join.ReleaseDocument, r.Digest)
 			why = "maybe of release " + r.Digest.Short() + ", whose document is not here"

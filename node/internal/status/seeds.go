@@ -13,22 +13,22 @@ import (
 
 // Seeds returns the images of listed releases that this node serves.
 func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
-	out := []model.Seed{}
 	if v.Trust == nil {
-		return out
+		return []model.Seed{}
 	}
-	for _, l := range v.Trust.Releases() {
+	seeded, elsewhere := v.Trust.Releases(), sn.runElsewhere(v)
+	out := make([]model.Seed, 0, len(seeded))
+	for _, l := range seeded {
 		rel := sn.Release(l.Ref.Digest)
 		if rel == nil {
 			continue
 		}
-		elsewhere := sn.runElsewhere(v, rel)
 		for _, variant := range rel.Variants {
 			s, held := sn.Served(variant.Manifest)
 			if !held {
 				continue
 			}
-			whole, runs := elsewhere[variant.Name]
+			whole, runs := elsewhere[releaseVariant{l.Ref.Digest, variant.Name}]
 			seed := model.Seed{
 				Release: *model.ReleaseByRef(l.Component, l.Ref), Variant: variant.Name, Image: variant.Manifest, Bytes: s.Bytes,
 				SentBytes: s.SentBytes, Takers: s.Takers, SafeToLeave: whole || s.Safe && !runs, Since: sn.Started.UTC().Truncate(time.Second),
@@ -42,21 +42,34 @@ func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
 	return out
 }
 
-// runElsewhere returns the variants of rel that other reachable robots run, keyed by variant name.
-// The value is true if at least one of those robots has an unmodified image. Such a robot can serve
-// every piece of the image, so the variant is available even if this node has uploaded little since
-// it started.
-func (sn *Snapshot) runElsewhere(v *verified.View, rel *manifest.Release) map[string]bool {
-	out := map[string]bool{}
-	digest := rel.Digest()
+// A releaseVariant identifies one variant of a release.
+type releaseVariant struct {
+	release manifest.Digest
+	variant string
+}
+
+// runElsewhere returns the variants that other reachable robots run. The value is true if at least
+// one of those robots has an unmodified image. Such a robot can serve every piece of the image, so
+// the variant is available even if this node has uploaded little since it started.
+func (sn *Snapshot) runElsewhere(v *verified.View) map[releaseVariant]bool {
+	out, releases := map[releaseVariant]bool{}, map[manifest.Digest]*manifest.Release{}
 	for _, r := range sn.Health.All() {
 		g, heard := sn.Members[r.Robot]
 		m := v.Roster.At(r.Robot)
-		if r.Running != digest || r.Robot == v.Self || !heard || g.State > gossip.Suspect || m == nil || m.Revoked {
+		if r.Robot == v.Self || !heard || g.State > gossip.Suspect || m == nil || m.Revoked {
+			continue
+		}
+		rel, known := releases[r.Running]
+		if !known {
+			rel = sn.Release(r.Running)
+			releases[r.Running] = rel
+		}
+		if rel == nil {
 			continue
 		}
 		if variant := rel.For(m.Labels); variant != nil {
-			out[variant.Name] = out[variant.Name] || !strings.HasPrefix(r.Reason, component.ModifiedPrefix)
+			key := releaseVariant{r.Running, variant.Name}
+			out[key] = out[key] || !strings.HasPrefix(r.Reason, component.ModifiedPrefix)
 		}
 	}
 	return out

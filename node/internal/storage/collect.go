@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -40,9 +39,9 @@ type Collected struct {
 }
 
 // Collect removes all cached images that are not needed. It keeps the images of releases that the
-// swarm runs, is updating to or may roll back to. It also keeps the images of newer releases and of
-// intermediate releases on an upgrade path. If dryRun is true, it only lists the images that it
-// would remove.
+// swarm runs, is updating to or may roll back to. It also keeps the images of newer releases, pinned
+// releases and intermediate releases on an upgrade path. If dryRun is true, it only lists the images
+// that it would remove.
 func (im *Images) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
 	return im.collect(ctx, dryRun, func(_ *StoreView, s *StoredImage, _ int64) bool { return s.Needed == "" })
 }
@@ -58,7 +57,7 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	if err != nil {
 		return nil, err
 	}
-	if need := im.Cache.NeedOf(im.Cluster.View(), im.Cluster.Releases, rel); need.Required {
+	if need := im.needs(im.Cluster.View()).Of(rel.Component, rel.Ref()); need.Required {
 		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, releaseName(rel), need.Reason)
 	}
 	out, err := im.collect(ctx, false, func(_ *StoreView, s *StoredImage, _ int64) bool {
@@ -121,53 +120,4 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 		}
 	}
 	return out, nil
-}
-
-// CollectPeriodically keeps the image cache between the watermarks. It warns once if needed images
-// keep the cache above the high watermark.
-func (im *Images) CollectPeriodically(ctx context.Context) error {
-	if im.StoreHigh.IsZero() {
-		return nil
-	}
-	tick := time.NewTicker(im.Cluster.Timing.Pull)
-	defer tick.Stop()
-	told := false
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		case <-im.Cache.Added:
-		}
-		if im.Cluster.ReadyView() == nil {
-			continue
-		}
-		over, err := im.collectAbove(ctx)
-		if err != nil && ctx.Err() == nil {
-			im.Log.Warn("images not collected", "err", err)
-			continue
-		}
-		if over > 0 && !told {
-			im.Log.Warn("above the store's high watermark, and everything here is needed", "bytes", over)
-			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("images are %d bytes above the low watermark, and all that is left here is needed; make room on the disk, or starling release rm VERSION", over)})
-		}
-		told = over > 0
-	}
-}
-
-// collectAbove removes unneeded images if the cache is above the high watermark, and does nothing
-// otherwise. It stops removing at the low watermark. It returns the number of bytes that remain
-// above the low watermark.
-func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
-	all, err := im.Stored()
-	if err != nil || im.StoreHigh.excess(all.Free, all.Disk, all.bytes()) <= 0 {
-		return 0, err
-	}
-	out, err := im.collect(ctx, false, func(v *StoreView, s *StoredImage, gone int64) bool {
-		return s.Needed == "" && im.StoreLow.excess(v.Free, v.Disk, v.bytes())-gone > 0
-	})
-	if err != nil {
-		return 0, err
-	}
-	return im.StoreLow.excess(all.Free, all.Disk, all.bytes()) - out.Bytes, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/documents"
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 )
 
@@ -19,6 +20,7 @@ type Images struct {
 	Cluster   *cluster.State
 	Cache     *images.Cache
 	Documents *documents.Fetcher
+	Plans     *plans.Tracker
 	Programs  *programs.Set
 	History   *history.Log
 	Log       *slog.Logger

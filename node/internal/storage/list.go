@@ -63,7 +63,7 @@ func (im *Images) Stored() (*StoreView, error) {
 	if err != nil {
 		return nil, err
 	}
-	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases), im.Cache.MissingRelease(v.Order)
+	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases, im.needs(v), all), im.Cache.MissingRelease(v.Order)
 	for _, d := range all {
 		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
 		if u := uses[d]; u != nil {

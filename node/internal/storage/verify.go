@@ -59,7 +59,7 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	}
 	progress, end := im.operations.begin("verify", "")
 	defer end()
-	r := storeReader{out, im.Cache.Uses(v, im.Cluster.Releases), im.verifyProgress(all, progress)}
+	r := storeReader{out, im.Cache.Uses(v, im.Cluster.Releases, im.needs(v), append(im.Cache.Held(), all...)), im.verifyProgress(all, progress)}
 	for _, d := range all {
 		if err := im.verifyCached(ctx, d, r); err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
@@ -46,10 +47,23 @@ func maxDocs(k join.DocumentKind) int {
 type Documents struct {
 	dir     string
 	lineage *lineage
+	shared  *sharedState
+}
+
+// sharedState is the state that all copies of a Documents share.
+type sharedState struct {
+	releasesStored atomic.Uint64 // counts the release documents written, to invalidate a catalog
+	inUse          func(join.DocumentKind) map[manifest.Digest]bool
 }
 
 // NewDocuments returns the store in dir.
-func NewDocuments(dir string) Documents { return Documents{dir, &lineage{}} }
+func NewDocuments(dir string) Documents { return Documents{dir, &lineage{}, &sharedState{}} }
+
+// Protect exempts the documents that inUse returns from eviction, however old they are. They do not
+// count towards the limit of their kind. Protect must be called before the store is used.
+func (d Documents) Protect(inUse func(join.DocumentKind) map[manifest.Digest]bool) {
+	d.shared.inUse = inUse
+}
 
 func (d Documents) file(k join.DocumentKind, g manifest.Digest) string {
 	return filepath.Join(d.dir, string(k), g.String())
@@ -73,6 +87,9 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 	}
 	if err := durable.WriteFile(path, data, 0o600); err != nil {
 		return g, err
+	}
+	if k == join.ReleaseDocument {
+		defer d.shared.releasesStored.Add(1)
 	}
 	return g, errors.Join(touch(path), d.trim(k))
 }
@@ -100,6 +117,18 @@ func (d Documents) Replace(k join.DocumentKind, data []byte) error {
 // Get returns a document. It checks the digest to detect disk corruption, and removes a damaged
 // file.
 func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
+	data, err := d.read(k, g)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(info.ModTime()) > touchInterval {
+		touch(d.file(k, g)) //nolint:errcheck // a disk that takes no date takes no newer document either
+	}
+	return data, nil
+}
+
+// read is like Get, but does not count as a use of the document.
+func (d Documents) read(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 	data, err := os.ReadFile(d.file(k, g))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s %s", ErrNoDocument, k, g.Short())
@@ -109,9 +138,6 @@ func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 			return nil, fmt.Errorf("%w: %s %s is damaged on disk, and cannot be removed: %v", ErrNoDocument, k, g.Short(), err)
 		}
 		return nil, fmt.Errorf("%w: %s %s was damaged on disk", ErrNoDocument, k, g.Short())
-	}
-	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(info.ModTime()) > touchInterval {
-		touch(d.file(k, g)) //nolint:errcheck // a disk that takes no date takes no newer document either
 	}
 	return data, nil
 }
@@ -144,8 +170,15 @@ func (d Documents) trim(k join.DocumentKind) error {
 		path string
 		at   time.Time
 	}
+	var inUse map[manifest.Digest]bool
+	if d.shared.inUse != nil {
+		inUse = d.shared.inUse(k)
+	}
 	var all []aged
 	for _, e := range entries {
+		if g, err := manifest.ParseDigest(e.Name()); err == nil && inUse[g] {
+			continue
+		}
 		info, err := e.Info()
 		if err != nil {
 			continue
