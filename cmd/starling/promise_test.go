@@ -65,6 +65,8 @@ func TestKeys(t *testing.T) {
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},
 		"starling.audit/v1":            auditreport.Sheet{},
+		"starling.store/v1":            robotcmd.StoreList{},
+		"starling.collected/v1":        robotcmd.CollectResult{},
 		"starling.preserved/v1":        inspectcmd.PreserveResult{},
 		"starling.prometheus-rules/v1": inspectcmd.RulesResult{},
 	} {

@@ -24,13 +24,15 @@ func NewStore(c *cli.Env) *cobra.Command {
 func storeLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the cached images, and who needs them",
+		Short: "List the cached images and release files, and why they are kept",
 		Example: `  starling store ls
   starling store ls --json
   starling store ls --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Query(cmd.Context(), c, (*api.Client).Stored, func(s *node.StoreView) {
+			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*StoreList, error) {
+				return listStore(ctx, c, cl)
+			}, func(s *StoreList) {
 				var sum int64
 				rows := [][]string{{"IMAGE", "SIZE", "AGE", "WHAT", "NEEDED"}}
 				for i := range s.Images {
@@ -48,6 +50,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 					c.Table(rows)
 				}
 				c.Print("%d images, %s; %s of %s are free on the disk", len(s.Images), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
+				printReleaseFiles(c, s.Files)
 			})
 		},
 	}
@@ -102,19 +105,22 @@ func storeGC(c *cli.Env) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Remove the cached images that nobody needs",
-		Long: `Remove the cached images that nobody needs. Kept is what the swarm runs,
-what it goes to, what it may go back to, what is newer, and the steps of robots that were
-away. Nothing in a slot is touched. The node does it by itself above the watermark
-store.high of its configuration.`,
+		Short: "Remove the cached images and release files that nobody needs",
+		Long: `Remove the cached images that nobody needs. It keeps the active release, rollback
+targets, open rollouts, pinned releases, newer releases and the intermediate releases of
+--from. Slots are never touched. The node also does this by itself above the watermark
+store.high of its configuration.
+
+On an operator's laptop it also removes the obsolete .star files that ship wrote to the
+swarm's directory. Other .star files there are listed, and never removed.`,
 		Example: `  starling store gc --dry-run
   starling store gc
   starling store gc --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*node.Collected, error) {
-				return cl.Collect(ctx, dry)
-			}, func(out *node.Collected) { c.Print("%s", out.Text) })
+			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*CollectResult, error) {
+				return collect(ctx, c, cl, dry)
+			}, func(out *CollectResult) { printCollected(c, out) })
 		},
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would go")

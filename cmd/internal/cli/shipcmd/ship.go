@@ -59,7 +59,7 @@ for each kind of processor. Programs go on meanwhile.`,
 	o.Define(cmd)
 	k.Define(cmd)
 	cmd.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan, kept beside the code; rollout plan --write makes one")
-	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "keep the .star `file` (default COMPONENT-VERSION.star in the swarm's directory)")
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "keep the .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
 	cmd.Flags().BoolVar(&detach, "detach", false, "end when the rollout has started")
 	return cmd
 }
@@ -88,9 +88,8 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		return err
 	}
 	planflags.NotePreset(c, k)
-	if o.Out == "" {
-		o.Out = h.Path(o.Component + "-" + o.Version + ".star")
-	}
+	file := newOutput(c, h, o)
+	o.Out = file.path
 	v, err := c.Connect(ctx)
 	if err != nil {
 		return err
@@ -113,6 +112,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		if rel, err = releasecmd.BuildOrResume(ctx, c, args, o, before); err != nil {
 			return err
 		}
+		file.written()
 		c.Note("built %s", rel.Describe())
 	}
 	built, err := releasecmd.VerifyBuild(ctx, c, v, rel, o.Out, v.Swarm().Active(rel.Component), &k.Demand)
@@ -121,7 +121,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	}
 	rolloutcmd.NoteFrozen(c, v)
 	if v.Status.Order == nil {
-		return shipFirst(ctx, c, o)
+		return shipFirst(ctx, c, o, file)
 	}
 	plan, err := k.Plan(now)
 	if err != nil {
@@ -141,11 +141,12 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		Confirm: func() error {
 			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.Preview.Robots))
 		},
-		Publish: func(ctx context.Context) error { return signAndImport(ctx, c, v, o, now) },
+		Publish: func(ctx context.Context) error { return signAndImport(ctx, c, v, o, file, now) },
 	})
 	if err != nil {
 		return err
 	}
+	file.removeObsolete(ctx, v.Client)
 	if detach {
 		return c.Result(watchcmd.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
 	}
@@ -214,11 +215,11 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.Build
 }
 
 // shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
-func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags) error {
+func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags, file output) error {
 	if err := c.Confirm(fmt.Sprintf("Sign %s %s as what this swarm starts with?", o.Component, o.Version)); err != nil {
 		return err
 	}
-	out, err := releasecmd.Sign(ctx, c, o.Out)
+	out, err := file.sign(ctx)
 	if err != nil {
 		return err
 	}
@@ -231,25 +232,24 @@ func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags) error 
 	})
 }
 
-func signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, now time.Time) error {
-	file := o.Out
+func signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, file output, now time.Time) error {
 	if o.Built != nil {
 		if published, err := releasecmd.IsPublished(ctx, v, o.Built, now); err != nil {
 			return err
 		} else if published {
-			return importFile(ctx, c, file)
+			return importFile(ctx, c, file.path)
 		}
 	}
-	out, err := releasecmd.Sign(ctx, c, file)
+	out, err := file.sign(ctx)
 	if err != nil {
 		return err
 	}
 	c.Note("signed; %s", out.Text)
 	if !out.Published {
-		return problem.New(api.NoQuorum, "when enough deciding robots are on: starling release import "+human.ShellQuote(file)+", then starling rollout start "+out.Release.Version,
+		return problem.New(api.NoQuorum, "when enough deciding robots are on: starling release import "+human.ShellQuote(file.path)+", then starling rollout start "+out.Release.Version,
 			"the release is signed, but the swarm does not have it yet: %s", out.Text)
 	}
-	return importFile(ctx, c, file)
+	return importFile(ctx, c, file.path)
 }
 
 func importFile(ctx context.Context, c *cli.Env, file string) error {
