@@ -1,6 +1,7 @@
 package component
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/agent"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -194,8 +196,7 @@ func (r *Runner) checkSlot(c update.SlotRecord) (err error) {
 // download fetches an image into its slot.
 func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 	fail := func(err error) update.Event {
-		var full *store.SpaceError
-		return update.FetchFailed{Op: a.Op, Err: err.Error(), Space: errors.As(err, &full) || errors.Is(err, store.ErrFull)}
+		return update.FetchFailed{Op: a.Op, Err: describeFailure(err), Space: errors.Is(err, store.ErrFull) || localfs.Fault(err) != nil}
 	}
 	if err := r.checkVariant(a.Variant); err != nil {
 		return fail(err)
@@ -219,6 +220,9 @@ func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 	}
 	progress := func(permille int) { r.send(ctx, update.Progress{Op: a.Op, Permille: uint16(permille)}) }
 	if err := r.fill(ctx, a.Release.Digest, a.Slot, img, progress); err != nil {
+		if errors.Is(err, store.ErrFull) { // another program may have used up the inodes meanwhile
+			err = cmp.Or(r.images.CheckInodes(a.Slot, m), err)
+		}
 		return fail(err)
 	}
 	if rel := r.env.Releases.Get(a.Release.Digest); rel != nil { // lets this node export the release when the importing node is offline
@@ -238,15 +242,16 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	}
 	img, err := r.images.Open(a.Slot, m) // reopen for writing, because a restart opens complete images read-only
 	if err != nil {
-		return update.StageFailed{Op: a.Op, Err: err.Error(), Damaged: errors.Is(err, store.ErrDamaged)}
+		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: localfs.Fault(err) != nil, Damaged: errors.Is(err, store.ErrDamaged)}
 	}
 	if err := img.Seal(ctx); err != nil {
-		return update.StageFailed{Op: a.Op, Err: err.Error(), Damaged: errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete)}
+		damaged := errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete)
+		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: localfs.Fault(err) != nil, Damaged: damaged}
 	}
 	p := r.payload(a.Slot, a.Content)
 	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
 	if err := r.cfg.Installer.Install(ctx, p); err != nil {
-		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: shouldDefer(err)}
+		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: shouldDefer(err) || localfs.Fault(err) != nil}
 	}
 	return update.StageDone{Op: a.Op}
 }

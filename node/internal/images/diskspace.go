@@ -1,8 +1,12 @@
 package images
 
 import (
+	"errors"
+
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -25,4 +29,18 @@ func (s *Slots) CheckSpace(slot update.Slot, image manifest.Digest, bytes int64)
 		gone = append(gone, dir)
 	}
 	return store.AdmitAfter(s.dir(slot), gone, store.WithHeadroom(bytes), s.cache.reserve)
+}
+
+// CheckInodes returns a *localfs.InodeError if the slot's disk has too few inodes for the image m.
+// It then empties the slot, so that the running program can use the inodes of a partial download.
+// Call it only for a slot that is being overwritten.
+func (s *Slots) CheckInodes(slot update.Slot, m *manifest.Manifest) error {
+	short := localfs.CheckInodes(s.dir(slot), len(m.Entries))
+	if short == nil || localfs.CountFiles(s.dir(slot)) == 0 {
+		return short
+	}
+	if err := errors.Join(s.drop(slot), statedir.Remove(s.journal(slot)), store.Remove(s.dir(slot)), localfs.MkdirAll(s.dir(slot))); err != nil {
+		s.cache.log.Warn("incomplete image not removed", "slot", slot, "err", err)
+	}
+	return short
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -35,6 +36,9 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	}
 	if held := s.At(d); held != nil && held.Sealed() {
 		return nil // already served; a damaged chunk would have cleared the seal
+	}
+	if err := localfs.CheckInodes(dir, len(m.Entries)); err != nil {
+		return err
 	}
 	img, err := store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, Log: s.log})
 	if err != nil {

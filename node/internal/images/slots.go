@@ -37,6 +37,9 @@ func (s *Cache) Slots(dir func(update.Slot) string, state string) *Slots {
 // Open opens the slot for writing image m. It stops serving the slot's previous image, and keeps
 // any data of m that is already there.
 func (s *Slots) Open(slot update.Slot, m *manifest.Manifest) (*store.Image, error) {
+	if err := s.CheckInodes(slot, m); err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	h := s.held[slot]
 	s.mu.Unlock()
@@ -53,7 +56,7 @@ func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*
 		return nil, err
 	}
 	img, err := store.Open(store.Config{
-		Dir: s.dir(slot), Journal: filepath.Join(s.state, "journal-"+slot.String()), Manifest: m, Log: s.cache.log,
+		Dir: s.dir(slot), Journal: s.journal(slot), Manifest: m, Log: s.cache.log,
 		ReadOnly: readOnly,
 	})
 	if err != nil {
@@ -64,6 +67,10 @@ func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*
 	defer s.mu.Unlock()
 	s.held[slot] = h
 	return img, nil
+}
+
+func (s *Slots) journal(slot update.Slot) string {
+	return filepath.Join(s.state, "journal-"+slot.String())
 }
 
 // drop stops serving the image in the slot.
