@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -44,7 +46,17 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	maps := publish("maps", "1.1.0")
 	app := publish("app", "1.1.0", manifest.Need{Component: "maps", Counter: maps.Counter})
 	s.rollOut(app)
-	s.wait("it is over", func() bool { return s.status() == order.Finished })
+	s.wait("the wave waits for its robots", func() bool {
+		r := s.op.Status().Rollout
+		return r != nil && strings.Contains(r.Reason, "no robot of this stage has updated yet")
+	})
+	s.wait("it is over", func() bool { // each resume ends the wait of one wave
+		if r := s.op.Status().Rollout; !r.Final && r.Reason != "" {
+			in := rollout.Intent{Swarm: "orchard-3", Format: rollout.IntentFormat, Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbResume, Rollout: r.ID}
+			_ = s.op.admin.Proposer.Submit(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(s.operator).Encode()})
+		}
+		return s.status() == order.Finished
+	})
 	const why = "waits for maps 1.1.0, runs 1.0.0"
 	for _, m := range s.robots[:3] {
 		s.wait("it waits, ready to switch", func() bool {

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -9,7 +10,7 @@ import (
 
 // RetrySeconds is the delay before a stage retries its deferred robots, counted from the opening of
 // its last batch. A stage retries them only if too few robots have run the release for its gate to
-// pass.
+// pass. From RecoveryLevel on, robots that report that they are ready are retried sooner.
 const RetrySeconds = 600
 
 // advanceOne performs every transition that is due in s.Rollout: evaluating the gates, closing or
@@ -70,6 +71,9 @@ func (s *State) step() (wait string) {
 		s.hold(ByStall, why)
 		return ""
 	}
+	if s.closeMissedBatch() {
+		return ""
+	}
 	if batch, why, closed := s.nextBatch(); len(batch) > 0 {
 		s.openBatch(batch)
 		return ""
@@ -101,7 +105,7 @@ func (s *State) updateDeferred() {
 // nextBatch closed the batch of another rollout to let this rollout go next.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
-	if r.Stage == order.Soak || s.Time > r.Plan.Expires {
+	if (r.Stage == order.Soak && s.Level < RecoveryLevel) || s.Time > r.Plan.Expires {
 		return nil, "", false
 	}
 	if len(r.Recalled) > 0 {
@@ -109,9 +113,9 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	}
 	candidates := minus(r.cohort(), r.Opened)
 	if len(candidates) == 0 && (r.Stage == order.Canary || r.Stage == order.Wave) && s.Clock-r.BatchAt >= RetrySeconds && s.lacksEvidence() {
-		candidates = s.retryCandidates()
+		candidates = s.needTimedRetry(s.retryCandidates())
 	}
-	if len(candidates) == 0 {
+	if candidates = union(candidates, s.dueForExtraTurn()); len(candidates) == 0 {
 		return nil, "", false
 	}
 	if why, closed := s.takeTurn(); why != "" || closed {
@@ -141,6 +145,7 @@ func (s *State) retryCandidates() member.Set {
 // deferrals.
 func (s *State) openBatch(batch member.Set) {
 	r := s.Rollout
+	extra := intersect(batch, s.dueForExtraTurn())
 	r.Open, r.Opened, r.Deferred = batch, union(r.Opened, batch), minus(r.Deferred, batch)
 	r.BatchAt, r.Gathered = s.Clock, false
 	if r.Batch < 1<<16-1 {
@@ -151,6 +156,7 @@ func (s *State) openBatch(batch member.Set) {
 			r.Records[at].Result, r.Records[at].Phase = member.Unknown, member.Idle
 		}
 	}
+	r.startExtraTurns(extra)
 }
 
 // passStage ends the current stage if the stage has passed, and otherwise returns the reason for
@@ -238,7 +244,11 @@ func (s *State) finishRollback(moved bool) error {
 			left = left.With(int(rec.Robot))
 		}
 	}
-	if len(left) > 0 && s.Clock-r.StageAt < int64(r.Plan.SilenceDeadlineSeconds) {
+	waits := len(left) > 0
+	if s.Level >= RecoveryLevel { // do not wait a second silence deadline for robots that are lost
+		waits = slices.ContainsFunc(members(left), func(i member.Index) bool { return s.onlineRecord(i) != nil })
+	}
+	if waits && s.Clock-r.StageAt < int64(r.Plan.SilenceDeadlineSeconds) {
 		if moved {
 			return nil
 		}
@@ -253,6 +263,18 @@ func (s *State) finishRollback(moved bool) error {
 	}
 	s.end(order.Reverted, why)
 	return nil
+}
+
+// revert starts an automatic rollback. From RecoveryLevel on, a rollout that replaced others also
+// blocks their releases. The operator has abandoned those, and its canaries would return to them.
+func (s *State) revert(why string) {
+	r, kept := s.Rollout, len(s.Kept)
+	if r.Plan.Choice.Replaces != 0 {
+		if s.blockAbandoned(r.Plan.Component); len(s.Kept) < kept {
+			why += "; the release that it replaced is rolled back too"
+		}
+	}
+	s.startRollback(why)
 }
 
 // end sets a final status. Only the records of failed robots are kept, for display.

@@ -3,7 +3,9 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -69,6 +71,7 @@ func (s *State) Apply(index uint64, d *Decision) error {
 		return err
 	}
 	next.applyTimeouts()
+	next.publishWaits()
 	next.chooseDisplayed()
 	next.updateOrderIndex(s, d.Kind)
 	*s = *next
@@ -141,10 +144,17 @@ func (d *Decision) checkForm() error {
 	return nil
 }
 
-// orderContent returns the digest of the order without the fields that change in every order.
+// orderContent returns the digest of the order without the fields that change in every order. From
+// RecoveryLevel on it also covers the rollouts that the order does not show, so that nodes notice
+// when they have to request those again.
 func (s *State) orderContent() manifest.Digest {
 	o := s.Order()
 	o.Index, o.Time, o.Parent = 0, 0, manifest.Digest{}
+	if s.Level >= RecoveryLevel && len(s.Beside) > 0 {
+		if hidden := slices.DeleteFunc(s.OpenRollouts(), func(r *order.Rollout) bool { return r.ID == s.Rollout.ID }); len(hidden) > 0 {
+			return manifest.Sum(canonical.Encode([]any{o, hidden}))
+		}
+	}
 	return o.Digest()
 }
 

@@ -52,14 +52,29 @@ func (s *State) keep(r *Rollout) {
 	if s.Level < ChoiceLevel || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
 		return
 	}
-	s.Kept = append(s.Kept, Kept{Component: r.Plan.Component, Counter: r.Plan.Release.Counter, Digest: r.Plan.Release.Digest, Meant: r.Status == order.Running && len(r.Plan.Choice.Only) > 0})
+	meant := r.Status == order.Running && len(r.Plan.Choice.Only) > 0 && (s.Level < RecoveryLevel || r.Stage == order.Done)
+	s.Kept = append(s.Kept, Kept{Component: r.Plan.Component, Counter: r.Plan.Release.Counter, Digest: r.Plan.Release.Digest, Meant: meant})
 	s.Kept = slices.Clone(s.Kept[max(0, len(s.Kept)-maxBlocked):])
 }
 
 // dropKept removes the entries of State.Kept for component c that are not newer than its active
 // release. Robots on such a release switch to the active release automatically.
+//
+// From RecoveryLevel on, entries stay while they are newer than the previous release. An offline
+// robot may still run such a release, and would keep it after a rollback.
 func (s *State) dropKept(c *order.Component) {
-	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= c.Active.Counter })
+	limit := c.Active.Counter
+	if s.Level >= RecoveryLevel {
+		limit = min(limit, c.Previous.Counter)
+	}
+	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= limit })
+}
+
+// aboveActive reports whether robots that run k keep it. Below RecoveryLevel, every entry of
+// State.Kept counts as newer than the active release.
+func (s *State) aboveActive(k Kept) bool {
+	c := s.component(k.Component)
+	return s.Level < RecoveryLevel || c == nil || k.Counter > c.Active.Counter
 }
 
 // blockKept blocks a component's releases that are listed in State.Kept, so that their robots
@@ -67,7 +82,7 @@ func (s *State) dropKept(c *order.Component) {
 // completed rollouts that targeted only some robots.
 func (s *State) blockKept(component string, all bool) {
 	for _, k := range slices.Clone(s.Kept) {
-		if k.Component == component && (all || !k.Meant) {
+		if k.Component == component && (all || !k.Meant) && s.aboveActive(k) {
 			s.quarantine(component, manifest.Ref{Counter: k.Counter, Digest: k.Digest})
 		}
 	}

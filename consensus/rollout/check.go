@@ -31,6 +31,9 @@ func (s *State) check() error {
 	if len(s.Counters) > order.MaxCounters {
 		return fmt.Errorf("%d counters", len(s.Counters))
 	}
+	if len(s.Needs) > maxNeeds {
+		return fmt.Errorf("dependencies of %d releases", len(s.Needs))
+	}
 	for i := range s.Counters {
 		if i > 0 && bytes.Compare(s.Counters[i-1].Key[:], s.Counters[i].Key[:]) >= 0 {
 			return errors.New("counters out of order")
@@ -87,6 +90,9 @@ func (r *Rollout) checkForm() error {
 	if !utf8.ValidString(r.Reason) {
 		return errors.New("a reason that is no text")
 	}
+	if !r.Deferrals.valid() {
+		return errors.New("malformed sets of deferred robots")
+	}
 	return r.checkComparison()
 }
 
@@ -119,7 +125,7 @@ func (s *State) checkRollout() error {
 	switch {
 	case !subset(r.Open, r.Opened):
 		return errors.New("an open robot was not opened")
-	case !subset(r.Open, r.cohort()):
+	case !subset(r.Open, union(r.cohort(), r.Deferrals.Extra)):
 		return fmt.Errorf("an open robot is not of stage %s", stageName(r.Stage, r.Wave))
 	case !live && len(r.Open) > 0:
 		return fmt.Errorf("a batch is open while the rollout is %s", r.Status)

@@ -236,7 +236,7 @@ func (s *State) releaseRecalled() {
 	if len(r.Recalled) == 0 || s.Clock-r.BatchAt < recallSeconds {
 		return
 	}
-	unheard := s.robotsWith(r.Recalled, deferred)
+	unheard := minus(s.robotsWith(r.Recalled, deferred), r.Deferrals.Extra) // those stay deferred
 	r.Opened, r.Recalled = minus(r.Opened, unheard), nil
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return unheard.Has(int(rec.Robot)) })
 }

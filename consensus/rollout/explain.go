@@ -45,7 +45,7 @@ func Explain(o *order.Order) string {
 			head += fmt.Sprintf(": batch %d, %d robots, may switch", r.Batch, n)
 		case len(r.Opened) == 0 && r.Stage >= order.Canary:
 			head += " and waits for its turn"
-		case r.Stage == order.Canary || r.Stage == order.Wave:
+		case r.Reason == "" && (r.Stage == order.Canary || r.Stage == order.Wave):
 			head += " and watches the robots that switched"
 		}
 	case order.Held:
@@ -97,7 +97,7 @@ func (s *State) ExplainState() []string {
 			out = append(out, fmt.Sprintf("%s: passed, says a signed result", stageDisplayName(rep.stage, 0)))
 		}
 	}
-	if err := s.Clone().advanceOne(); err != nil && r.Status != order.Held {
+	if err := s.Clone().advanceOne(); err != nil && r.Status != order.Held && (r.Status != order.Running || r.Reason == "") {
 		out = append(out, "waits: "+displayReason(strings.TrimPrefix(err.Error(), ErrNotYet.Error()+": ")))
 	}
 	for _, o := range s.Beside {

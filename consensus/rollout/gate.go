@@ -71,11 +71,14 @@ func (s *State) enforceGates() bool {
 		}
 		why := s.failure(g, bad)
 		if g.OnFail == Revert {
-			if s.mayRevert() {
-				s.startRollback(why)
+			if !s.mayRevert(bad) {
+				why += "; the whole swarm goes back when a second robot says it failed, or the operator says so"
+			} else if blocker := s.revertBlocker(); blocker != "" {
+				why = "not rolled back: " + blocker + "; " + why
+			} else {
+				s.revert(why)
 				return true
 			}
-			why += "; the whole swarm goes back when a second robot says it failed, or the operator says so"
 		}
 		if r.Held != ByGate {
 			s.hold(ByGate, why)
@@ -88,11 +91,12 @@ func (s *State) enforceGates() bool {
 // mayRevert reports whether there is enough evidence to roll back automatically. If only the robots
 // of the current stage and the test benches have been updated, one failed or lost robot is enough.
 // If robots of an earlier stage have been updated too, two robots must have signed failure reports,
-// so that a single robot cannot roll back the swarm.
-func (s *State) mayRevert() bool {
+// so that a single robot cannot roll back the swarm. The same applies if all robots in bad switched
+// only during the final soak.
+func (s *State) mayRevert(bad member.Set) bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
-	if subset(touched, r.cohort()) {
+	if subset(touched, r.cohort()) && !subset(bad, r.Deferrals.Late) {
 		return true
 	}
 	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
@@ -120,7 +124,7 @@ func (s *State) passBlocker(g gate) string {
 		switch {
 		case rec.healthy() >= g.SoakSeconds:
 			soaked = soaked.With(int(i))
-		case r.Excused.Has(int(i)) || rec.Leaving:
+		case r.Excused.Has(int(i)) || rec.Leaving || r.Deferrals.Late.Has(int(i)):
 		case s.statusOf(i) == silent:
 			quiet = quiet.With(int(i))
 		default:
@@ -142,6 +146,8 @@ func (s *State) passBlocker(g gate) string {
 		return fmt.Sprintf("%s: nobody has kept it yet, and %s left on trial", g.name, robots(s.leftOnTrial(g)))
 	case sum < g.ExposureSeconds && !subset(g.cohort, r.Excused):
 		return fmt.Sprintf("%s: %d of %d robot-seconds", g.name, sum, g.ExposureSeconds)
+	case s.awaitsDeferred():
+		return g.name + ": " + s.deferralReason()
 	}
 	return ""
 }
@@ -178,12 +184,12 @@ func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 // lacksEvidence reports whether the current stage needs more robots to run the release. If so, the
 // stage's deferred robots should be retried. A stage needs more robots if their total healthy time
 // is below the gate's ExposureSeconds. The canary stage also needs more if there is a variant of
-// which no robot has committed.
+// which no robot has committed. From RecoveryLevel on, so does a wave in which none has committed.
 func (s *State) lacksEvidence() bool {
 	r := s.Rollout
 	g := r.gateOf(r.Stage, r.Wave)
 	good := s.robotsWith(intersect(g.cohort, r.Opened), committed, silent)
-	return s.exposure(good) < g.ExposureSeconds || (g.canary && r.unprovenVariant(g.cohort, good) != "")
+	return s.exposure(good) < g.ExposureSeconds || (g.canary && r.unprovenVariant(g.cohort, good) != "") || s.awaitsDeferred()
 }
 
 // leftOnTrial returns the robots of g's cohort that shut down during their trial of the release,

@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/stretchr/testify/require"
 )
 
 // updating reports whether the test was run with -update, which package vector defines.
@@ -130,6 +131,65 @@ func chosenLog(t *testing.T) *rig {
 	return g
 }
 
+// recoveryLog builds a level 5 log. It covers a wave of busy robots, extra turns, a robot that dies
+// after arming, two paused rollouts, a failed hotfix and a rollback that a dependency prevents.
+func recoveryLog(t *testing.T) *rig {
+	g := newRig(t, 10, 4, 1)
+	g.at(5)
+	g.plan.BatchPermille, g.plan.InstallDeadlineSeconds = 1000, 60
+	for n, version := range []string{"m1", "m2", "m3"} {
+		g.release(version, uint64(n+1), func(r *manifest.Release) { r.Component = "models" })
+	}
+	for n, version := range []string{"1.0", "1.1", "1.2"} {
+		g.release(version, uint64(n+1), func(r *manifest.Release) {
+			r.Format, r.Needs = manifest.ReleaseFormat, []manifest.Need{{Component: "models", Counter: 1}}
+		})
+	}
+	command := func(verb Verb, id uint64) error {
+		return g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: verb, Rollout: id})})
+	}
+	report := func(i member.Index, phase member.Phase, locked bool) {
+		require.NoError(t, g.observe(g.health(i, func(h *member.Health) { h.Phase, h.Held = phase, locked })))
+	}
+
+	require.NoError(t, g.apply(g.startOf("m1")))
+	busy := members(g.untilBatch(order.Wave).Open)
+	for _, i := range busy {
+		report(i, member.Staged, true)
+	}
+	g.pass(60)
+	require.NoError(t, g.advance())
+	for len(g.state.Rollout.Open) > 0 { // voters have batches of their own
+		g.pass(60)
+		require.NoError(t, g.advance())
+	}
+	require.Contains(t, g.state.Rollout.Reason, "waiting for")
+	report(busy[0], member.Staged, false)
+	require.NoError(t, g.advance())
+	report(busy[0], member.Staged, true) // it misses its extra turn
+	require.NoError(t, g.advance())
+	require.NotEmpty(t, g.state.Rollout.Deferrals.Missed)
+
+	require.NoError(t, g.apply(g.startOf("1.0")))
+	require.ErrorIs(t, command(VerbRollback, 1), ErrForbidden)
+	g.pass(showSeconds)
+	require.NoError(t, command(VerbPause, 2))
+	require.NoError(t, command(VerbPause, 1))
+	require.NoError(t, command(VerbResume, 2))
+	require.NoError(t, g.advance())
+	canary := members(g.state.Rollout.Open)[0]
+	require.NoError(t, g.observe(g.commits(1, canary)...))
+
+	g.plan.Choose(Choice{Generation: 1, Replaces: 2, First: setOf(canary)})
+	require.NoError(t, g.apply(g.startOf("1.1")))
+	require.NoError(t, g.advance())
+	report(canary, member.Armed, false)
+	g.pass(1800)
+	require.NoError(t, g.advance())
+	require.True(t, g.state.quarantined(g.releases["1.0"].Digest()))
+	return g
+}
+
 // twoStarted returns a level 3 swarm with two running rollouts, one of them with a Choice, and a
 // blocked release.
 func twoStarted(t testing.TB) *rig {
@@ -167,6 +227,9 @@ func TestGolden(t *testing.T) {
 	require.Equal(t, order.Reverted, g.state.Rollout.Status)
 	g = golden(t, 4, watchedLog)
 	require.Equal(t, ByMetrics, g.state.Rollout.Held)
+
+	g = golden(t, 5, recoveryLog)
+	require.True(t, g.state.quarantined(g.state.Rollout.Plan.Release.Digest))
 }
 
 // golden compares the states that a log produces with testdata, and returns the final rig.

@@ -67,7 +67,11 @@ func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) 
 		return e, true
 	}
 	e, found := b.newest[k]
-	return e, found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed)
+	if !found || s.concerns(e.Health) != nil || b.outdated(s, e.Health) {
+		return e, false
+	}
+	// A report from before the newest batch does not show that its robot is still online.
+	return e, s.matters(e.Health, t, exposed) || e.Health.Order >= b.opened && s.showsReadiness(e.Health, t)
 }
 
 // mayMatter reports whether a new report from robot i could give selectReports something to return

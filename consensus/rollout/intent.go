@@ -83,7 +83,7 @@ func (s *State) intent(data []byte) error {
 	case VerbResume:
 		err = s.resume()
 	case VerbRollback:
-		err = s.rollback(in)
+		err = s.rollbackWithNeeds(in)
 	case VerbRenew:
 		err = s.Rollout.checkInProgress()
 	case VerbSkip:

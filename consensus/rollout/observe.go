@@ -116,6 +116,7 @@ func (s *State) fillsGapOf(older *State) bool {
 // merge updates the robot's record from a report that concerns the rollout.
 func (s *State) merge(h *member.Health) {
 	r := s.Rollout
+	s.noteReadiness(h)
 	rec := s.merged(h)
 	if at, found := r.record(h.Robot); found {
 		r.Records[at] = rec

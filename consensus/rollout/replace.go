@@ -74,5 +74,6 @@ func (r *Rollout) drainTo(last member.Set) {
 	}
 	r.Bench, r.Opened = intersect(r.Bench, last), last
 	r.Open, r.Deferred, r.Excused, r.Skipped, r.Lapsed = nil, nil, nil, nil, nil
+	r.Deferrals = deferrals{}
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return !last.Has(int(rec.Robot)) })
 }

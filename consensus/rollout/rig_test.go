@@ -8,11 +8,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -216,6 +217,9 @@ func (g *rig) health(i member.Index, change func(*member.Health)) []byte {
 func (g *rig) healthOf(r *Rollout, i member.Index, change func(*member.Health)) []byte {
 	g.sequence[i]++
 	h := member.Health{Format: 1, Robot: i, Boot: 1, Sequence: g.sequence[i], Component: "app", Generation: 1, Order: g.state.OrderIndex, Level: 1}
+	if g.state.Level >= RecoveryLevel { // the golden logs of lower levels contain 1
+		h.Level = g.state.Level
+	}
 	if r != nil {
 		h.Component, h.Release, h.Running = r.Plan.Component, r.Plan.Release.Digest, r.Plan.From.Digest
 	}

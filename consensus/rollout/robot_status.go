@@ -44,7 +44,7 @@ func (s *State) statusOf(i member.Index) robotStatus {
 		return deferred
 	case rec.Phase == member.Armed && quiet:
 		return lost
-	case rec.Phase == member.Armed && since >= int64(r.Plan.InstallDeadlineSeconds):
+	case rec.Phase == member.Armed && s.armedTooLong(rec):
 		return deferred // its gate or the voters have not allowed the switch
 	case rec.Phase == member.Armed:
 		return inFlight
@@ -56,6 +56,18 @@ func (s *State) statusOf(i member.Index) robotStatus {
 		return inFlight
 	}
 	return s.notArmed(i)
+}
+
+// armedTooLong reports whether an armed robot has waited for its switch beyond the install
+// deadline. From RecoveryLevel on, the robot must have reported after that deadline, so that a
+// robot that died after arming becomes lost instead. The margin is needed because the leader may
+// log a robot's last report up to a quarter of the silence deadline after it was sent.
+func (s *State) armedTooLong(rec *Record) bool {
+	p := &s.Rollout.Plan
+	if s.Level < RecoveryLevel {
+		return s.Clock-rec.ArmedAt >= int64(p.InstallDeadlineSeconds)
+	}
+	return rec.SeenAt-rec.ArmedAt >= int64(p.InstallDeadlineSeconds)+int64(p.SilenceDeadlineSeconds)/2
 }
 
 // absentSeconds is how long a batch waits for a robot that was offline when the plan was made.
@@ -83,6 +95,9 @@ func (s *State) absent(i member.Index) bool {
 func (s *State) notArmed(i member.Index) robotStatus {
 	r := s.Rollout
 	if s.absent(i) {
+		return deferred
+	}
+	if d := &r.Deferrals; d.Extra.Has(int(i)) && (d.Locked.Has(int(i)) || s.Clock-r.BatchAt >= extraTurnSeconds) {
 		return deferred
 	}
 	if r.Open.Has(int(i)) && (s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) || planted.Is("wait-for-all")) {

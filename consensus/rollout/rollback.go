@@ -41,6 +41,7 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	r, to := s.Rollout, in.To
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {
 		s.quarantine(r.Plan.Component, r.Plan.Release) // the other robots still run the active release
+		s.blockAbandoned(r.Plan.Component)
 		r.Status, r.Reason = order.Reverted, truncate(why)
 		return nil
 	}
@@ -73,6 +74,7 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	s.quarantine(c.Name, was)
 	c.Active, c.Previous = to, manifest.Ref{}
 	s.setFallbacks(c.Name, nil)
+	s.blockAbandoned(c.Name)
 	switch {
 	case r == nil:
 	case last:
@@ -82,6 +84,14 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 		r.Reason = truncate(fmt.Sprintf("%s %s was %s", c.Name, was.Version, why))
 	}
 	return nil
+}
+
+// blockAbandoned blocks the replaced and expired releases that robots would keep after a rollback.
+// It does nothing below RecoveryLevel.
+func (s *State) blockAbandoned(component string) {
+	if s.Level >= RecoveryLevel {
+		s.blockKept(component, false)
+	}
 }
 
 // componentListing returns the component that has the given release as its active, previous or

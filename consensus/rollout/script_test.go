@@ -7,21 +7,37 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/stretchr/testify/require"
 )
 
 // TestScripts runs the scripts in testdata/scripts. Every document is signed and goes through the
-// log as bytes. See play for the commands.
+// log as bytes. See play for the commands. After "swarm level=5 versus=4", each command runs at
+// both levels, and both outputs are shown if they differ.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		p := &scriptRunner{t: t}
+		var older *scriptRunner
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			p.d = d
-			return p.play()
+			out := p.play()
+			if d.Cmd == "swarm" {
+				if older = nil; d.HasArg("versus") {
+					older = &scriptRunner{t: t, d: d}
+					older.play()
+					older.g.at(uint(p.num("versus", 0)))
+				}
+			} else if older != nil {
+				older.d = d
+				if was := older.play(); was != out {
+					return fmt.Sprintf("level %d: %s\nlevel %d: %s", older.g.state.Level, was, p.g.state.Level, out)
+				}
+			}
+			return out
 		})
 	})
 }
@@ -71,6 +87,15 @@ func (p *scriptRunner) play() string {
 		return p.result(p.g.advance())
 	case "pause", "resume", "rollback", "renew", "skip":
 		return p.intent(Verb(p.d.Cmd))
+	case "finish":
+		p.g.finish()
+		return p.state()
+	case "target": // target ROBOT runs=VERSION
+		runs := p.g.releases[p.vals("runs")[0]]
+		t := TargetFor(p.g.state.Order(), p.robots()[0], runs.Component, runs.Ref())
+		return fmt.Sprintf("%s: %s, may %s", t.Cause, version(t.Release), t.May)
+	case "order": // whether the last decision made a new order
+		return fmt.Sprintf("new: %t", p.g.state.OrderIndex == p.g.state.Index)
 	case "awaits":
 		return p.awaits()
 	case "verdict":
@@ -184,7 +209,7 @@ func (p *scriptRunner) release() string {
 		}
 		r.SecurityFloor = uint64(p.num("floor", 0))
 		for _, c := range p.vals("needs") {
-			r.Format, r.Needs = manifest.ReleaseFormat, append(r.Needs, manifest.Need{Component: c, Counter: 1})
+			r.Format, r.Needs = manifest.ReleaseFormat, append(r.Needs, manifest.Need{Component: c, Counter: uint64(p.num("needed", 1))})
 		}
 	})
 	return ""
@@ -223,6 +248,7 @@ var planFields = map[string]func(*rig, int){
 	"canary_holds":  func(g *rig, n int) { g.plan.CanaryGate.OnPass = Hold },
 	"wave_limit":    func(g *rig, n int) { g.plan.WaveGate.MaxFailures = uint16(n) },
 	"wave_reverts":  func(g *rig, n int) { g.plan.WaveGate.OnFail = Revert },
+	"install":       func(g *rig, n int) { g.plan.InstallDeadlineSeconds = uint32(n) },
 	"batch_max":     func(g *rig, n int) { g.plan.BatchMax = uint16(n) },
 	"batch_share":   func(g *rig, n int) { g.plan.BatchPermille = uint16(n) },
 	"one_wave":      func(g *rig, n int) { g.plan.Waves = []uint16{1000} },
@@ -240,7 +266,7 @@ var planFields = map[string]func(*rig, int){
 }
 
 // reports: report ROBOT… [of=ROLLOUT] phase=trial [result=failed] [healthy=N] [boot=N] [leaving]
-// [reason=a-b-c] [old]. Without "old", a robot in trial or committed runs the
+// [locked] [reason=a-b-c] [old]. Without "old", a robot in trial or committed runs the
 // release.
 func (p *scriptRunner) reports() [][]byte {
 	var out [][]byte
@@ -260,6 +286,7 @@ func (p *scriptRunner) reports() [][]byte {
 				h.Running = h.Release
 			}
 			h.Healthy, h.Boot, h.Leaving = uint32(p.num("healthy", 0)), uint64(p.num("boot", 1)), p.d.HasArg("leaving")
+			h.Held = p.d.HasArg("locked")
 			if v := p.vals("reason"); v != nil {
 				h.Reason = strings.ReplaceAll(v[0], "-", " ")
 			}

@@ -29,7 +29,7 @@ func (s *State) stalled() string {
 	}
 	g := r.gateOf(r.Stage, r.Wave)
 	lacks := s.passBlocker(g)
-	if lacks == "" {
+	if lacks == "" || r.Stage == order.Wave && s.awaitsDeferred() { // that wait ends when the plan expires
 		return ""
 	}
 	since, idle := s.quietSince(g)

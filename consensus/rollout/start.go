@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -86,7 +87,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		return fmt.Errorf("%w: %s is older than %s, which it should replace, and robots that run that would keep it; take rollout %d back first", ErrForbidden, p.Release, r.Plan.Release, r.ID)
 	}
 	for _, k := range s.Kept {
-		if len(p.Choice.Only) == 0 && k.Component == p.Component && k.Counter > p.Release.Counter {
+		if len(p.Choice.Only) == 0 && k.Component == p.Component && k.Counter > p.Release.Counter && s.aboveActive(k) {
 			return fmt.Errorf("%w: some robots run a release that is newer than %s, and would keep it; take that back first, by a rollback to %s", ErrForbidden, p.Release, active.Active)
 		}
 	}
@@ -103,7 +104,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		return fmt.Errorf("%w: %s replaces only %s, and some robots run %s; take rollout %d back first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), r.Plan.Release, r.ID)
 	}
 	if !p.From.IsZero() && p.Release.Counter <= p.From.Counter {
-		return mayDowngrade(p, from)
+		return cmp.Or(mayDowngrade(p, from), s.checkDowngradeNeeds(p))
 	}
 	return nil
 }
@@ -145,6 +146,7 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	s.supersede(p)
 	s.Rollouts = r.ID
 	s.display(r)
+	s.recordNeeds(rel.Needs)
 	s.renewLease()
 	return errors.Join(s.checkOrderSize(), s.checkStateSize())
 }

@@ -24,8 +24,12 @@ import (
 
 const (
 	// StateFormat is the newest state format this build reads and writes. States below
-	// ChoiceLevel are of format 1, those below MetricsLevel of format 2.
-	StateFormat = 3
+	// ChoiceLevel are of format 1, those below MetricsLevel of format 2, and those below
+	// RecoveryLevel of format 3.
+	StateFormat = 4
+	// RecoveryLevel is the feature level at which waves wait for busy robots, deferred robots
+	// switch as soon as they are ready, and rollbacks respect dependencies and replaced releases.
+	RecoveryLevel = 5
 	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
 	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10
@@ -117,7 +121,8 @@ type Rollout struct {
 	Open    member.Set   `cbor:"11,keyasint"`
 	Opened  member.Set   `cbor:"12,keyasint"`
 	// Deferred are robots that were in a batch but could not switch. They are retried if the stage
-	// lacks evidence. Otherwise they catch up after the rollout ends.
+	// lacks evidence or, from RecoveryLevel on, when they are ready. Otherwise they catch up after
+	// the rollout ends.
 	Deferred   member.Set `cbor:"13,keyasint"`
 	Start      uint64     `cbor:"14,keyasint"` // log index of the start decision
 	StartedAt  int64      `cbor:"15,keyasint"` // State.Time
@@ -144,6 +149,8 @@ type Rollout struct {
 	Gathered bool `cbor:"30,keyasint,omitempty"`
 	// Comparison is the latest metric comparison, if any.
 	Comparison *Comparison `cbor:"31,keyasint,omitempty"`
+	// Deferrals tracks the readiness of deferred robots, from RecoveryLevel on.
+	Deferrals deferrals `cbor:"32,keyasint,omitzero"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.
@@ -185,6 +192,9 @@ type State struct {
 	// Kept holds the releases newer than the active one that some robots run, oldest first; see
 	// keep.
 	Kept []Kept `cbor:"25,keyasint,omitempty"`
+	// Needs holds the dependencies of releases that were started at RecoveryLevel or above, oldest
+	// first. It is never modified in place.
+	Needs []releaseNeeds `cbor:"26,keyasint,omitempty"`
 }
 
 // Fallbacks are the releases, in addition to the previous one, that a component may roll back to.
@@ -214,6 +224,8 @@ func stateFormat(level uint) uint {
 		return 1
 	case level < MetricsLevel:
 		return 2
+	case level < RecoveryLevel:
+		return 3
 	}
 	return StateFormat
 }
@@ -272,13 +284,26 @@ func (s *State) Order() *order.Order {
 		Components: s.Components, Quarantine: s.blockedDigests(), Halt: s.Halt, Rollouts: s.Rollouts,
 	}
 	if r := s.Rollout; r != nil {
-		o.Rollout = &order.Rollout{
-			ID: r.ID, Component: r.Plan.Component, Release: r.Plan.Release, From: r.Plan.From, Plan: r.PlanDigest,
-			Status: r.Status, Stage: r.Stage, Wave: r.Wave, Batch: r.Batch, Open: r.Open, Opened: minus(r.Opened, r.Recalled), Fetch: r.mayFetch(),
-			Reason: r.Reason, Start: r.Start,
-		}
+		o.Rollout = r.inOrder()
 	}
 	return o
+}
+
+// inOrder returns r as an order shows it.
+func (r *Rollout) inOrder() *order.Rollout {
+	return &order.Rollout{
+		ID: r.ID, Component: r.Plan.Component, Release: r.Plan.Release, From: r.Plan.From, Plan: r.PlanDigest,
+		Status: r.Status, Stage: r.Stage, Wave: r.Wave, Batch: r.Batch, Open: r.Open, Opened: minus(r.Opened, r.Recalled), Fetch: r.mayFetch(),
+		Reason: r.Reason, Start: r.Start,
+	}
+}
+
+// OpenRollouts returns all unfinished rollouts, newest first. An order contains at most one of them.
+func (s *State) OpenRollouts() (out []*order.Rollout) {
+	for _, r := range s.openRollouts() {
+		out = append(out, r.inOrder())
+	}
+	return out
 }
 
 // Statement returns the statement that a voter signs about s. It is meaningful only if Index ==

@@ -52,7 +52,7 @@ type letter struct {
 
 func newSwarm(t *testing.T, seed uint64, robots int, components ...string) *swarm {
 	s := &swarm{rig: newRig(t, robots, 3, 1), rng: rand.New(rand.NewPCG(seed, 7)), leader: NewController(), bad: map[manifest.Digest]bool{}, off: map[member.Index]int64{}, boots: map[member.Index]uint64{}, ended: map[uint64]bool{}}
-	s.at(ChoiceLevel)
+	s.at([]uint{ChoiceLevel, RecoveryLevel}[seed%2])
 	for _, c := range components {
 		first := s.release(c+"-0", 1, func(r *manifest.Release) { r.Component = c })
 		require.NoError(t, s.apply(s.startOf(c+"-0")))
@@ -92,7 +92,7 @@ func (s *swarm) look() {
 func (s *swarm) say(p *part) {
 	s.sequence[p.robot]++
 	h := &member.Health{
-		Format: 1, Robot: p.robot, Boot: 1 + s.boots[p.robot], Sequence: s.sequence[p.robot], Component: p.component, Generation: 1, Order: s.state.OrderIndex, Level: 3,
+		Format: 1, Robot: p.robot, Boot: 1 + s.boots[p.robot], Sequence: s.sequence[p.robot], Component: p.component, Generation: 1, Order: s.state.OrderIndex, Level: s.state.Level,
 		Release: p.runs.Digest, Running: p.runs.Digest, Phase: member.Committed, Result: member.Good, Healthy: uint32(s.now - p.since),
 	}
 	switch {
@@ -229,7 +229,7 @@ func (s *swarm) String() string {
 // and all rollouts end. Each robot ends up on the active release or on one that it may keep.
 func TestSwarmOfTwoComponents(t *testing.T) {
 	slowtest.Skip(t)
-	for seed := range uint64(12) {
+	for seed := range uint64(24) {
 		s := newSwarm(t, seed, 8, "app", "maps")
 		for n := uint64(2); n < 24; {
 			if s.rng.IntN(15) == 0 {

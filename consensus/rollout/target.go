@@ -99,6 +99,11 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 	case c.Active.IsZero() || c.Active.Digest == running:
 		return Target{Reason: "runs what is active"}
 	case o.Level >= ChoiceLevel && runs.Counter > c.Active.Counter && !o.Quarantined(manifest.Digest{}):
+		if o.Level >= RecoveryLevel && r != nil && r.Opened.Has(int(me)) { // deferred, so it must be able to report that it is ready
+			if t, decided := inRollout(r, me, r.From.Digest); decided {
+				return t
+			}
+		}
 		return Target{Reason: "runs a newer release than the swarm"}
 	case o.Quarantined(c.Active.Digest):
 		return Target{Reason: "what is active is blocked; waiting for the operator"}

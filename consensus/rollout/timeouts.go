@@ -30,6 +30,8 @@ func (s *State) applyTimeouts() {
 	if s.expired() {
 		s.updateDeferred()
 		s.expire()
+	} else if s.Time > r.Plan.Expires && subset(r.Open, r.Deferrals.Extra) {
+		r.Open = nil
 	}
 }
 
@@ -54,10 +56,10 @@ func (s *State) undoTimeouts() {
 }
 
 // expired reports whether the plan has expired before every robot was in a batch. A rollout in its
-// final soak stage does not expire.
+// final soak stage does not expire. A wave that waits for deferred robots does.
 func (s *State) expired() bool {
 	r := s.Rollout
-	return s.Time > r.Plan.Expires && r.Stage < order.Soak && !subset(r.all(), r.Opened)
+	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), r.Opened) || s.awaitsDeferred())
 }
 
 // expire ends a rollout whose plan has expired.

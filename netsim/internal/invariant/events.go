@@ -118,7 +118,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			t := c.historyOf(p).release(r.Release.Digest)
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
-				present: robot.Up() && v.Roster.At(member.Index(i)) != nil,
+				present: robot.Up() && v.Roster.At(member.Index(i)) != nil, late: c.orders.rollouts[r.ID].late.Has(i),
 			})
 		}
 	}

@@ -17,6 +17,7 @@ type robotResult struct {
 	activated bool // the robot activated the release
 	reverted  bool // the robot has rolled it back
 	present   bool // the robot is running and in the roster
+	late      bool // the robot had its turn in the final soak, which does not wait for it
 }
 
 // reportDelay is how long a health report may take to reach the leader. A robot that committed more
@@ -41,6 +42,7 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 			soaked++
 		case t.reverted:
 			bad++
+		case t.late:
 		case t.present && t.held >= reportDelay:
 			return fmt.Sprintf("%s has been committed for %s of %s", t.robot, t.held, soak)
 		default:

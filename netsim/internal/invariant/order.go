@@ -47,6 +47,7 @@ type rolloutHistory struct {
 	batch      uint16        // the highest batch number in any order
 	openedAt   time.Duration // when that batch was first seen
 	opened     member.Set    // the union over all orders
+	late       member.Set    // the robots of batches in the final soak
 	stages     []stageRecord // oldest first
 	last       *order.Order
 }
@@ -218,6 +219,9 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 		}
 	}
 	c.opened = c.opened.Union(r.Opened)
+	if r.Stage == order.Soak {
+		c.late = c.late.Union(r.Open)
+	}
 	if c.last == nil || c.last.Pointer().Before(o.Pointer()) {
 		over = c.enterStage(r)
 		c.last = o

@@ -43,6 +43,7 @@ var levelFeatures = map[uint]string{
 	2: "plans that limit transfers",
 	3: "rollouts of several components beside each other, with --only, --replace, --together and skip",
 	4: "rollouts that compare metrics, with --watch METRIC",
+	5: "waves that wait for busy robots, prompt turns for deferred robots, and rollbacks that respect --needs and --replace",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all

@@ -26,7 +26,7 @@ func swarmUpgrade(c *cli.Env) *cobra.Command {
 		Short: "Let the swarm use what a newer starling brings, once every machine has it",
 		Long: `Let the swarm use what a newer starling brings, once every machine has it: rollouts of
 several components beside each other, with --only, --replace, --together and skip; rollouts
-that compare metrics.
+that compare metrics; waves that wait for busy robots, and rollbacks that respect --needs.
 
 There is no way back: from then on a machine with an older starling keeps what it runs, and
 takes nothing but a newer starling, as component agent. So all members must have the newer one
