@@ -97,8 +97,14 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, rebootstrapError(all, comp, was)
 		}
 	}
+	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, r.From.Ref()).Counter}
 	if beyond {
-		what = was.Version
+		what, w.from = was.Version, was
+	}
+	if beyond || r.Status != order.RollingOff.String() {
+		if err := v.checkDependents(ctx, w); err != nil {
+			return nil, err
+		}
 	}
 	if err := v.AwaitQuorum(ctx); err != nil {
 		return nil, err
