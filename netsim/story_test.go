@@ -123,7 +123,7 @@ func TestHintsNameTheCause(t *testing.T) {
 		"frozen":  {ship + `}}, {halt: wind}]`, "1.1 cannot go on while updates are frozen"},
 		"cut off": {ship + "}}]\nfaults: [{at: 1s, for: 2m, pick: operator, bandwidth: {factor: 1%}}, {when: canary 1.1, for: 1h, partition: {groups: [operator]}}]", "the laptop must stay within reach"},
 		"died": {ship + ", first: cart-1, install_deadline: 70s}}]\nfaults: [{when: joined, pick: cart-2, power_cut: {step: app/trial}}]",
-			"cart-2 fell silent while switching to 1.1, and --install-deadline is only 1m10s"},
+			"cart-2 fell silent while switching to 1.1: the swarm cannot tell why, waits for --silence-deadline"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			swarm := strings.Replace(small, "64KiB, shared: 50%", "8MiB", 1)

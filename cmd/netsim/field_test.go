@@ -28,10 +28,10 @@ func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
 	slowtest.Skip(t)
 	play := func(then string) *netsim.Report {
 		r, _ := played(t, "duration: 40m\nfleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}"+then+"]",
-			"faults: [{when: armed b, pick: r-6, restart: {down: 20s}}]")
+			"faults: [{when: armed b, pick: r-6, restart: {down: 4m}}]")
 		return r
 	}
-	require.Regexp(t, `b stood for (9|10)m\w* in canary, which needs r-6: .* asked again 10m after`, strings.Join(play("").Hints, "\n"))
+	require.Regexp(t, `b stood for [34]m\w* in canary, which needs r-6: .* another turn when it is ready`, strings.Join(play("").Hints, "\n"))
 	steps := play(", {at: 3m, skip: r-6}").Rollouts[0].Steps
 	require.Equal(t, "done", steps[len(steps)-1].Status)
 	require.Less(t, steps[len(steps)-1].At, 400.0, "skip helps")

@@ -194,9 +194,6 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	default:
 		sooner("safe to leave", *s.SafeToLeave-s.Shipped, *old.SafeToLeave-old.Shipped)
 	}
-	if p, q := x.plan, y.plan; len(t.Better) > 0 && p != nil && q != nil && q.InstallDeadlineSeconds < min(p.InstallDeadlineSeconds, q.SilenceDeadlineSeconds) {
-		t.Worse = append(t.Worse, shortDeadlineRisk(q))
-	}
 	return t
 }
 

@@ -129,17 +129,8 @@ func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, format.Names(absent))
 	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
 		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
-		if enough < time.Duration(p.SilenceDeadlineSeconds)*time.Second {
-			text += ", but " + shortDeadlineRisk(p)
-		}
 	}
 	return text
-}
-
-// shortDeadlineRisk describes the risk of an install deadline that is shorter than the silence
-// deadline of p.
-func shortDeadlineRisk(p *rollout.Plan) string {
-	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
 // hintFellSilent returns a hint about robots that stopped reporting during their switch, or "". The
@@ -148,10 +139,6 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	_, silent := r.waitedFor(x)
 	if len(silent) == 0 {
 		return ""
-	}
-	if p.InstallDeadlineSeconds < p.SilenceDeadlineSeconds {
-		return fmt.Sprintf("%s fell silent while switching to %s, and --install-deadline is only %s: %s",
-			format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), shortDeadlineRisk(p))
 	}
 	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
 		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
@@ -170,8 +157,8 @@ func hintRetryPause(x *RolloutResult) string {
 			return from == next.At
 		})
 		if len(again) > 0 {
-			return fmt.Sprintf("%s stood for %s in %s, which needs %s: who restarts, is busy or is not ready in its turn is asked again %s after that began, at the earliest; starling rollout skip goes on without",
-				x.Release, strict.FormatDuration(time.Duration(next.At-idle.At)*time.Second), next.Stage, format.Names(again), strict.FormatDuration(rollout.RetrySeconds*time.Second))
+			return fmt.Sprintf("%s stood for %s in %s, which needs %s: a deferred robot gets another turn when it is ready; starling rollout skip continues without it",
+				x.Release, strict.FormatDuration(time.Duration(next.At-idle.At)*time.Second), next.Stage, format.Names(again))
 		}
 	}
 	return ""

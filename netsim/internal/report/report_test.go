@@ -200,8 +200,6 @@ func TestHintOfWaitingInVain(t *testing.T) {
 	}}
 	p := &rollout.Plan{InstallDeadlineSeconds: 300}
 	require.Equal(t, "1.1 need not wait for b: starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedForOffline(r, x, p))
-	p.SilenceDeadlineSeconds = 180
-	require.Contains(t, hintWaitedForOffline(r, x, p), "but a rollout then goes on past a robot that dies in its switch, until --silence-deadline 3m")
 	r.Switches[0].At = 200
 	require.NotContains(t, hintWaitedForOffline(r, x, p), "--install-deadline", "one that is safe for the others would save little")
 	r.Switches[1].At = 390

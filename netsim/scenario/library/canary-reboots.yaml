@@ -1,0 +1,8 @@
+name: canary-reboots
+about: The only canary reboots just as its turn begins. It gets another turn when it is ready again, not ten minutes later.
+duration: 6m
+fleet: [{name: cart, count: 6}]
+releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 64KiB}]
+story: [{after: joined, ship: {version: "1.1", first: cart-6, waves: [100%]}}]
+faults: [{when: armed 1.1, pick: cart-6, restart: {down: 20s}}]
+expect: {active: "1.1", converge_within: 5m}
