@@ -114,3 +114,242 @@ groups:
         annotations:
           summary: The alerts of {{ $labels.member }} do not get out by its command or webhook.
           next: "On that machine: starling alerts test"
+
+  # Generated from the list of conditions. The node has already applied each delay.
+  - name: starling-conditions
+    rules:
+      - alert: StarlingBadConfig
+        expr: max by (swarm, member, name) (starling_condition{code="bad_config"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The configuration file has an error. The node ignores it or uses the last valid file."
+          next: "Correct the file until starlingd --check passes, then restart the node."
+      - alert: StarlingRevoked
+        expr: max by (swarm, member, name) (starling_condition{code="revoked"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine was revoked."
+          next: "Join again with a new invite."
+      - alert: StarlingRejectedByMembers
+        expr: max by (swarm, member, name) (starling_condition{code="turned_away"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Other members reject this machine, probably because it was revoked."
+          next: "Join again with a new invite."
+      - alert: StarlingPortTaken
+        expr: max by (swarm, member, name) (starling_condition{code="port_taken"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Another program uses one of the node's ports."
+          next: "Stop that program, then restart the node."
+      - alert: StarlingOperatorKey
+        expr: max by (swarm, member, name) (starling_condition{code="operator_key"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm does not accept this node's operator key."
+          next: "starling key ls shows the reason and the next command."
+      - alert: StarlingNoLeader
+        expr: max by (swarm, member, name) (starling_condition{code="no_leader"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A quorum is online but has elected no leader for a minute."
+          next: "Let the voters connect to each other: turn off client isolation and open the control port."
+      - alert: StarlingRolloutStalled
+        expr: max by (swarm, member, name) (starling_condition{code="rollout_stands"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout has made no progress for 10 minutes beyond its soak time."
+          next: "starling rollout explain shows what it is waiting for."
+      - alert: StarlingRobotsPending
+        expr: max by (swarm, member, name) (starling_condition{code="rollout_missing"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Online robots have not switched although the rollout has ended."
+          next: "starling rollout explain ROBOT shows the reason."
+      - alert: StarlingBothReleasesFail
+        expr: max by (swarm, member, name) (starling_condition{code="both_fail"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot rolled back, and the previous release fails there too. The cause is probably on the robot."
+          next: "Read starling logs ROBOT, repair the robot, then run starling node retry ROBOT."
+      - alert: StarlingProgramDown
+        expr: max by (swarm, member, name) (starling_condition{code="program_down"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has exited or cannot be started. A program that was stopped manually does not count."
+          next: "Read starling logs ROBOT. Repair the robot, or roll the release back."
+      - alert: StarlingProgramCrashLooping
+        expr: max by (swarm, member, name) (starling_condition{code="keeps_ending"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program is crash-looping."
+          next: "Read starling logs ROBOT. Repair the robot, or roll the release back."
+      - alert: StarlingProgramUnhealthy
+        expr: max by (swarm, member, name) (starling_condition{code="ill"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program is running but keeps failing its health probes."
+          next: "Read starling logs ROBOT. Repair the robot, or roll the release back."
+      - alert: StarlingActiveReleaseRolledBack
+        expr: max by (swarm, member, name) (starling_condition{code="failed_active"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The active release failed on a robot, which rolled back by itself."
+          next: "Read starling logs ROBOT. Repair the robot and run starling node retry ROBOT, or ship a fix."
+      - alert: StarlingRobotRolledBack
+        expr: max by (swarm, member, name) (starling_condition{code="robot_rolled_back"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release that is rolling out, or was shipped to selected robots, failed on a robot, which rolled back by itself."
+          next: "Read starling logs ROBOT. Repair the robot and run starling node retry ROBOT, or ship a fix."
+      - alert: StarlingRolloutRolledBack
+        expr: max by (swarm, member, name) (starling_condition{code="rollout_rolled_back"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A gate rolled a rollout back. The condition ends with the component's next rollout, or after 24 hours."
+          next: "Read starling rollout show ID and the logs of the failed robots, then ship a fix."
+      - alert: StarlingReleaseBlocked
+        expr: max by (swarm, member, name) (starling_condition{code="release_blocked"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on a release that was rolled back and blocked."
+          next: "starling rollout explain ROBOT shows why it does not switch. If there is no earlier release, ship a fix."
+      - alert: StarlingReleaseAbandoned
+        expr: max by (swarm, member, name) (starling_condition{code="release_abandoned"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
+          next: "Run the starling rollback command that the warning shows, or ship a newer release."
+      - alert: StarlingTooOld
+        expr: max by (swarm, member, name) (starling_condition{code="too_old"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This build does not support the swarm's feature level."
+          next: "Update Starling on this machine."
+      - alert: StarlingClockWrong
+        expr: max by (swarm, member, name) (starling_condition{code="clock"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The clock of the operator's laptop is wrong."
+          next: "Run sudo timedatectl set-ntp true."
+      - alert: StarlingRenewalDue
+        expr: max by (swarm, member, name) (starling_condition{code="renew"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm is close to a limit that only a re-bootstrap resets."
+          next: "Run starling begin --renew on the operator's laptop."
+      - alert: StarlingInstallsNothing
+        expr: max by (swarm, member, name) (starling_condition{code="installs_nothing"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine joined as a robot, but its configuration has base: true."
+          next: "Run starling adopt UNIT, or set base: false and restart the node."
+      - alert: StarlingRobotNotReporting
+        expr: max by (swarm, member, name) (starling_condition{code="runs_nothing"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}An online robot sends no health reports."
+          next: "Run sudo starling status on that robot."
+      - alert: StarlingDiskUnwritable
+        expr: max by (swarm, member, name) (starling_condition{code="disk_refuses"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A disk is full or read-only, so no release can be installed."
+          next: "Free disk space or remount the disk. Replace a disk that keeps turning read-only."
+      - alert: StarlingDiskReserveUsed
+        expr: max by (swarm, member, name) (starling_condition{code="disk_full"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine's disk was full, and the node has used its emergency reserve."
+          next: "Free disk space; starling store gc may help."
+      - alert: StarlingDiskBelowReserve
+        expr: max by (swarm, member, name) (starling_condition{code="disk_reserve"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine has less free disk space than its reserve, so it downloads no release."
+          next: "Free disk space, or lower reserve."
+      - alert: StarlingDiskUsageUnknown
+        expr: max by (swarm, member, name) (starling_condition{code="disk"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The free disk space of this machine cannot be determined."
+          next: "Check the disk of the node's directory."
+      - alert: StarlingRobotFull
+        expr: max by (swarm, member, name) (starling_condition{code="robot_full"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot lacks the disk space for a release."
+          next: "Free disk space on the robot, or lower its reserve."
+      - alert: StarlingImageAdded
+        expr: max by (swarm, member, name) (starling_condition{code="image_added"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: info}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program writes files into its release's directory, and the next release discards them."
+          next: "Make the program write to $STARLING_DATA."
+      - alert: StarlingImageChanged
+        expr: max by (swarm, member, name) (starling_condition{code="image_changed"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download them from there."
+          next: "Make the program write to $STARLING_DATA."
+      - alert: StarlingRecordDamaged
+        expr: max by (swarm, member, name) (starling_condition{code="record_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine's update record was found damaged within the last hour."
+          next: "Check the disk."
+      - alert: StarlingVotingEnded
+        expr: max by (swarm, member, name) (starling_condition{code="voting_ended"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}This machine's Raft replica has stopped after an error."
+          next: "Read the node's log."
+      - alert: StarlingImageDamaged
+        expr: max by (swarm, member, name) (starling_condition{code="image_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}An installed image was found damaged within the last hour, and could not be repaired."
+          next: "Run starling release import FILE.star, and check the disk."
+      - alert: StarlingImageRepaired
+        expr: max by (swarm, member, name) (starling_condition{code="image_mended"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A damaged image was repaired within the last hour."
+          next: "Check the disk, which may be failing."
+      - alert: StarlingJoinRefused
+        expr: max by (swarm, member, name) (starling_condition{code="not_let_in"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot tried to join with an invalid invite within the last hour."
+          next: "Run starling invite, and join the robot with the new invite."
+      - alert: StarlingNameTaken
+        expr: max by (swarm, member, name) (starling_condition{code="name_taken"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: info}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot requested a name that another member has, within the last hour."
+          next: "Set name in its robot.yaml, and restart its node."
+      - alert: StarlingNotPublished
+        expr: max by (swarm, member, name) (starling_condition{code="not_published"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release or a change of the members did not reach the voters, within the last hour."
+          next: "Repeat the command."
+      - alert: StarlingMetricsMissing
+        expr: max by (swarm, member, name) (starling_condition{code="metrics_missing"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A metric source of this machine returns no values."
+          next: "Check the source, and measure in robot.yaml or in the release."
+      - alert: StarlingAlertsUnsaved
+        expr: max by (swarm, member, name) (starling_condition{code="alerts_unsaved"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The alert state cannot be saved, so a restart may repeat messages."
+          next: "Check the disk of the node's directory."
+      - alert: StarlingPrometheusPort
+        expr: max by (swarm, member, name) (starling_condition{code="prometheus_port"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The Prometheus endpoint cannot listen on its address."
+          next: "Stop the program that uses the port, or change prometheus.listen."
+  # End of the generated rules.

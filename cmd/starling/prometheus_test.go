@@ -37,7 +37,8 @@ func TestPrometheusRules(t *testing.T) {
 	const file = "testdata/prometheus-rules-test.yml"
 	tests, err := os.ReadFile(file)
 	require.NoError(t, err)
-	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(prometheusRules, -1) {
+	handwritten, _, _ := strings.Cut(prometheusRules, "# Generated") // package status tests the generated rules
+	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(handwritten, -1) {
 		require.Contains(t, string(tests), "alertname: "+m[1]+"\n        exp_alerts:")
 	}
 	needsPrometheus(t, "promtool")

@@ -41,6 +41,7 @@ type Alerts struct {
 // An Alert is one active problem.
 type Alert struct {
 	Rule   string    `json:"rule"`
+	Code   string    `json:"code,omitempty"`   // the condition; status shows a warning with the same code
 	Member string    `json:"member,omitempty"` // the affected member; empty means the whole swarm
 	Name   string    `json:"name,omitempty"`   // distinguishes alerts of one rule, such as a threshold or a rollout
 	Text   string    `json:"text"`
@@ -53,10 +54,12 @@ type Alert struct {
 
 // An AlertWay is the state of one alert channel. The counters start at zero when the node starts.
 type AlertWay struct {
-	Way     string `json:"way"`          // "log", "command" or "webhook"
-	To      string `json:"to,omitempty"` // the program or host only, because the rest may be secret
-	Sent    uint64 `json:"sent"`
-	Lost    uint64 `json:"lost"` // number of messages that were dropped
+	Way  string `json:"way"`          // "log", "command" or "webhook"
+	To   string `json:"to,omitempty"` // the program or host only, because the rest may be secret
+	Sent uint64 `json:"sent"`
+	Lost uint64 `json:"lost"` // number of messages that were dropped
+	// Skipped counts the messages that were not sent because another node had delivered the same alerts.
+	Skipped uint64 `json:"skipped,omitempty"`
 	Waiting int    `json:"waiting"`
 	Error   string `json:"error,omitempty"` // error of the last attempt
 }

@@ -26,7 +26,7 @@ type Alerts struct {
 	// WebhookHeaders are request headers for the webhook, such as "Authorization: Bearer TOKEN".
 	WebhookHeaders Variables `yaml:"webhook_headers" legacy:"verbatim"`
 	// Disable lists the rules to turn off: silent, battery, disk, threshold, held, quorum, lies,
-	// trust, or all.
+	// trust, program, rollback, withdrawn, frozen, node, or all.
 	Disable []string `yaml:"disable"`
 	// Ignore lists the names of robots that cause no alerts.
 	Ignore []string `yaml:"ignore"`
@@ -53,7 +53,7 @@ type Alerts struct {
 }
 
 // alertRules lists the valid values for Disable.
-var alertRules = []string{"silent", "battery", "disk", "threshold", "held", "quorum", "lies", "trust", "all"}
+var alertRules = []string{"silent", "battery", "disk", "threshold", "held", "quorum", "lies", "trust", "program", "rollback", "withdrawn", "frozen", "node", "all"}
 
 // An AlertLevel is a percentage above 0 and below 100.
 type AlertLevel float64

@@ -24,7 +24,7 @@ type monitoring struct {
 
 func newMonitoring(c *config.Config, operator bool, log *slog.Logger) *monitoring {
 	t := &monitoring{alerts: alerting.New(alerting.Config{
-		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Log: log,
+		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Scraped: c.Scraped.Enabled, Log: log,
 		Launcher: sync.OnceValue(func() install.Launcher { return launcher("alerts", c.Dir, log) }),
 	})}
 	if c.Scraped.Enabled {

@@ -1,7 +1,7 @@
 # promtool test rules cmd/starling/testdata/prometheus-rules-test.yml
 rule_files: [../prometheus-rules.yml]
 evaluation_interval: 1m
-group_eval_order: [starling-swarm, starling-machines]
+group_eval_order: [starling-swarm, starling-machines, starling-conditions]
 tests:
   - name: a robot is silent after ten minutes, if no base hears it; a laptop never is
     interval: 1m

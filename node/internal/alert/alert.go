@@ -32,6 +32,10 @@ type Description struct {
 	Text string `json:"text"` // the problem
 	Next string `json:"next"` // the suggested next step
 	Over string `json:"over"` // the message when the alert is resolved
+	// Code identifies the condition. It is empty in alerts that an older build has saved.
+	Code string `json:"code,omitempty"`
+	// Robots names the robots that are involved in an alert about the whole swarm.
+	Robots []string `json:"robots,omitempty"`
 }
 
 // A Condition is a problem that is currently observed.

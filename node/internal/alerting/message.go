@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/status"
 )
 
 const (
@@ -36,7 +38,7 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 	m.Count, m.Alerts = len(n.Alerts), view(n.Alerts[:min(len(n.Alerts), maxListed)])
 	var sentences []string
 	for i, a := range n.Alerts {
-		if a.Member != "" && (i == 0 || a.Member != n.Alerts[i-1].Member) {
+		if m.Members = append(m.Members, a.Robots...); a.Member != "" {
 			m.Members = append(m.Members, a.Member)
 		}
 		said := textOf(a)
@@ -47,12 +49,14 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 			sentences = append(sentences, said)
 		}
 	}
+	slices.Sort(m.Members)
+	m.Members = slices.Compact(m.Members)
 	m.Text = strings.Join(human.Shorten(sentences, maxSentences), "; ")
-	for _, r := range rules {
-		if r.name == n.Rule && r.many != "" && len(m.Members) > maxSentences {
-			format := r.many
+	for _, r := range status.Rules {
+		if r.Name == n.Rule && r.Many != "" && len(m.Members) > maxSentences && len(sentences) > 1 {
+			format := r.Many
 			if n.State == alert.Over {
-				format = r.manyOver
+				format = r.ManyOver
 			}
 			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + human.JoinFirst(m.Members, maxNamed, " ")
 		}
@@ -85,7 +89,7 @@ func textOf(a alert.Alert) string {
 func view(all []alert.Alert) []api.Alert {
 	out := make([]api.Alert, len(all))
 	for i, a := range all {
-		out[i] = api.Alert{Rule: a.Rule, Member: a.Member, Name: a.Name, Text: textOf(a), Next: a.Next, Since: a.Since.UTC().Truncate(time.Second), Unknown: a.Unknown}
+		out[i] = api.Alert{Rule: a.Rule, Code: a.Code, Member: a.Member, Name: a.Name, Text: textOf(a), Next: a.Next, Since: a.Since.UTC().Truncate(time.Second), Unknown: a.Unknown}
 	}
 	return out
 }

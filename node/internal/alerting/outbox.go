@@ -23,6 +23,8 @@ const (
 	// shutdownGrace is how long an attempt may continue during shutdown. An interrupted attempt is
 	// repeated after the restart.
 	shutdownGrace = time.Second
+	// maxErrorText limits the text of a delivery error, in bytes.
+	maxErrorText = 300
 )
 
 // A queuedMessage is a message and the channels that have not delivered it yet.
@@ -192,5 +194,5 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return human.OneLine(err.Error(), maxText)
+	return human.OneLine(err.Error(), maxErrorText)
 }

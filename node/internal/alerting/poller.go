@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/status"
 )
 
 // intervals holds the timing for one network profile.
@@ -23,6 +25,39 @@ var profileIntervals = map[string]intervals{
 	"mesh":   {10 * time.Second, 5 * time.Second},
 	"narrow": {10 * time.Second, 30 * time.Second},
 	"local":  {time.Second, 100 * time.Millisecond},
+}
+
+const (
+	// maxValueAge is the age, at the time of the response, from which a metric value is ignored.
+	maxValueAge = 15 * time.Minute
+	// maxBreaches limits the simultaneous threshold alerts of one robot.
+	maxBreaches = 8
+)
+
+// A pollResult is the outcome of the last request to a robot.
+type pollResult struct {
+	at    time.Time // when the robot was last polled
+	known bool      // the robot responded; otherwise the metrics are empty
+	older bool      // the robot runs a version without metrics
+	status.Metrics
+}
+
+// newPollResult builds the poll result for the response m. The parameter last is the result of the
+// previous poll.
+func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResult {
+	fresh := func(name string) float64 {
+		if x, ok := m.Metric(name); ok && x.AgeSeconds < int64(maxValueAge/time.Second) {
+			return x.Value
+		}
+		return math.NaN()
+	}
+	out := pollResult{at: now, known: true, Metrics: status.Metrics{
+		Battery: fresh("battery_percent"), Disk: fresh("disk_percent"), Before: last.Breached, Complete: last.known && len(m.Breached) <= maxBreaches,
+	}}
+	for _, b := range m.Breached[:min(len(m.Breached), maxBreaches)] {
+		out.Breached = append(out.Breached, status.Breach{Name: b.Name, Text: b.Words})
+	}
+	return out
 }
 
 // A poller requests metrics from one member at a time, always from the member with the oldest

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/status"
 )
 
 const (
@@ -227,12 +228,12 @@ func TestTuning(t *testing.T) {
 
 // The configuration can disable every rule.
 func TestRulesAreThoseOfTheConfiguration(t *testing.T) {
-	for _, r := range rules {
+	for _, r := range status.Rules {
 		file := filepath.Join(t.TempDir(), "robot.yaml")
-		require.NoError(t, os.WriteFile(file, []byte("dir: state\nalerts: {disable: ["+r.name+"]}\n"), 0o600))
+		require.NoError(t, os.WriteFile(file, []byte("dir: state\nalerts: {disable: ["+r.Name+"]}\n"), 0o600))
 		c, err := config.Load(file, nil)
 		require.NoError(t, err)
-		require.Len(t, New(Config{Alerts: c.Alerts, Swarm: true}).Alerts().Rules, len(rules)-1)
+		require.Len(t, New(Config{Alerts: c.Alerts, Swarm: true}).Alerts().Rules, len(status.Rules)-1)
 	}
 }
 

@@ -1,6 +1,6 @@
-// Package alerting raises a node's alerts. It reads the node's status, polls robots for their
-// metrics and evaluates rules. Package alert decides which changes to notify. The notifications go
-// to the log, a command and a webhook.
+// Package alerting raises a node's alerts. It reads the node's status and polls robots for their
+// metrics. Package status detects the conditions, and package alert decides which changes to notify.
+// The notifications go to the log, a command and a webhook.
 //
 // Alerting never blocks or stops the node. Its own failures appear as status warnings. Notified
 // alerts are persisted, so a restart does not repeat them. Only a message that was being sent
@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/status"
 )
 
 // Node is the part of *node.Node that a Service uses.
@@ -32,6 +33,7 @@ type Node interface {
 	Ready() <-chan struct{}
 	Status() *node.Status
 	Nodes() *node.Nodes
+	View() *node.View
 	Events(since uint64) []node.Event
 	Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error)
 }
@@ -42,8 +44,9 @@ type Config struct {
 	Dir     string // the node's state directory
 	Profile string
 	// Swarm enables monitoring of all members. Otherwise the Service monitors only this member, and
-	// only if a command or webhook is configured.
+	// only if a command or webhook is configured or Scraped is set.
 	Swarm    bool
+	Scraped  bool                    // Prometheus can scrape this node
 	Launcher func() install.Launcher // runs the alert command
 	Log      *slog.Logger
 }
@@ -57,10 +60,11 @@ type Service struct {
 	poller    *poller
 	testing   chan struct{} // semaphore that allows one test at a time
 
-	self    atomic.Pointer[node.Status] // identifies this node in test messages; nil until the node is ready
-	shown   atomic.Pointer[api.Alerts]  // the latest alerts, without channel status
-	logged  atomic.Uint64               // number of messages logged
-	saveErr atomic.Pointer[string]      // the error of the last save; nil if it succeeded
+	self     atomic.Pointer[node.Status]    // identifies this node in test messages; nil until the node is ready
+	shown    atomic.Pointer[api.Alerts]     // the latest alerts, without channel status
+	warnings atomic.Pointer[[]node.Warning] // the active alerts that the node's own status lacks
+	logged   atomic.Uint64                  // number of messages logged
+	saveErr  atomic.Pointer[string]         // the error of the last save; nil if it succeeded
 
 	// The fields below are owned by Run.
 	began    time.Time
@@ -73,14 +77,17 @@ func New(c Config) *Service {
 	c.Alerts = c.Alerts.WithDefaults()
 	s := &Service{cfg: c, intervals: profileIntervals[cmp.Or(c.Profile, node.DefaultProfile)], rules: []string{}, testing: make(chan struct{}, 1)}
 	s.out, s.poller = newOutbox(channelsOf(&s.cfg), c.Log), &poller{every: c.AskEvery, pause: s.intervals.poll}
-	for _, r := range rules {
-		if (c.Swarm || r.local && len(s.out.channels) > 0) && !slices.Contains(c.Disable, r.name) && !slices.Contains(c.Disable, "all") {
-			s.rules = append(s.rules, r.name)
+	for _, r := range status.Rules {
+		if (c.Swarm || r.Local && s.hasAudience()) && !slices.Contains(c.Disable, r.Name) && !slices.Contains(c.Disable, "all") {
+			s.rules = append(s.rules, r.Name)
 		}
 	}
 	s.shown.Store(s.emptyAlerts())
 	return s
 }
+
+// hasAudience reports whether alerts reach anything but the log.
+func (s *Service) hasAudience() bool { return len(s.out.channels) > 0 || s.cfg.Scraped }
 
 // Run waits until the node is ready and then raises alerts until ctx ends. It always returns nil.
 func (s *Service) Run(ctx context.Context, n Node) error {
@@ -90,7 +97,7 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	case <-n.Ready():
 	}
 	s.self.Store(n.Status())
-	if !s.cfg.Swarm && len(s.out.channels) == 0 {
+	if !s.cfg.Swarm && !s.hasAudience() {
 		return nil
 	}
 	m, err := loadState(s.path(), s.self.Load().Swarm)
@@ -131,25 +138,36 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 
 // needsMetrics reports whether any enabled rule needs metrics.
 func (s *Service) needsMetrics() bool {
-	return slices.ContainsFunc(rules, func(r rule) bool { return r.local && slices.Contains(s.rules, r.name) })
+	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" })
 }
 
 // step evaluates the rules once and sends the resulting notifications.
 func (s *Service) step(ctx context.Context, n Node) {
-	l := snapshot{now: time.Now(), status: n.Status(), nodes: n.Nodes().Nodes, events: n.Events(0)}
-	if len(l.nodes) == 0 {
+	in := status.Input{Now: time.Now(), Status: n.Status(), Nodes: n.Nodes().Nodes, Events: n.Events(0)}
+	if len(in.Nodes) == 0 {
 		return // without a roster, every member would appear revoked
 	}
-	l.goodbyes = cleanShutdowns(l.nodes, s.goodbyes)
-	shown := s.emptyAlerts()
-	l.metrics = s.pollResults(ctx, n, l.nodes, shown)
-	v := evaluate(l, &s.cfg.Alerts, s.rules, s.cfg.Swarm)
-	var messages []api.AlertMessage
-	for _, notice := range s.tracker.Step(l.now, v.holding, v.classify) {
-		messages = append(messages, compose(l.now, l.status, notice))
+	if v := n.View(); v != nil {
+		in.Order = v.Order
 	}
-	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(l.goodbyes, s.goodbyes)
-	if s.goodbyes = l.goodbyes; news || len(messages) > 0 || s.saveErr.Load() != nil {
+	c, shown, goodbyes := &s.cfg, s.emptyAlerts(), cleanShutdowns(in.Nodes, s.goodbyes)
+	in.Monitor = &status.Monitor{
+		Rules: s.rules, Swarm: c.Swarm, Ignore: c.Ignore, SilentFor: c.SilentFor, HeldFor: c.HeldFor, QuorumFor: c.QuorumFor,
+		DelayScale:   float64(c.QuietTime) / float64(config.Alerts{}.WithDefaults().QuietTime),
+		BatteryBelow: float64(c.BatteryBelow), DiskAbove: float64(c.DiskAbove),
+		Metrics: s.pollResults(ctx, n, in.Nodes, shown), Goodbyes: goodbyes,
+	}
+	result := status.Evaluate(in)
+	var holding []alert.Condition
+	for i := range result.Findings {
+		holding = append(holding, result.Findings[i].Condition)
+	}
+	var messages []api.AlertMessage
+	for _, notice := range s.tracker.Step(in.Now, holding, result.Classify) {
+		messages = append(messages, compose(in.Now, in.Status, notice))
+	}
+	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(goodbyes, s.goodbyes)
+	if s.goodbyes = goodbyes; news || len(messages) > 0 || s.saveErr.Load() != nil {
 		s.save(letters)
 	}
 	for i := range messages {
@@ -157,14 +175,16 @@ func (s *Service) step(ctx context.Context, n Node) {
 		s.logged.Add(1)
 	}
 	s.out.add(letters)
-	shown.On, shown.LeftOut = view(s.tracker.Active()), s.tracker.Overflow()
+	active := s.tracker.Active()
+	shown.On, shown.LeftOut = view(active), s.tracker.Overflow()
+	s.warnings.Store(new(result.Warnings(active)))
 	s.shown.Store(shown)
-	s.self.Store(l.status)
+	s.self.Store(in.Status)
 }
 
 // pollResults returns the latest metrics of the online members. It also updates the API document
 // given as shown, by listing the members whose metrics are not available.
-func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]pollResult {
+func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]status.Metrics {
 	if !s.needsMetrics() {
 		return nil
 	}
@@ -174,9 +194,11 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 			others = append(others, string(w.ID))
 		}
 	}
-	all := s.poller.setMembers(others)
+	all, out := s.poller.setMembers(others), map[string]status.Metrics{}
 	for _, id := range others {
-		if !all[id].known {
+		if all[id].known {
+			out[id] = all[id].Metrics
+		} else {
 			shown.Unasked = append(shown.Unasked, id)
 		}
 		if all[id].older {
@@ -184,9 +206,9 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 		}
 	}
 	if m, err := n.Metrics(ctx, "", false); err == nil { // on error, this node's own alerts stay unchanged
-		all[string(m.Node)] = newPollResult(time.Now(), m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery})
+		out[string(m.Node)] = newPollResult(time.Now(), m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery}).Metrics
 	}
-	return all
+	return out
 }
 
 func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }
@@ -205,8 +227,12 @@ func (s *Service) save(more []queuedMessage) {
 	s.saveErr.Store(nil)
 }
 
-// AddWarnings adds warnings to a status if alerts cannot be delivered or saved.
+// AddWarnings adds the active alerts that a status does not show yet. It also adds warnings if alerts
+// cannot be delivered or saved.
 func (s *Service) AddWarnings(to *node.Status) {
+	if more := s.warnings.Load(); more != nil {
+		to.Warnings = append(to.Warnings, *more...)
+	}
 	for _, w := range s.out.channelStatus() {
 		if w.Error != "" {
 			to.Warnings = append(to.Warnings, node.Warning{

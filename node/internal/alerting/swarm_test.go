@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
@@ -26,6 +27,7 @@ type swarm struct {
 	status  node.Status
 	nodes   []node.NodeView // the operator's node, then r01, r02, …
 	events  []node.Event
+	order   *order.Order
 	metrics map[member.ID]node.MetricsView
 	fails   map[member.ID]error
 	asked   map[member.ID]int
@@ -118,6 +120,12 @@ func (s *swarm) Nodes() *node.Nodes {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return &node.Nodes{Nodes: slices.Clone(s.nodes)}
+}
+
+func (s *swarm) View() *node.View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &node.View{Order: s.order}
 }
 
 func (s *swarm) Events(uint64) []node.Event {

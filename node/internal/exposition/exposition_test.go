@@ -40,7 +40,7 @@ func full() *view {
 		},
 		nodes: []node.NodeView{{ID: "r01", Role: "robot", State: "alive"}, {ID: "r02", Role: "robot", State: "dead"}, {ID: "r03", Role: "robot", State: "left", Goodbye: true}, {ID: "r04", Revoked: true}},
 		alerts: &api.Alerts{
-			Watches: "swarm", Rules: []string{"silent", "held", "disk"}, On: []api.Alert{{Rule: "silent", Member: "r02"}, {Rule: "held", Name: "7"}},
+			Watches: "swarm", Rules: []string{"silent", "held", "disk"}, On: []api.Alert{{Rule: "silent", Code: "silent", Member: "r02"}, {Rule: "held", Name: "7"}},
 			Ways: []api.AlertWay{{Way: "webhook", Sent: 3, Lost: 2, Waiting: 1}},
 		},
 		metrics: &node.MetricsView{

@@ -149,6 +149,12 @@ func (p *page) alerts(a *api.Alerts) {
 		count[x.Rule]++
 		p.add(1, "rule", x.Rule, "member", x.Member, "name", x.Name)
 	}
+	p.family("condition", "The condition of an active alert, by the code of its warning.")
+	for _, x := range a.On {
+		if x.Code != "" {
+			p.add(1, "code", x.Code, "member", x.Member, "name", x.Name)
+		}
+	}
 	p.family("alerts", "How many alerts of a rule are on here.")
 	for _, rule := range a.Rules {
 		p.add(float64(count[rule]), "rule", rule)

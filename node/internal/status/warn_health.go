@@ -1,56 +1,41 @@
 package status
 
 import (
-	"strings"
+	"cmp"
+	"fmt"
 
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-// A failure groups the online robots on which one component fails. It holds the first robot with
-// its report, and the names of the others.
-type failure struct {
-	robot  member.ID
-	report *model.ReportView
-	more   []string
-}
-
-// others returns the given words followed by the names of all robots of f except the first. It
-// returns "" if f has only one robot.
-func (f *failure) others(words string) string {
-	if len(f.more) == 0 {
-		return ""
-	}
-	return words + human.Clip(strings.Join(f.more, " "), 100)
-}
-
-// failing selects the reports of online robots for which the given predicate returns true. It
-// groups them by component, in order of first occurrence.
-func failing(all []model.NodeView, such func(*model.ReportView) bool) (out []failure) {
-	for i := range all {
-		w := &all[i]
-		if w.Revoked || !w.Online() {
+// eachReport calls f for each health report of the monitored robots that are online. The alerts of
+// all other robots keep their state, because missing data shows neither a problem nor a recovery.
+func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.ReportView)) {
+	for _, w := range c.members {
+		if c.Order == nil || !w.Online() || w.Leaving || len(w.Reports) == 0 {
+			if c.Monitor != nil && w.Role == member.Robot.String() {
+				c.markUnknown(string(w.ID), anyName)
+			}
 			continue
 		}
-	reports:
-		for j := range w.Reports {
-			r := &w.Reports[j]
-			if !such(r) {
-				continue
-			}
-			for k := range out {
-				if out[k].report.Component == r.Component {
-					out[k].more = append(out[k].more, string(w.ID))
-					continue reports
-				}
-			}
-			out = append(out, failure{robot: w.ID, report: r})
+		for i := range w.Reports {
+			f(string(w.ID), w, &w.Reports[i])
 		}
 	}
-	return out
+}
+
+// retryHint returns the next step for a robot on which a release has failed.
+func retryHint(robot string) string {
+	return fmt.Sprintf("find the cause: starling logs %s; after repairing the robot: starling node retry %[1]s; if the release is at fault: starling ship PATH --version V", robot)
+}
+
+// withCause appends a cause to a sentence, if it is known.
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
 }
 
 // unhealthy reports whether the robot's running release has failed and is not being rolled back.
@@ -58,28 +43,121 @@ func unhealthy(r *model.ReportView) bool {
 	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String()
 }
 
-// warnUnhealthy warns about online robots whose running release is unhealthy.
-func warnUnhealthy(o *order.Order, all []model.NodeView, warn warnFunc) {
-	for _, f := range failing(all, unhealthy) {
-		r := f.report
-		warn(true, "ill", unhealthyHint(o, r.Component, running(r)), "%s runs %s %s and is not well: %s%s", f.robot, r.Component, r.Running, r.Reason, f.others("; nor are "))
-	}
+// rolledBack reports whether a release has failed on the robot and is not installed any more.
+func rolledBack(r *model.ReportView) bool {
+	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest != running(r)
 }
 
-// warnFailedActive warns about online robots that have rolled back from the active release. The
-// warning is needed because a rollout no longer reports failures once it has completed.
-func warnFailedActive(o *order.Order, all []model.NodeView, warn warnFunc) {
-	for _, f := range failing(all, func(r *model.ReportView) bool {
-		return r.Release != nil && failedActive(o, r.Component, r.Release.Digest, running(r), r.Result == member.Failed.String())
-	}) {
-		r := f.report
-		warn(true, "failed_active", logsHint(r.Component), "%s failed with %s %s, which is active, and runs %s: %s%s", f.robot, r.Component, r.Release, r.Running, r.Reason, f.others("; so did "))
-	}
+// switching reports whether the robot is trying a release or rolling back, so that the outcome is not
+// known yet.
+func switching(r *model.ReportView) bool {
+	return r.Phase == member.Trial.String() && !r.TrialWaits() || r.Phase == member.Reverting.String() && !r.Held
 }
 
-// failedActive reports whether a robot has failed with the active release and runs a different
-// release instead.
-func failedActive(o *order.Order, component string, release, runs manifest.Digest, failed bool) bool {
-	c := o.Component(component)
-	return failed && c != nil && release == c.Active.Digest && runs != release
+// bothFail reports whether the robot has rolled back to a release that fails too, and returns the
+// causes of the two failures.
+func bothFail(r *model.ReportView) (failed, previous string, ok bool) {
+	if !rolledBack(r) || r.Running == nil || switching(r) || r.Program == member.ProgramStopped {
+		return "", "", false
+	}
+	return r.Reason, cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
+}
+
+// programKnownGood reports whether a report shows that nobody needs to look at the program.
+func programKnownGood(r *model.ReportView) bool {
+	return !switching(r) && (r.Program == member.ProgramRunning || r.Program == member.ProgramStopped || r.Program == member.ProgramNone)
+}
+
+// programRecovered returns the message for the end of an alert of the rule "program".
+func programRecovered(robot string, r *model.ReportView) string {
+	return fmt.Sprintf("%s on %s has recovered, or was stopped manually", r.Component, robot)
+}
+
+func findBothFail(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		name := r.Component + "/both"
+		if failed, previous, ok := bothFail(r); ok {
+			c.holds(robot, name, alert.Description{
+				Text: fmt.Sprintf("both releases of %s fail on %s, so the cause is probably on the robot: %s failed (%s), and the previous release %s fails too (%s)",
+					r.Component, robot, r.Release, failed, r.Running, previous),
+				Next: retryHint(robot), Over: programRecovered(robot, r),
+			})
+		} else if !programKnownGood(r) {
+			c.markUnknown(robot, name)
+		}
+	})
+}
+
+// programFailure returns the code of the condition that describes a failing program, or "".
+func programFailure(r *model.ReportView) string {
+	switch _, _, both := bothFail(r); {
+	case both || switching(r) || r.Program == member.ProgramStopped:
+		return ""
+	case r.Program == member.ProgramDown:
+		return "program_down"
+	case r.Program == member.ProgramCrashLooping:
+		return "keeps_ending"
+	case r.Program == member.ProgramUnhealthy || unhealthy(r):
+		return "ill"
+	}
+	return ""
+}
+
+// findFailingProgram finds the programs that are down, crash-looping or unhealthy. These conditions
+// share one alert, so that a program that alternates between them causes only one message.
+func findFailingProgram(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		if _, _, both := bothFail(r); both || !programKnownGood(r) {
+			c.markUnknown(robot, r.Component)
+		}
+		if programFailure(r) != c.condition.Code {
+			return
+		}
+		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), cmp.Or(r.ProgramCause, r.Reason)
+		d := alert.Description{Next: unhealthyHint(c.Order, r.Component, running(r)), Over: programRecovered(robot, r)}
+		var merged func(others string) string
+		switch c.condition.Code {
+		case "program_down":
+			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause: starling logs "+robot
+			merged = func(others string) string { return d.Text + "; also on " + others }
+		case "keeps_ending":
+			text := func(robots string) string {
+				return withCause("a program ends again and again on "+robots, cause) + " (" + program + ")"
+			}
+			d.Text, d.Next = text(robot), fmt.Sprintf("find the cause: starling logs %s; what to do next: starling rollout explain %[1]s", robot)
+			merged = func(others string) string { return text(robot + " " + others) }
+		default:
+			d.Text = withCause(robot+" runs "+program+" and is not well", cause)
+			merged = func(others string) string { return d.Text + "; nor are " + others }
+		}
+		c.holds(robot, r.Component, d).merged = merged
+	})
+}
+
+// findRobotRollback finds the robots that have rolled back from a release that they are still meant to
+// run. A completed rollout does not report such failures.
+func findRobotRollback(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		component := c.Order.Component(r.Component)
+		_, _, both := bothFail(r)
+		settled := r.Phase == member.Committed.String() || r.Phase == member.Idle.String() || r.Phase == member.Reverted.String()
+		if both || !settled { // a retry or the next release may fail too
+			c.markUnknown(robot, r.Component)
+		}
+		if both || component == nil || !rolledBack(r) {
+			return
+		}
+		d := alert.Description{Next: retryHint(robot), Over: fmt.Sprintf("the rollback of %s on %s is resolved", r.Component, robot)}
+		switch active := r.Release.Digest == component.Active.Digest; {
+		case active != (c.condition.Code == "failed_active"):
+			return
+		case active:
+			d.Text = fmt.Sprintf("%s failed with %s %s, which is active, and runs %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
+		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
+			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
+		default: // the swarm has given up the release too
+			return
+		}
+		c.holds(robot, r.Component, d).merged = func(others string) string { return d.Text + "; so did " + others }
+	})
 }

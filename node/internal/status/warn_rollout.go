@@ -34,7 +34,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		return
 	}
 	p := sn.Plans[r.Plan]
-	if p == nil || (!sn.OperatorNode && !v.IsVoter()) {
+	if p == nil || (!sn.watchesSwarm() && !v.IsVoter()) {
 		return
 	}
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open

@@ -24,6 +24,17 @@ func (w *warned) warn(on bool, code, next, format string, args ...any) {
 	}
 }
 
+// found returns the warnings that the condition with the given code finds on the robots.
+func found(code string, o *order.Order, all []model.NodeView) (got warned) {
+	c := newCheck(Input{Status: &model.Status{}, Order: o, Nodes: all}, func(*model.NodeView) bool { return true })
+	c.condition = ConditionOf(code)
+	c.condition.find(c)
+	for _, w := range merge(c.Findings) {
+		got.warn(true, w.Code, w.Next, "%s", w.Text)
+	}
+	return got
+}
+
 // reportsOf returns a robot's report about a release.
 func reportsOf(runs, about string, phase, result, reason string) []model.ReportView {
 	return []model.ReportView{{Component: "app", Running: model.ReleaseByRef("app", clustertest.Ref(runs, 1)), Release: model.ReleaseByRef("app", clustertest.Ref(about, 1)), Phase: phase, Result: result, Reason: reason}}
@@ -54,14 +65,11 @@ func TestWhoIsNotWellIsAWarning(t *testing.T) {
 		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, logsHint("app")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var got warned
-			warnUnhealthy(clustertest.View(1, tt.change).Order, all, got.warn)
+			got := found("ill", clustertest.View(1, tt.change).Order, all)
 			require.Equal(t, warned{text + "; nor are r03 r04 → " + tt.next}, got)
-			got = nil
-			warnUnhealthy(clustertest.View(1, tt.change).Order, all[:3], got.warn)
+			got = found("ill", clustertest.View(1, tt.change).Order, all[:3])
 			require.Equal(t, warned{text + " → " + tt.next}, got)
-			got = nil
-			warnUnhealthy(clustertest.View(1, tt.change).Order, all[5:], got.warn)
+			got = found("ill", clustertest.View(1, tt.change).Order, all[5:])
 			require.Empty(t, got)
 		})
 	}
@@ -78,11 +86,10 @@ func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 		{ID: "r03", State: "alive", Reports: back},
 		{ID: "r04", State: "alive", Reports: back},
 	}
-	var got warned
-	warnFailedActive(o, all[:2], got.warn)
+	got := found("failed_active", o, all[:2])
 	require.Empty(t, got)
-	warnFailedActive(o, all, got.warn)
-	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + logsHint("app")}, got)
+	got = found("failed_active", o, all)
+	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + retryHint("r03")}, got)
 }
 
 // Each failing component gets its own warning, because the causes are independent.
@@ -94,8 +101,7 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 		return append(app, maps...)
 	}
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }).Order
-	var got warned
-	warnUnhealthy(o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}}, got.warn)
+	got := found("ill", o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}})
 	require.Equal(t, warned{
 		"ill: r01 runs app 1.1.0 and is not well: no fix; nor are r02 → " + logsHint("app"),
 		"ill: r01 runs maps 1.1.0 and is not well: no map; nor are r02 → " + logsHint("maps"),

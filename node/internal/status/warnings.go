@@ -2,7 +2,6 @@ package status
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -33,54 +32,29 @@ const (
 	firstReportGrace = time.Minute
 )
 
-// warnings returns all warnings, the most severe first.
-func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []model.Warning {
-	out := append([]model.Warning{}, m.Warnings...)
-	warn := func(on bool, code, next, format string, args ...any) {
-		if on {
-			out = append(out, model.Warning{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
-		}
+func warnPorts(c *localCheck) {
+	taken := c.machine.DisplacedPorts
+	c.warn(len(taken) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
+		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(taken, " and "))
+}
+
+func warnEquivocations(c *localCheck) {
+	for _, e := range c.equivocations(c.View) {
+		c.warn(true, "signed_twice", "look at that machine, and take it out: starling node revoke "+e.Member, "%s; one such machine decides nothing, a second one could", e.Text)
 	}
-	sn.warnRevoked(v, m, warn)
-	warn(v.Halted, "halted", unfreezeHint, component.FrozenPrefix+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
-	warn(v.Alarm != "", "alarm", recoverHint, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
-	warn(len(m.DisplacedPorts) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
-		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(m.DisplacedPorts, " and "))
-	warn(v.Me() != nil && m.InvalidOperatorKey, "operator_key", "starling key ls says why, and what to type",
-		"this node's operator's key does not count in the swarm: it can let nobody in, and publish nothing")
-	sn.warnNetwork(m, s, warn)
-	warnLeaderless(m, s, warn)
-	warn(v.Order == nil, "no_voters", noVotersHint(s.Quorum.Text), "%s", s.Quorum.Text)
-	warn(v.Order != nil && !s.Quorum.OK && !sn.stillDiscovering(&s.Quorum), "no_quorum", noQuorumHint(s, out), "nothing new can start: %s", s.Quorum.Text)
-	sn.warnRollout(v, sn.Nodes, warn)
-	if v.Order != nil && slices.ContainsFunc(sn.Health.All(), func(r member.Report) bool { return r.Result == member.Failed && r.Running == r.Release }) {
-		warnUnhealthy(v.Order, sn.Nodes().Nodes, warn)
+}
+
+func warnClones(c *localCheck) {
+	for _, x := range c.machine.Clones {
+		c.warn(true, "clone", "make a new member of one of them. Here: starling invite --text; there, with the line that it prints: sudo starling join LINE --service --anew",
+			"two machines run as %s, at %s and %s: a cloned card?", c.View.NameOf(x.Index), x.HostA, x.HostB)
 	}
-	if v.Order != nil && slices.ContainsFunc(sn.Health.All(), func(r member.Report) bool {
-		return failedActive(v.Order, r.Component, r.Health.Release, r.Running, r.Result == member.Failed)
-	}) {
-		warnFailedActive(v.Order, sn.Nodes().Nodes, warn)
-	}
-	warn(v.Order != nil && v.Order.Level > sn.Level, "too_old", "update starling on this machine", "the swarm is at feature level %d, this build reads up to %d", levelOf(v), sn.Level)
-	if l := s.FeatureLevel; l != nil {
-		warn(len(l.WaitsFor) > 0, "level_waits", "update starling there, and switch on who is off; who is gone for good: starling node revoke NAME", "%s", l.Text)
-	}
-	for _, e := range sn.equivocations(v) {
-		warn(true, "signed_twice", "look at that machine, and take it out: starling node revoke "+e.Member, "%s; one such machine decides nothing, a second one could", e.Text)
-	}
-	for _, c := range m.Clones {
-		warn(true, "clone", "make a new member of one of them. Here: starling invite --text; there, with the line that it prints: sudo starling join LINE --service --anew", "two machines run as %s, at %s and %s: a cloned card?", v.NameOf(c.Index), c.HostA, c.HostB)
-	}
-	sn.warnDates(v, warn)
-	warn(m.RenewalDue != "", "renew", "on the operator's laptop: starling begin --renew", "%s", m.RenewalDue)
-	sn.warnIdle(v, warn)
-	sn.warnDisk(m, warn)
-	sn.warnNoSpace(v, warn)
-	sn.warnImages(v, warn)
-	sn.warnCrashLoops(v, warn)
-	sn.warnEvents(warn)
-	warnMetrics(m, warn)
-	return out
+}
+
+// watchesSwarm reports whether this is an operator's node or a base station. They receive the health
+// reports of all robots, and warn about their problems.
+func (sn *Snapshot) watchesSwarm() bool {
+	return sn.OperatorNode || sn.View != nil && sn.View.Me() != nil && sn.View.Me().Role == member.Base
 }
 
 // warnDates warns about expiring trust metadata and, on an operator's node, about a wrong clock.
@@ -110,7 +84,7 @@ func levelOf(v *verified.View) uint {
 	return v.Order.Level
 }
 
-// warnIdle warns when this robot has no components. On an operator's node, it also warns about
+// warnIdle warns when this robot has no components. If it watches the swarm, it also warns about
 // online robots that report no component.
 func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	me := v.Me()
@@ -119,7 +93,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	}
 	warn(me.Role == member.Robot && !sn.HasComponents, "installs_nothing", "if a service drives this robot: starling adopt UNIT; else write base: false in its configuration, /etc/starling/robot.yaml, and: sudo systemctl restart starlingd",
 		"no release is installed on this robot: its configuration says base: true")
-	if !sn.OperatorNode {
+	if !sn.watchesSwarm() {
 		return
 	}
 	says := map[member.Index]bool{}
@@ -136,13 +110,13 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	warn(len(silent) > 0, "runs_nothing", "on that robot: sudo starling status says why", "these robots are on and do not say what they run: %s", human.Clip(strings.Join(silent, " "), 100))
 }
 
-// warnDisk warns about write errors and low disk space on this machine. On an operator's node, it
+// warnDisk warns about write errors and low disk space on this machine. If it watches the swarm, it
 // also warns about write errors on robots.
 func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	why := m.WriteError
 	warn(why != "", "disk_refuses", "make room there, or if it is read-only: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd, and replace a card that turns so again",
 		"the disk of %s takes nothing: %s; what is installed runs, and nothing new can be", m.Dir, why)
-	if sn.OperatorNode {
+	if sn.watchesSwarm() {
 		for _, r := range sn.Health.All() {
 			warn(strings.HasPrefix(r.Health.Reason, reports.DiskRefuses), "disk_refuses", "look at the disk of that robot; what is installed there runs, and nothing new can be",
 				"%s says that %s", sn.View.NameOf(r.Robot), r.Health.Reason)
@@ -160,19 +134,13 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	}
 }
 
-// warnNoSpace warns, on an operator's node, about robots that lack the disk space for a release.
+// warnNoSpace warns about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
 	full, why := sn.robotsReporting(v, reports.NoRoom, func(h *member.Health) bool { return h.Result == member.Deferred })
 	warn(full != "", "robot_full", freeSpaceHint, "no room for a release on %s%s", full, why)
 }
 
-// warnCrashLoops warns, on an operator's node, about robots whose programs exit repeatedly.
-func (sn *Snapshot) warnCrashLoops(v *verified.View, warn warnFunc) {
-	ending, why := sn.robotsReporting(v, component.CrashLoopPrefix, func(*member.Health) bool { return true })
-	warn(ending != "", "keeps_ending", "what to do about each: starling rollout explain ROBOT", "a program ends again and again on %s: %s", ending, why)
-}
-
-// warnImages warns, on an operator's node, about programs that add or modify files in their
+// warnImages warns about programs that add or modify files in their
 // release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 	keeps, which := sn.robotsReporting(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
@@ -186,9 +154,9 @@ func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 // robotsReporting finds the health reports that meet two conditions: the reason starts with the
 // prefix given as begin, and the predicate given as counts returns true. It returns the names of
 // the robots that sent them, and the first matching reason without the prefix. Both results are
-// empty unless this is an operator's node.
+// empty unless this node watches the swarm.
 func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
-	if !sn.OperatorNode || v.Roster == nil {
+	if !sn.watchesSwarm() || v.Roster == nil {
 		return "", ""
 	}
 	var names []string
@@ -205,20 +173,30 @@ func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(
 	return human.Clip(strings.Join(names, " "), 100), rest
 }
 
+// eventHints maps the kinds of events that cause a warning to the next step.
+var eventHints = map[string]string{
+	"peer-fault":     "look at that machine's node and its log, or: starling node revoke NAME",
+	"chunk-rejected": "look at that machine's disk and memory, or: starling node revoke NAME",
+	"record-damaged": "look at this machine's disk; what runs was decided from the slots",
+	"voting-ended":   "look at the log of this node",
+	"image-damaged":  "give it the release as a file: starling release import FILE.star; and look at this machine's disk",
+	"image-mended":   "look at this machine's disk: it may damage more",
+	"not-let-in":     "starling invite, and on that robot: sudo starling join FILE --service",
+	"name-taken":     "to call it otherwise, on that robot: write name: in /etc/starling/robot.yaml, and sudo systemctl restart starlingd",
+	"not-published":  "do it again: starling ship or starling release sign FILE for a release, starling node for a robot; if it was done already, this passes",
+}
+
+// eventCode returns the code of the warning for a kind of event.
+func eventCode(kind string) string {
+	if kind == "chunk-rejected" {
+		return "chunks_rejected"
+	}
+	return strings.ReplaceAll(kind, "-", "_")
+}
+
 // warnEvents turns recent events into warnings. It adds one warning per kind and member, with the
 // newest text.
 func (sn *Snapshot) warnEvents(warn warnFunc) {
-	next := map[string]string{
-		"peer-fault":     "look at that machine's node and its log, or: starling node revoke NAME",
-		"chunk-rejected": "look at that machine's disk and memory, or: starling node revoke NAME",
-		"record-damaged": "look at this machine's disk; what runs was decided from the slots",
-		"voting-ended":   "look at the log of this node",
-		"image-damaged":  "give it the release as a file: starling release import FILE.star; and look at this machine's disk",
-		"image-mended":   "look at this machine's disk: it may damage more",
-		"not-let-in":     "starling invite, and on that robot: sudo starling join FILE --service",
-		"name-taken":     "to call it otherwise, on that robot: write name: in /etc/starling/robot.yaml, and sudo systemctl restart starlingd",
-		"not-published":  "do it again: starling ship or starling release sign FILE for a release, starling node for a robot; if it was done already, this passes",
-	}
 	seen := map[string]bool{}
 	all := sn.Events
 	for i := len(all) - 1; i >= 0 && sn.Now.Sub(all[i].Time) < model.RecentEvents; i-- {
@@ -226,18 +204,14 @@ func (sn *Snapshot) warnEvents(warn warnFunc) {
 		if e.Kind == "joined" {
 			seen["not-let-in"+e.Member] = true // the robot has since joined with another invite
 		}
-		if next[e.Kind] == "" || seen[e.Kind+e.Member] {
+		if eventHints[e.Kind] == "" || seen[e.Kind+e.Member] {
 			continue
 		}
 		if e.Kind == "voting-ended" && sn.State != nil && sn.Now.Sub(e.Time) > leaderlessWarnAfter {
 			continue // the replica is running again
 		}
 		seen[e.Kind+e.Member] = true
-		code := strings.ReplaceAll(e.Kind, "-", "_")
-		if code == "chunk_rejected" {
-			code = "chunks_rejected"
-		}
-		warn(true, code, next[e.Kind], "%s (%s ago)", e.Text, sn.Now.Sub(e.Time).Round(time.Second))
+		warn(true, eventCode(e.Kind), eventHints[e.Kind], "%s (%s ago)", e.Text, sn.Now.Sub(e.Time).Round(time.Second))
 	}
 }
 

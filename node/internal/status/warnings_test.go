@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -9,7 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -80,4 +83,33 @@ func TestANewComputerIsNotAccusedForTheOld(t *testing.T) {
 		require.False(t, stillAccused(after, model.Event{Member: "r07", Text: text}), text)
 	}
 	require.True(t, stillAccused(after, model.Event{Member: "r07", Text: "its key (" + fresh.Key.Short() + ")"}))
+}
+
+// Status shows the conditions of robots, each problem once.
+func TestStatusWarnsOfRobots(t *testing.T) {
+	old, next := clustertest.Ref("1.0.0", 1).Digest, clustertest.Ref("1.1.0", 2).Digest
+	for want, c := range map[string]struct {
+		report member.Health
+		state  member.ProgramState
+	}{
+		"":              {member.Health{Release: next, Running: next, Phase: member.Committed, Result: member.Deferred}, member.ProgramStopped},
+		"program_down":  {member.Health{Release: next, Running: next, Phase: member.Committed, Result: member.Good}, member.ProgramDown},
+		"keeps_ending":  {member.Health{Release: next, Running: next, Phase: member.Committed, Result: member.Failed}, member.ProgramCrashLooping},
+		"ill":           {member.Health{Release: next, Running: next, Phase: member.Committed, Result: member.Failed}, member.ProgramUnhealthy},
+		"failed_active": {member.Health{Release: next, Running: old, Phase: member.Reverted, Result: member.Failed}, member.ProgramRunning},
+		"both_fail":     {member.Health{Release: next, Running: old, Phase: member.Reverted, Result: member.Failed}, member.ProgramDown},
+	} {
+		n := snapshotOf(clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 2) }))
+		n.Level, n.LeftUnheard = 1, func(member.Index) bool { return false }
+		n.Members = map[member.Index]gossip.Member{1: {Index: 1}, 2: {Index: 2}}
+		c.report.Robot, c.report.Component = 1, "app"
+		c.report.SetProgram(c.state)
+		n.Health.Merge(&c.report, nil)
+		var codes []string
+		for _, w := range n.Status(&Machine{}).Warnings {
+			codes = append(codes, w.Code)
+			require.Contains(t, w.Text, "r01")
+		}
+		require.Equal(t, want, strings.Join(codes, " "))
+	}
 }
