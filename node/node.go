@@ -188,6 +188,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
 		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
+		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.WatchClones, n.freezes.Forward,
 	)
 	if c.OperatorNode {

@@ -25,5 +25,6 @@ func (ro *Rollouts) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: courseProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleCourse},
 		{Name: comparisonProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleComparison},
+		{Name: concurrentProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleConcurrent},
 	}
 }

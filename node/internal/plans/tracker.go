@@ -1,9 +1,12 @@
 // Package plans tracks the open rollouts and their plans, and evaluates them for a robot. An order
-// names one rollout only, so concurrent rollouts are remembered from earlier orders.
+// names one rollout only, so concurrent rollouts are remembered from earlier orders, and
+// requested from a voter.
 package plans
 
 import (
 	"cmp"
+	"maps"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -21,8 +24,11 @@ type Tracker struct {
 	Cluster *cluster.State
 	Cache   verified.DecodedCache[rollout.Plan]
 
-	mu   sync.Mutex                // guards open; not held across I/O
+	mu   sync.Mutex                // guards open and reported; not held across I/O
 	open map[string]*order.Rollout // by component
+	// reported holds, by component, the open rollouts that a voter has reported since orders last
+	// showed them. They are not certified, so they never affect plans or limits.
+	reported map[string]*order.Rollout
 }
 
 // OpenPlans returns the cached plans of all open rollouts, as of the newest order.
@@ -63,6 +69,7 @@ func (pt *Tracker) track(o *order.Order) {
 	}
 	if r := o.Rollout; r != nil {
 		delete(pt.open, r.Component)
+		delete(pt.reported, r.Component)
 		if r.Status == order.Running || r.Status == order.Held {
 			if pt.open == nil {
 				pt.open = map[string]*order.Rollout{}
@@ -70,11 +77,29 @@ func (pt *Tracker) track(o *order.Order) {
 			pt.open[r.Component] = r
 		}
 	}
-	for component, r := range pt.open {
-		if r != o.Rollout && !rollout.GoesOn(o, component, r.Release) {
-			delete(pt.open, component)
-		}
+	over := func(component string, r *order.Rollout) bool {
+		return r != o.Rollout && !rollout.GoesOn(o, component, r.Release)
 	}
+	maps.DeleteFunc(pt.open, over)
+	maps.DeleteFunc(pt.reported, over)
+}
+
+// SetReported stores a voter's list of the open rollouts as of the order at, unless a newer order
+// has arrived meanwhile. It reports whether ConcurrentViews may have changed.
+func (pt *Tracker) SetReported(at order.Pointer, open []order.Rollout) bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	v := pt.Cluster.View()
+	if v.Pointer() != at {
+		return false
+	}
+	was := pt.reported
+	pt.reported = map[string]*order.Rollout{}
+	for i := range open {
+		pt.reported[open[i].Component] = &open[i]
+	}
+	pt.track(v.Order)
+	return len(was)+len(pt.reported) > 0 && !reflect.DeepEqual(was, pt.reported)
 }
 
 // ConcurrentViews returns a view for each open rollout, except for the rollout that v's order
@@ -87,10 +112,11 @@ func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	pt.track(v.Order)
 	var open []*order.Rollout
 	for _, r := range pt.open {
-		if r.Component != v.Order.Rollout.Component {
+		if r.Component != v.Order.Rollout.Component && pt.reported[r.Component] == nil {
 			open = append(open, r)
 		}
 	}
+	open = slices.AppendSeq(open, maps.Values(pt.reported))
 	pt.mu.Unlock()
 	slices.SortStableFunc(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
 	var out []*verified.View
