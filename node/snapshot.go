@@ -23,7 +23,7 @@ func (n *Node) snapshot() *status.Snapshot {
 	}
 	s.Members, s.LeftUnheard, s.Health = c.Members(), c.Gossip.LeftUnheard, n.reports.Health
 	s.Causes = n.reports.Causes
-	s.Release, s.Served = c.Releases.Get, n.transfer.Exchange.Stats
+	s.Release, s.Served, s.Seeded = c.Releases.Get, n.transfer.Exchange.Stats, n.images.Seeded
 	if s.View.Electorate != nil {
 		s.Leader, s.LeaderKnown = n.voter.Leader(s.View, s.Members)
 	}

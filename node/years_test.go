@@ -45,6 +45,24 @@ func withHistory(t *testing.T, n int, content func(i int) string) (*swarm, []*ma
 	return s, all
 }
 
+// Alerting computes the status every few seconds.
+func TestStatusDoesNotVisitOldReleases(t *testing.T) {
+	t.Parallel()
+	s, all := withHistory(t, 30, func(i int) string { return fmt.Sprint(i % 2) })
+	sn, lookups := s.op.rolloutSnapshot(), 0
+	sn.Release = func(d manifest.Digest) *manifest.Release {
+		lookups++
+		return s.op.cluster.Releases.Get(d)
+	}
+	seeds := sn.Status(s.op.machine(sn)).Seeds
+	require.Len(t, seeds, 2)
+	require.Equal(t, all[29].Ref(), seeds[1].Release.Ref())
+	require.Less(t, lookups, 10)
+
+	require.NoError(t, os.RemoveAll(s.op.cluster.Dir.Path("docs", string(join.ReleaseDocument))))
+	require.Len(t, s.op.Status().Seeds, 2, "the status does not read release documents again")
+}
+
 func TestTheNumberOfCachedImagesIsBounded(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

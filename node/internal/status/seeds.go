@@ -11,12 +11,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// Seeds returns the images of listed releases that this node serves.
+// Seeds returns the images of listed releases that this node serves. An image that many releases
+// share appears under the newest of them, and under those that the order names.
 func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
-	if v.Trust == nil {
+	if v.Trust == nil || sn.Seeded == nil {
 		return []model.Seed{}
 	}
-	seeded, elsewhere := v.Trust.Releases(), sn.runElsewhere(v)
+	seeded, elsewhere := sn.Seeded(v), sn.runElsewhere(v)
 	out := make([]model.Seed, 0, len(seeded))
 	for _, l := range seeded {
 		rel := sn.Release(l.Ref.Digest)

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -45,6 +46,8 @@ type Snapshot struct {
 
 	Release func(manifest.Digest) *manifest.Release // nil if the document is not stored here
 	Served  func(image manifest.Digest) (artifacts.Stats, bool)
+	// Seeded returns the releases that Seeds lists. It may be nil.
+	Seeded func(*verified.View) []trust.Listed
 	// Plans holds the stored plans of the rollouts in View and Concurrent, by digest.
 	Plans map[manifest.Digest]*rollout.Plan
 	// Concurrent has one view for each other open rollout, as if the order named that rollout.
