@@ -154,6 +154,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if err != nil {
 		return err
 	}
+	file.removeObsolete(ctx, v.Client) // the rollback target has changed
 	watchcmd.HintNext(c, r)
 	return watchcmd.OutcomeOf(r)
 }
