@@ -26,7 +26,7 @@ func TestSlotRefusesAnImageWithoutInodes(t *testing.T) {
 	slots := cache.Slots(dir, t.TempDir())
 	t.Cleanup(func() { require.NoError(t, slots.Close()) })
 	tree := func(entries int) *manifest.Manifest {
-		m := &manifest.Manifest{Format: 1}
+		m := &manifest.Manifest{Format: 1, PieceBytes: 128 << 10}
 		for i := range entries {
 			m.Entries = append(m.Entries, manifest.Entry{Path: fmt.Sprintf("%03d", i), Kind: manifest.Dir, Mode: 0o755})
 		}
