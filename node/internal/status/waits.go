@@ -229,7 +229,7 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 	case "stopped":
 		return "the program is started, or the robot reboots"
 	case "deferred":
-		return "the cause is gone; the robot checks again at least every two minutes"
+		return "the cause is gone; the robot then continues by itself"
 	case "fetch_waits":
 		return "the cause is gone; the download then continues by itself"
 	case "gathering":
