@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/pick"
 )
 
 // measured is the body of POST /v1/metrics. A null value is ignored, not read as zero.
@@ -27,6 +31,11 @@ func (s *Server) getMetrics(r *http.Request) (any, error) {
 
 func (s *Server) postMetrics(r *http.Request) (any, error) {
 	const want = `want {"values": {"NAME": NUMBER}}`
+	body, err := bodyBytes(r, maxJSON)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, want)
+	}
+	r.Body = io.NopCloser(strings.NewReader(pick.StandardJSON(string(body))))
 	var in measured
 	if err := decodeJSON(r, &in); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, want)
@@ -34,13 +43,13 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 	if in.Values == nil {
 		return nil, fmt.Errorf("%w: %s", node.ErrRequest, want)
 	}
-	values := map[string]float64{}
+	values, kept := map[string]float64{}, 0
 	for name, value := range in.Values {
-		if value != nil {
-			values[name] = *value
+		if values[name] = math.NaN(); value != nil {
+			values[name], kept = *value, kept+1
 		}
 	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", len(values))}, s.n.Record(values)
+	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", kept)}, s.n.Record(values)
 }
 
 // Metrics returns a member's current metrics. An empty id selects the machine that the Starling
@@ -54,9 +63,15 @@ func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.Met
 }
 
 // Record stores the given values as the current metrics of the machine that the Starling daemon
-// runs on.
+// runs on. NaN means that a metric has no value.
 func (c *Client) Record(ctx context.Context, values map[string]float64) error {
-	_, err := post[Outcome](ctx, c, "/v1/metrics", map[string]any{"values": values})
+	body := measured{Values: map[string]*float64{}}
+	for name, x := range values { // JSON has neither NaN nor infinities
+		if body.Values[name] = nil; !math.IsNaN(x) {
+			body.Values[name] = new(max(-math.MaxFloat32, min(x, math.MaxFloat32)))
+		}
+	}
+	_, err := post[Outcome](ctx, c, "/v1/metrics", body)
 	return err
 }
 

@@ -1,8 +1,13 @@
 package api_test
 
 import (
+	"context"
+	"math"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +30,7 @@ func TestMetricsAndFactsOfAnotherMember(t *testing.T) {
 	robot := api.Dial("unix:" + socket)
 	defer robot.Close()
 
-	err = robot.Record(l.ctx, map[string]float64{"path_error_m": 0.12, "no name": 1})
+	err = robot.Record(l.ctx, map[string]float64{"path_error_m": 0.12, "no name": 1, "idle": math.NaN(), "drift": math.Inf(1)})
 	require.ErrorContains(t, err, `"no name"`)
 	require.Equal(t, api.Usage, api.ProblemOf(err).Code)
 	var facts *node.Facts
@@ -41,6 +46,17 @@ func TestMetricsAndFactsOfAnotherMember(t *testing.T) {
 	m, _ := v.Metric("path_error_m")
 	require.Equal(t, 0.12, m.Value)
 	require.Equal(t, new(float32(0.12)), m.Day.Hours[23])
+	m, _ = v.Metric("drift")
+	require.Equal(t, math.MaxFloat32, m.Value)
+
+	python := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }}}
+	response, err := python.Post("http://localhost/v1/metrics", "application/json", strings.NewReader(`{"values": {"idle": NaN, "drift": -Infinity}}`))
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
+	v, err = l.Metrics(l.ctx, "r01", true)
+	require.NoError(t, err)
+	m, _ = v.Metric("drift")
+	require.Equal(t, -math.MaxFloat32, m.Value)
 
 	v, err = l.Metrics(l.ctx, "", false)
 	require.NoError(t, err)

@@ -82,27 +82,34 @@ func (b *Collector) Run(ctx context.Context, components []string) error {
 	return g.Wait()
 }
 
-// Add stores a value and checks it against the thresholds. It returns the errors of
-// series.Store.Add.
+// Add stores a value and checks it against the thresholds. NaN means that the metric has no value.
+// Add returns the errors of series.Store.Add.
 func (b *Collector) Add(now time.Time, name string, value float64) error {
-	if slices.Contains(builtinMetrics, name) {
+	return b.addFrom(now, name, value, 0)
+}
+
+// addFrom is Add for a metric whose next value is due within the given time. Zero means unknown.
+func (b *Collector) addFrom(now time.Time, name string, value float64, due time.Duration) error {
+	if slices.Contains(builtinMetrics, name) && !math.IsNaN(value) {
 		b.mu.Lock()
 		b.overriddenAt[name] = now
 		b.mu.Unlock()
 	}
-	return b.add(now, name, value)
+	return b.add(now, name, value, due)
 }
 
-func (b *Collector) add(now time.Time, name string, value float64) error {
-	if !math.IsNaN(value) && !math.IsInf(value, 0) { // check thresholds even if the store rejects the metric
-		b.updateMonitors(func(g *monitor) string {
-			if g.Metric != name {
-				return ""
-			}
-			return g.observe(now, value)
-		})
+func (b *Collector) add(now time.Time, name string, value float64, due time.Duration) error {
+	b.updateMonitors(func(g *monitor) string { // check thresholds even if the store rejects the metric
+		if g.Metric != name {
+			return ""
+		}
+		return g.observe(now, value, due)
+	})
+	if math.IsNaN(value) {
+		return nil
 	}
-	return b.cfg.Series.Add(now, name, value)
+	// The store, reports, JSON and comparisons hold only finite numbers.
+	return b.cfg.Series.Add(now, name, max(-math.MaxFloat32, min(value, math.MaxFloat32)))
 }
 
 // updateMonitors calls the given function on every threshold monitor, and reports the breaches that
@@ -128,7 +135,7 @@ func (b *Collector) updateMonitors(step func(*monitor) (news string)) {
 }
 
 // Problems returns the breached thresholds and the failing metric sources. The machine's own
-// problems come before those of the components. If a threshold's metric has never had a value, the
+// problems come before those of the components. If a threshold's metric has no current value, the
 // threshold counts as a failing source.
 func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 	trouble := func(to []Problem, component, name, words string, since time.Time) []Problem {
@@ -147,8 +154,9 @@ func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 		for _, g := range s.monitors {
 			if !g.breached.IsZero() {
 				breaches = trouble(breaches, component, g.String(), g.describe(), g.breached)
-			} else if !g.seen && now.Sub(g.created) > max(time.Minute, g.firstValueTimeout()) && !b.has(g.Metric) {
-				faults = trouble(faults, component, g.String(), "nothing gives a value of "+g.Metric+", so this threshold guards nothing", g.created)
+			}
+			if why, since := g.missing(now); why != "" {
+				faults = trouble(faults, component, g.String(), why+", so this threshold guards nothing", since)
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.faults)) {
@@ -156,10 +164,6 @@ func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 		}
 	}
 	return breaches, faults
-}
-
-func (b *Collector) has(metric string) bool {
-	return slices.ContainsFunc(b.cfg.Series.Latest(), func(r series.Reading) bool { return r.Name == metric })
 }
 
 // Report returns the current facts, values and problems at the requested level of detail.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -129,6 +130,46 @@ func TestAThresholdWithoutValuesIsTold(t *testing.T) {
 		require.Contains(t, m.report(Now).Faults[0].Text, "nothing gives a value of motor")
 		m.feed("motor", 1)
 		require.Empty(t, m.report(Now).Faults)
+	})
+}
+
+func TestInfinityBreachesItsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, f := start(t, Config{}), &file{text: `{"error": Infinity, "volts": -inf, "margin": inf}`}
+		r := f.release()
+		r.m.Thresholds = []manifest.Threshold{
+			{Metric: "error", Above: new(1.0), Fails: true}, {Metric: "volts", Below: new(20.0)}, {Metric: "margin", Below: new(1.0)},
+		}
+		probe, _ := m.program(r)
+		require.EqualError(t, probe(), "error is +Inf, above 1")
+		require.Equal(t, []string{"app false error is +Inf, above 1", "app false volts is -Inf, below 20"}, m.noted())
+		require.Equal(t, map[string]float64{"error": math.MaxFloat32, "volts": -math.MaxFloat32, "margin": math.MaxFloat32}, m.values())
+		require.Empty(t, m.report(LastDay).Faults)
+
+		f.set(`{"error": NaN}`, time.Time{}, nil)
+		pass(10 * time.Second)
+		require.Error(t, probe(), "NaN does not end a breach")
+	})
+}
+
+func TestAGuardedMetricThatLosesItsValueIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, f := start(t, Config{Machine: thresholds(hot)}), &file{text: `{"motor": 50, "volts": 24}`}
+		m.program(f.release())
+		faults := func(text string, after time.Duration) []Problem {
+			f.set(text, time.Time{}, nil)
+			pass(after)
+			return m.report(Now).Faults
+		}
+		require.Contains(t, faults(`{"motor": null, "volts": 24}`, time.Second)[0].Text, "motor has no value")
+		require.Empty(t, faults(`{"motor": 50, "volts": 24}`, time.Second))
+		require.Empty(t, faults(`{"volts": 24}`, time.Minute))
+		require.Contains(t, faults(`{"volts": 24}`, time.Second)[0].Text, "motor is stale")
+
+		pass(10 * time.Minute)
+		m.feed("motor", 50)
+		require.Empty(t, faults(`{"volts": 24}`, 20*time.Minute), "a program may send a metric rarely")
+		require.NotEmpty(t, faults(`{"volts": 24}`, 20*time.Minute))
 	})
 }
 

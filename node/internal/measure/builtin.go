@@ -57,7 +57,7 @@ func (b *Collector) collectBuiltin(ctx context.Context, components []string) err
 		maps.DeleteFunc(values, func(name string, _ float64) bool { return now.Sub(b.overriddenAt[name]) < overrideFor })
 		b.mu.Unlock()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
-			if err := b.add(now, name, math.Round(values[name]*100)/100); err != nil {
+			if err := b.add(now, name, math.Round(values[name]*100)/100, missedReadings*b.cfg.Machine.Every); err != nil {
 				b.cfg.Log.Warn("own metric not kept", "err", err)
 			}
 		}

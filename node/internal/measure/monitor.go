@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -13,6 +14,13 @@ import (
 // sees the breach, and that a flapping value does not flood the event history.
 const minRecovery = 2 * time.Second
 
+// A metric is stale once missedReadings readings in a row have had no value, but not before
+// minStaleAfter.
+const (
+	missedReadings = 3
+	minStaleAfter  = time.Minute
+)
+
 // A monitor tracks one threshold. A breach starts when a value arrives and all values have been out
 // of range for the duration For. Elapsed time alone never starts a breach. The breach ends when no
 // value has been out of range for the same duration. A monitor reads no clock.
@@ -22,11 +30,14 @@ type monitor struct {
 	every   time.Duration // the expected interval between values
 
 	seen         bool
-	value        float64   // the latest value
-	lastOutside  float64   // the latest out-of-range value
-	outsideSince time.Time // start of the current run of out-of-range values, or zero
-	insideSince  time.Time // start of the current run of in-range values, or zero
-	breached     time.Time // start of the run that caused the breach; zero if not breached
+	at           time.Time     // when the latest value arrived
+	due          time.Duration // how long after that the metric becomes stale
+	nullSince    time.Time     // start of the current run of NaN values, or zero
+	value        float64       // the latest value
+	lastOutside  float64       // the latest out-of-range value
+	outsideSince time.Time     // start of the current run of out-of-range values, or zero
+	insideSince  time.Time     // start of the current run of in-range values, or zero
+	breached     time.Time     // start of the run that caused the breach; zero if not breached
 }
 
 func newMonitors(now time.Time, all []manifest.Threshold, every time.Duration) (out []*monitor) {
@@ -38,11 +49,32 @@ func newMonitors(now time.Time, all []manifest.Threshold, every time.Duration) (
 
 // firstValueTimeout returns how long to wait for the metric's first value. The timeout allows for a
 // rate, which needs two readings to produce a value.
-func (g *monitor) firstValueTimeout() time.Duration { return 3 * g.every }
+func (g *monitor) firstValueTimeout() time.Duration { return missedReadings * g.every }
+
+// missing explains why the metric has no current value, and since when. It returns "" if it has one.
+func (g *monitor) missing(now time.Time) (why string, since time.Time) {
+	switch {
+	case !g.nullSince.IsZero():
+		return g.Metric + " has no value (NaN or null)", g.nullSince
+	case !g.seen && now.Sub(g.created) > max(minStaleAfter, g.firstValueTimeout()):
+		return "nothing gives a value of " + g.Metric, g.created
+	case g.seen && now.Sub(g.at) > max(minStaleAfter, g.due):
+		return g.Metric + " is stale: no new value arrives", g.at
+	}
+	return "", time.Time{}
+}
 
 // observe processes a value. It returns a message if a breach starts or ends, and otherwise "".
-func (g *monitor) observe(now time.Time, value float64) (news string) {
-	g.seen, g.value = true, value
+// NaN neither starts nor ends a breach. The parameter due is as in Collector.addFrom.
+func (g *monitor) observe(now time.Time, value float64, due time.Duration) (news string) {
+	if math.IsNaN(value) {
+		g.nullSince = cmp.Or(g.nullSince, now)
+		return ""
+	}
+	if due == 0 && g.seen { // a program sends the metric at its own pace
+		due = missedReadings * now.Sub(g.at)
+	}
+	g.seen, g.value, g.at, g.due, g.nullSince = true, value, now, due, time.Time{}
 	if !(g.Above != nil && value > *g.Above || g.Below != nil && value < *g.Below) {
 		if g.outsideSince = (time.Time{}); g.insideSince.IsZero() {
 			g.insideSince = now

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -132,8 +133,15 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 		written = now
 	}
 	values, err := picker.Read(written, data)
+	due := missedReadings * s.Every
+	if !s.modTime.IsZero() {
+		due = s.MaxAge
+	}
+	for _, name := range picker.Null() {
+		err = errors.Join(err, s.b.addFrom(now, name, math.NaN(), due))
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		err = errors.Join(err, s.b.Add(now, name, values[name]))
+		err = errors.Join(err, s.b.addFrom(now, name, values[name], due))
 	}
 	if s.contentErr = err; len(data) == 0 {
 		s.modTime = time.Unix(0, 0) // read again: the file may be filled within the same timestamp tick

@@ -29,6 +29,8 @@ type Picker struct {
 	// The previous reading's values by series ID, and its time. They are used to compute rates.
 	before map[string]float64
 	at     time.Time
+
+	null []string // see Null
 }
 
 // Check returns an error if the metric name or the expression is invalid.
@@ -67,9 +69,10 @@ func MetricName(name string) string {
 }
 
 // Read extracts the metric values from data, which is the output of the source at the given time.
-// It returns the valid values, and an error if other values are invalid. It silently omits NaN
-// values, rates at the first reading, and quotients with a zero divisor.
+// It returns the valid values, which may be infinite, and an error if other values are invalid. It
+// omits rates at the first reading, quotients with a zero divisor, and the metrics that Null lists.
 func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
+	p.null = nil
 	all, err := parseSamples(data, p.bareName, p.wants)
 	if err != nil {
 		return nil, err
@@ -82,15 +85,26 @@ func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
 	values := map[string]float64{}
 	if len(p.picks) == 0 {
 		err = r.takeAll(values)
+		for _, s := range all {
+			if math.IsNaN(s.value) {
+				p.null = append(p.null, strings.Clone(MetricName(s.name)))
+			}
+		}
 	}
 	for _, metric := range slices.Sorted(maps.Keys(p.picks)) {
 		var bad error
 		values[metric], bad = r.evaluate(p.picks[metric])
 		err = errors.Join(err, bad)
+		if e := p.picks[metric]; r.isNull(&e.of) || e.per != nil && r.isNull(e.per) {
+			p.null = append(p.null, metric)
+		}
 	}
-	maps.DeleteFunc(values, func(_ string, v float64) bool { return !finite(v) })
+	maps.DeleteFunc(values, func(_ string, v float64) bool { return math.IsNaN(v) })
 	return values, err
 }
+
+// Null returns the metrics for which the last reading had NaN or null in place of a value.
+func (p *Picker) Null() []string { return p.null }
 
 func (p *Picker) wants(name string) bool {
 	for _, e := range p.picks {
@@ -111,7 +125,7 @@ type reading struct {
 // value returns the value of s, or its increase per second for rates and counters. The rate is NaN
 // at the first reading and after a counter reset.
 func (r reading) value(s *sample, rate bool) float64 {
-	if !rate && !s.counter {
+	if !rate && !s.counter || !finite(s.value) {
 		return s.value
 	}
 	was, known := r.before[s.id]
@@ -123,11 +137,12 @@ func (r reading) value(s *sample, rate bool) float64 {
 
 func (r reading) takeAll(values map[string]float64) error {
 	all := r.all
+	numbers := len(slices.DeleteFunc(slices.Clone(all), func(s sample) bool { return math.IsNaN(s.value) }))
 	switch {
 	case len(all) == 0:
 		return errors.New("it has no number")
-	case len(all) > manifest.MaxPicks:
-		return fmt.Errorf("it has %d numbers: name those that count under pick, %d at most", len(all), manifest.MaxPicks)
+	case numbers > manifest.MaxPicks:
+		return fmt.Errorf("it has %d numbers: name those that count under pick, %d at most", numbers, manifest.MaxPicks)
 	}
 	for _, s := range all {
 		name := strings.Clone(MetricName(s.name))
@@ -146,17 +161,40 @@ func (r reading) evaluate(e *expression) (float64, error) {
 		return x / e.by, err
 	}
 	per, err := r.term(e.per)
+	if per == 0 {
+		return math.NaN(), err
+	}
 	return x / per, err
 }
 
-// term evaluates t. The result is NaN on error, or if any selected series has no value.
-func (r reading) term(t *term) (float64, error) {
-	var ids []string
-	sum, least, most := 0.0, math.Inf(1), math.Inf(-1)
+// isNull reports whether t selects series, and all of them are NaN or null.
+func (r reading) isNull(t *term) (null bool) {
 	for i := range r.all {
 		if s := &r.all[i]; t.matches(s) {
-			x := r.value(s, t.rate)
-			ids, sum, least, most = append(ids, s.id), sum+x, min(least, x), max(most, x)
+			if null = math.IsNaN(s.value); !null {
+				break
+			}
+		}
+	}
+	return null
+}
+
+// term evaluates t over the selected series that have a value. The result is NaN on error, or if
+// none has a value. A sum is also NaN for the one reading in which a counter appears or is reset,
+// because it would be too low.
+func (r reading) term(t *term) (float64, error) {
+	var ids []string
+	sum, least, most, n, partial := 0.0, math.Inf(1), math.Inf(-1), 0.0, false
+	for i := range r.all {
+		s := &r.all[i]
+		if !t.matches(s) {
+			continue
+		}
+		ids = append(ids, s.id)
+		if x := r.value(s, t.rate); !math.IsNaN(x) {
+			sum, least, most, n = sum+x, min(least, x), max(most, x), n+1
+		} else if !math.IsNaN(s.value) && !math.IsNaN(r.before[s.id]) {
+			partial = true
 		}
 	}
 	switch {
@@ -164,8 +202,10 @@ func (r reading) term(t *term) (float64, error) {
 		return math.NaN(), fmt.Errorf("it has no number %s", t.text)
 	case len(ids) > 1 && t.aggregation == "":
 		return math.NaN(), fmt.Errorf("%s means %d series, such as %.80s: name one, or write sum(), avg(), min() or max() around it", t.text, len(ids), ids[0])
+	case n == 0, partial && t.aggregation == "sum":
+		return math.NaN(), nil
 	case t.aggregation == "avg":
-		return sum / float64(len(ids)), nil
+		return sum / n, nil
 	case t.aggregation == "min":
 		return least, nil
 	case t.aggregation == "max":

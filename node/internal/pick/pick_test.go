@@ -2,6 +2,7 @@ package pick
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,52 @@ func TestWhatIsGoodIsKeptBesideWhatIsNot(t *testing.T) {
 	require.ErrorContains(t, err, "motors.*.celsius means 2 series, such as motors.left.celsius: name one")
 }
 
+func TestNonFiniteValuesHideNoOthers(t *testing.T) {
+	up, down, none := math.Inf(1), math.Inf(-1), math.NaN()
+	for word, x := range map[string]float64{
+		"NaN": none, "nan": none, "-nan": none, "-nan(ind)": none, ".nan": none, "-1.#IND00": none, "null": none, "None": none, "N/A": none,
+		"inf": up, "+Inf": up, "INF": up, "Infinity": up, "1e999": up, ".inf": up, "-inf": down, "-Infinity": down, "-1e999": down, "-1.#INF": down,
+	} {
+		for _, format := range []string{"a %s\nb 2\n", `{"a":%s,"b":2}`, `{"a": "%s", "b": 2, "text": "nan, inf"}`, "%s\n"} {
+			p, err := New("a", nil)
+			require.NoError(t, err)
+			text := fmt.Sprintf(format, word)
+			got, err := p.Read(noon, []byte(text))
+			require.NoError(t, err, text)
+			want, null := values{"a": x}, []string(nil)
+			if math.IsNaN(x) {
+				want, null = values{}, []string{"a"}
+			}
+			if strings.Contains(format, "b") {
+				want["b"] = 2
+			}
+			require.Equal(t, want, got, text)
+			require.Equal(t, null, p.Null(), text)
+		}
+	}
+}
+
+func TestAggregatesAndRatesOfNonFiniteValues(t *testing.T) {
+	p, err := New("nav", map[string]string{"max": "max(m.*)", "min": "min(m.*)", "avg": "avg(m.*)", "sum": "sum(m.*)", "rate": "sum(rate(m.*))"})
+	require.NoError(t, err)
+	inf := math.Inf(1)
+	for i, step := range []struct {
+		list string
+		want values
+	}{
+		{"null, 2, 4", values{"max": 4, "min": 2, "avg": 3, "sum": 6}},
+		{"-nan, 3, 5", values{"max": 5, "min": 3, "avg": 4, "sum": 8, "rate": 2}},
+		{"1, 4, inf", values{"max": inf, "min": 1, "avg": inf, "sum": inf, "rate": inf}},
+		{"1, 4, inf", values{"max": inf, "min": 1, "avg": inf, "sum": inf, "rate": inf}},
+		{"null, null, null", values{}},
+	} {
+		got, err := p.Read(noon.Add(time.Duration(i)*time.Second), []byte(`{"m": [`+step.list+`]}`))
+		require.NoError(t, err)
+		require.Equal(t, step.want, got, step.list)
+	}
+	require.Equal(t, []string{"avg", "max", "min", "rate", "sum"}, p.Null())
+}
+
 func TestWhatCannotBeRead(t *testing.T) {
 	for text, want := range map[string]string{
 		" \n":                               "it is empty",
@@ -148,7 +195,7 @@ func FuzzRead(f *testing.F) {
 				var got values
 				got, err = p.Read(noon.Add(time.Duration(i)*time.Second), data)
 				for _, v := range got {
-					require.True(t, finite(v))
+					require.False(t, math.IsNaN(v))
 				}
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,7 +39,7 @@ func parseSamples(data []byte, own string, wanted func(string) bool) (all []samp
 			all = append(all, s)
 		}
 	}
-	switch value, notNumber := strconv.ParseFloat(text, 64); {
+	switch value, notNumber := parseNumber(text); {
 	case text == "":
 		err = errors.New("it is empty")
 	case notNumber == nil:
@@ -76,7 +75,7 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 		var err error
 		if s.labels, rest, err = parseLabels(rest); err == nil {
 			s.id = strings.TrimSpace(strings.TrimSuffix(line, rest))
-			s.value, err = strconv.ParseFloat(append(strings.Fields(rest), "")[0], 64)
+			s.value, err = parseNumber(append(strings.Fields(rest), "")[0])
 		}
 		if err != nil || name == "" || strings.HasSuffix(name, ":") {
 			return fmt.Errorf("line %d, %.60q: want a JSON object, or lines with a name, a space and a number", number, line)
@@ -98,22 +97,12 @@ func isCounter(name, family, kind string) bool {
 	return false
 }
 
-// nonFinite matches the NaN and Infinity literals that Python writes into JSON. It also matches
-// strings, so that their content is skipped.
-var nonFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?Infinity|NaN`)
-
 func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
 	if len(text) > maxJSONBytes {
 		return fmt.Errorf("it has more than %d KiB of JSON", maxJSONBytes>>10)
 	}
-	text = nonFinite.ReplaceAllStringFunc(text, func(s string) string {
-		if s[0] == '"' {
-			return s
-		}
-		return "null"
-	})
 	var doc any
-	if err := json.Unmarshal([]byte(text), &doc); err != nil {
+	if err := json.Unmarshal([]byte(StandardJSON(text)), &doc); err != nil {
 		return fmt.Errorf("it is not one JSON document: %w", err)
 	}
 	flatten(doc, "", 0, func(s sample) {
@@ -144,14 +133,16 @@ func flatten(v any, path string, depth int, keep func(sample)) {
 		}
 		return
 	case float64:
-		s.value = v
+		if s.value = v; math.Abs(v) == math.MaxFloat64 { // see StandardJSON
+			s.value = math.Inf(int(math.Copysign(1, v)))
+		}
 	case bool:
 		if v {
 			s.value = 1
 		}
 	case string:
 		var err error
-		if s.value, err = strconv.ParseFloat(strings.TrimSpace(v), 64); err != nil {
+		if s.value, err = parseNumber(strings.TrimSpace(v)); err != nil {
 			return
 		}
 	default:

@@ -114,6 +114,8 @@ func printMetrics(c *cli.Env, v *node.MetricsView) {
 // significant digits.
 func formatMetric(name string, x float64) string {
 	switch size := math.Abs(x); {
+	case size >= math.MaxFloat32: // nodes store an infinity as this value
+		return fmt.Sprint(math.Inf(int(math.Copysign(1, x))))
 	case strings.HasSuffix(name, "_bytes") && x >= 0 && x < 1<<62:
 		return human.FormatBytes(int64(x))
 	case size >= 1000 && size < 1e15:

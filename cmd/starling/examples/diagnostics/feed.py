@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Feeds ROS 2 diagnostics and topic rates to Starling: feed.py [OPTIONS] [/TOPIC ...] [STATUS:KEY ...]"""
-import argparse, http.client, json, math, re, socket, time
+import argparse, http.client, json, re, socket, time
 from fnmatch import fnmatchcase
 import rclpy
 from diagnostic_msgs.msg import DiagnosticArray, DiagnosticStatus
@@ -57,8 +57,8 @@ def diagnose(array):
         ids.update({status.hardware_id} - {""})
         levels[status.name] = ord(status.level)  # a byte: 0 OK, 1 WARN, 2 ERROR, 3 STALE
         for pair in status.values:
-            number = re.fullmatch(r"\s*([-+]?\d*\.?\d+(?:[eE][-+]?\d+)?)[^\d,.]*", pair.value)  # "61.5 C"
-            if number and f"{status.name}:{pair.key}" in args.wanted and math.isfinite(float(number[1])):
+            number = re.fullmatch(r"(?i)\s*([-+]?(?:\d*\.?\d+(?:e[-+]?\d+)?|(?:nan|inf|infinity)\b))[^\d,.]*", pair.value)  # "61.5 C"
+            if number and f"{status.name}:{pair.key}" in args.wanted:
                 values[metric(f"{status.name} {pair.key}")] = float(number[1])
 
 
