@@ -20,8 +20,8 @@ import (
 
 // diagnose checks whether the probe can work on this machine. If the probe can never succeed, the
 // second result (never) is the reason, and the first result (key) is the configuration key at
-// fault. The third result (yet) is a warning about a less serious problem. For a good probe, both
-// the reason and the warning are empty.
+// fault. The third result (yet) holds warnings about less serious problems. For a good probe,
+// both the reason and the warnings are empty.
 func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	if key, never = p.diagnoseStatic(); never != "" {
 		return key, never, ""
@@ -32,14 +32,15 @@ func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	case filepath.IsAbs(p.File):
 		never, yet = p.fileProblem()
 	}
+	warnings := []string{yet}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
-	switch {
-	case p.Every > end-least:
-		yet = fmt.Sprintf("every %s leaves one question in a trial of %s, asked as the program starts: write a shorter time", p.Every, end)
-	case p.Timeout >= end:
-		yet = fmt.Sprintf("timeout %s is longer than a trial of %s: who waits so long does not see that a program hangs", p.Timeout, end)
+	if p.Every > end-least {
+		warnings = append(warnings, fmt.Sprintf("every %s leaves one question in a trial of %s, asked as the program starts: write a shorter time", p.Every, end))
 	}
-	return key, never, yet
+	if p.Timeout >= end {
+		warnings = append(warnings, fmt.Sprintf("timeout %s is longer than a trial of %s: who waits so long does not see that a program hangs", p.Timeout, end))
+	}
+	return key, never, strings.TrimPrefix(strings.Join(warnings, "; "), "; ")
 }
 
 // diagnoseStatic is the part of diagnose that does not depend on the machine.

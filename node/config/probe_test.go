@@ -61,6 +61,9 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		require.Contains(t, notes[0], `warning: components.app: probe "a": `)
 		require.Contains(t, notes[0], want)
 	}
+	notes, err := check(`file: DIR/later/beat, every: 20m, timeout: 1h`)
+	require.NoError(t, err)
+	require.Regexp(t, `"a": the folder of .*; every 20m.*; timeout 1h`, notes[0], "no warning replaces another")
 	for _, probe := range []string{
 		`http: "http://127.0.0.1:8080/healthz"`, `http: "https://[::1]/"`, `http: "HTTP://nav.local"`, `exec: [sh, -c, "true"]`, `exec: [DIR/check]`, `exec: [./comes-later]`,
 		`exec: [DIR/state/slots/app/current/check]`, `file: beat`, `file: DIR/beat`, `file: DIR`, `file: DIR/text, contains: ok, max_age: 3s`,
