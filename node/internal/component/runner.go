@@ -172,6 +172,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	g.Go(func() error { return r.cfg.Installer.Run(ctx) })
 	g.Go(func() error { return r.eventLoop(ctx, g, found) })
 	g.Go(func() error { return r.watchImage(ctx) })
+	g.Go(func() error { r.cfg.Gate.Run(ctx, r.log); return nil })
 	return g.Wait()
 }
 
