@@ -65,6 +65,7 @@ export interface Explanation {
   text: string;
   details: string[];
   next: string;
+  until?: string;
 }
 
 export interface MetricsView {
@@ -193,6 +194,7 @@ export interface Rollout {
   robots: number;
   fetched: number;
   run: number;
+  unknown?: number;
   stages: Stage[];
   stages_by?: string;
   metrics: CourseMetric[];
@@ -206,6 +208,7 @@ export interface Program {
   mark: Mark;
   text: string;
   progress_permille: number;
+  state?: string;
   batch?: number;
   heard: string;
   well_seconds: number;
@@ -259,6 +262,7 @@ export interface Stage {
   robots: string[];
   run: number;
   batch: string[];
+  unknown?: number;
   all?: boolean;
   rule?: string;
   watch_ends?: string;
