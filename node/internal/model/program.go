@@ -46,17 +46,14 @@ func (r *ReportView) DescribeProblem() string {
 		return withCause(r.Describe(), r.ProgramCause)
 	}
 	failed := "failed with " + r.Release.String()
-	if why := r.failureReason(); why != "" {
-		failed += " (" + why + ")"
+	if r.Reason != "" {
+		failed += " (" + r.Reason + ")"
 	}
 	if r.Stale || !r.Program.Failing() {
 		return withCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
 	return withCause(fmt.Sprintf("%s, and %s fails too: it is %s", failed, r.Running, r.Program), r.ProgramCause)
 }
-
-// failureReason returns the part of Reason that is about Release.
-func (r *ReportView) failureReason() string { return r.Reason }
 
 func withCause(text, cause string) string {
 	if cause == "" {

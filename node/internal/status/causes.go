@@ -66,11 +66,21 @@ func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
 		return text
 	}
 	var full []string
+	pending := false
 	for _, h := range sn.Health.All() {
 		if robot := v.NameOf(h.Robot) + ": "; h.Component == name && strings.Contains(text, robot) {
 			newest, earlier := sn.Causes.Reasons(h.Robot, name)
 			full = append(full, robot+newest, robot+earlier)
+			_, fetching := sn.Causes.Lookup(h.Robot, name)
+			pending = pending || fetching
 		}
 	}
-	return component.Complete(strings.ReplaceAll(text, logEllipsis, component.Ellipsis), full...)
+	if len(full) == 0 {
+		return text
+	}
+	text = component.Complete(strings.ReplaceAll(text, logEllipsis, component.Ellipsis), full...)
+	if !pending && strings.HasSuffix(text, component.Ellipsis) {
+		text += " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]"
+	}
+	return text
 }

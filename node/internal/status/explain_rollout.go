@@ -40,7 +40,8 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	if missing, known := sn.pendingRobots(v, r); known {
 		of = missing
 		for _, h := range sn.Health.All() { // the reason of the rollout may not name their causes in full
-			if h.Component == r.Component && (h.Program().Failing() || h.Result == member.Failed && h.Health.Release == r.Release.Digest) {
+			failed := h.Result == member.Failed && h.Health.Release == r.Release.Digest
+			if h.Component == r.Component && (failed || h.Program().Failing()) && sn.isOnline(v, h.Robot) {
 				of = of.With(int(h.Robot))
 			}
 		}

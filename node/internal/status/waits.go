@@ -115,7 +115,7 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 		left = max(left, (time.Duration(g.ExposureSeconds)*time.Second-sum)/time.Duration(soaking))
 	}
 	if len(deferred) > 0 && (soaking == 0 || left <= 0) {
-		return model.Wait{Reason: "deferred: " + nameList(deferred), Until: "they are ready, or an operator runs: starling rollout skip ROBOT"}
+		return model.Wait{Reason: "deferred: " + nameList(deferred), Until: "they are ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	}
 	if g.SoakSeconds == 0 && g.ExposureSeconds == 0 {
 		return model.Wait{}

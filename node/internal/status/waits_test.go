@@ -99,7 +99,7 @@ func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
 
 		soaking.Healthy = 600
 		f.report(1, member.ProgramRunning, soaking)
-		waits("deferred: r02; until they are ready, or an operator runs: starling rollout skip ROBOT")
+		waits("deferred: r02; until they are ready, the plan expires, or an operator runs: starling rollout skip ROBOT")
 
 		r.Status = order.Held
 		waits("the rollout is held; until an operator resumes it or rolls it back")
@@ -142,4 +142,7 @@ func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 	require.True(t, all[1].Reports[0].Shortened)
 	require.Equal(t, short+" [shortened; when r01 is online: starling node show r01]", all[1].Reports[0].Reason)
 	require.Equal(t, short+" [shortened; see: starling logs r02]", all[2].Reports[0].Reason)
+
+	f.View.Order.Rollout.Reason = "canary failed: robot 1: " + short
+	require.Contains(t, f.explain(t, "").Text, "r01: "+short+" [shortened; ")
 }
