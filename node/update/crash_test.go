@@ -94,6 +94,24 @@ var scenes = []scene{
 		w.hand, w.quiet = []time.Time{epoch.Add(10 * time.Second), epoch.Add(20 * time.Minute)}, 30*time.Minute
 		w.orders = []time.Time{epoch.Add(15 * time.Second)}
 	}},
+	{name: "both releases fail until a repair", clean: "v2", ends: []string{"v1", "v2"}, setup: func(w *world) {
+		w.withLocalFault(behaviour{exits: true, until: 3 * time.Minute})
+	}},
+	{name: "retried on request", clean: "v2", ends: []string{"v1", "v2"}, setup: func(w *world) {
+		w.withBaseline().order = func() []Event {
+			if w.now.Before(epoch.Add(time.Minute)) {
+				return []Event{activeNow("v2", 2, 1)}
+			}
+			return []Event{activeNow("v2", 2, 1), Retry{Release: release("v2", 2).Digest}}
+		}
+		w.behaves[variant("v2").Manifest] = behaviour{exits: true, until: time.Minute}
+		w.orders, w.mostTrials, w.quiet = []time.Time{epoch.Add(time.Minute)}, 2*MaxAttempts, 2*time.Minute
+	}},
+	{name: "rollback to a known good release", clean: "v2", ends: []string{"v1", "v2"}, setup: func(w *world) {
+		back := wants("v2", 2, 1)
+		back.Kind, back.KnownGood = Revert, true
+		w.withBaseline().order = func() []Event { return []Event{back} }
+	}},
 	{name: "crash loop after the commit", clean: "v1", ends: []string{"v1", "v2"}, setup: func(w *world) {
 		w.withBaseline().order = func() []Event { return []Event{wants("v2", 2, 1)} }
 		w.behaves[variant("v2").Manifest] = behaviour{later: 30 * time.Second}
@@ -188,7 +206,11 @@ func randomOrder(rng *rand.Rand, rollout uint64) []Event {
 	if rng.Intn(6) == 0 {
 		w.Waits = "waits for models 2.1, runs 2.0"
 	}
-	switch rng.Intn(8) {
+	switch rng.Intn(10) {
+	case 8:
+		w.Kind, w.KnownGood = Revert, true
+	case 9:
+		return []Event{GateOpen{}, w, Retry{Release: w.Release.Digest}}
 	case 0:
 		return []Event{Unwanted{"withdrawn"}}
 	case 1:

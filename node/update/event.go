@@ -73,6 +73,16 @@ type Wanted struct {
 	// the time after activation at which an uncommitted trial rolls back. Both are rounded up to
 	// seconds. Zero means DefaultMinHealthy and DefaultHealthyDeadline.
 	MinHealthy, HealthyDeadline time.Duration
+	// KnownGood is true if this robot has committed the variant before, and it has not failed here
+	// since. The trial of a rollback (Kind Revert) to it then ends at the first healthy probe.
+	KnownGood bool
+}
+
+// Retry requests another trial of a release that has failed on this robot. It only lifts the ban on
+// that release. The update starts when Wanted names the release, and needs the usual permissions.
+type Retry struct {
+	Release manifest.Digest
+	Reason  string // reported during the update, such as "retry requested by laptop"
 }
 
 // Unwanted signals that no release is assigned to this robot. A preparation is abandoned, and a
@@ -127,6 +137,10 @@ type Refused struct {
 	// Turn is true if the robot only has to wait for other robots to switch first.
 	Turn bool
 }
+
+// TurnEnded signals that another robot has finished switching. If the Arm with this Op was refused
+// with Turn set, the Updater repeats the request without waiting for its backoff.
+type TurnEnded struct{ Op uint32 }
 
 // GateClosed signals that the robot's interlock (its update lock) is closed. The Updater does not
 // request permission to switch until it opens.
@@ -219,6 +233,8 @@ type Tick struct{}
 func (Restarted) event()      {}
 func (Wanted) event()         {}
 func (Unwanted) event()       {}
+func (Retry) event()          {}
+func (TurnEnded) event()      {}
 func (Back) event()           {}
 func (FetchDone) event()      {}
 func (FetchFailed) event()    {}

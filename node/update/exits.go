@@ -20,6 +20,7 @@ func (u *Updater) onExited(e PayloadExited) {
 	if !u.up {
 		return
 	}
+	u.watch.lastRun, u.watch.probesFrom = u.now.Sub(u.upAt), noTime
 	u.up, u.upAt, u.healthyAt, u.healthyFor = e.Again, u.now, noTime, 0
 	if u.ended == nil {
 		u.endedAt = u.now
@@ -49,6 +50,9 @@ func (u *Updater) processExit() {
 
 // countExit records an exit of the committed payload and detects a crash loop.
 func (u *Updater) countExit(reason string) {
+	if u.actTries >= failingExits {
+		u.markFailing()
+	}
 	var recent []time.Time
 	for _, t := range u.exits {
 		if u.now.Sub(t) < SettledAfter && len(recent) < CrashLoop-1 {
@@ -69,7 +73,11 @@ func (u *Updater) crashLoop(reason string) {
 	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
 		return
 	}
-	if !preparing(u.rec.Phase) {
-		u.rec.Result, u.rec.Reason, u.save = member.Failed, clip(reason), true
+	switch {
+	case u.rolledBackFailure(): // the record keeps the cause of the release that failed first
+		u.markFailing()
+	case !preparing(u.rec.Phase):
+		u.rec.Result = member.Failed
+		u.move(member.Committed, reason) // in phase Reverted, the result would refer to the other release
 	}
 }

@@ -17,6 +17,12 @@ func (u *Updater) handle(e Event) {
 		u.onUnwanted(e)
 	case Back:
 		u.onBack(e)
+	case Retry:
+		u.onRetry(e)
+	case TurnEnded:
+		if u.rec.Phase == member.Staged && e.Op == u.prepOp && u.turnTries > 0 {
+			u.prepAt = u.saveRetryAt
+		}
 	case Progress:
 		if u.prep == prepFetch && e.Op == u.prepOp {
 			u.progress = min(e.Permille, 1000)
@@ -26,6 +32,9 @@ func (u *Updater) handle(e Event) {
 	case GateClosed:
 		u.gate, u.closed = e, true
 	case GateOpen:
+		if u.closed && u.rec.Phase == member.Staged { // the gate may close again before a backoff ends
+			u.prepAt = u.saveRetryAt
+		}
 		u.gate, u.closed = GateClosed{}, false
 	case Activated:
 		u.onActivated(e)
@@ -89,7 +98,7 @@ func (u *Updater) onPrepared(e Event) {
 			if e.Space {
 				u.prepAt = u.now.Add(spaceBackoff)
 			} else {
-				u.suppressDeferral(false)
+				u.suppressDeferral()
 			}
 		}
 	case StageDone:
@@ -110,8 +119,7 @@ func (u *Updater) onPrepared(e Event) {
 	case Refused:
 		if answers(prepArm, e.Op) {
 			u.rec.Phase = member.Staged
-			u.deferPrep(e.Reason)
-			u.suppressDeferral(e.Turn)
+			u.onRefused(e)
 		}
 	}
 }
@@ -119,22 +127,31 @@ func (u *Updater) onPrepared(e Event) {
 // deferPrep reports the robot as deferred and schedules a retry with backoff.
 func (u *Updater) deferPrep(reason string) {
 	u.prepTries++
+	u.turnTries = 0
 	u.prepAt = u.now.Add(backoff(u.prepTries))
 	u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
 }
 
 // suppressDeferral keeps the robot from being reported as deferred after the first few failures to
-// prepare an update, because this robot or its peers may have just started. A deferral is costly:
-// the batch continues without the robot, and a canary is retried only after ten minutes. The plan's
-// install deadline still applies. The argument is true if the robot is only waiting for its turn to
-// switch; such a robot is never deferred.
-func (u *Updater) suppressDeferral(turn bool) {
-	if turn {
-		u.prepAt = earlier(u.prepAt, u.now.Add(turnBackoff))
-	}
-	if turn || u.prepTries < deferAfter {
+// prepare an update, because this robot or its peers may have just started. A deferral is costly,
+// because the batch continues without the robot. The plan's install deadline still applies.
+func (u *Updater) suppressDeferral() {
+	if u.prepTries < deferAfter {
 		u.rec.Result = member.Unknown
 	}
+}
+
+// onRefused schedules the next request for permission to switch. Waiting for a turn is not a
+// failure: it never defers the robot, and does not lengthen the backoff after a later error.
+func (u *Updater) onRefused(e Refused) {
+	if !e.Turn {
+		u.deferPrep(e.Reason)
+		u.suppressDeferral()
+		return
+	}
+	u.turnTries++
+	u.prepTries, u.prepAt = 0, u.now.Add(min(backoff(u.turnTries), turnBackoff))
+	u.rec.Reason, u.rec.Result = clip(e.Reason), member.Unknown
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -25,7 +25,7 @@ func (u *Updater) supervise() {
 		return
 	}
 	switch {
-	case u.rec.Current != u.rec.Committed:
+	case u.rec.Current != u.rec.Committed && !(u.stuck && u.rolledBackFailure() && u.stoppedBy == ""): // see runRollback
 		u.switchTo(u.rec.Committed, true)
 	case u.stoppedBy == "":
 		u.startPayload(u.rec.Committed)
@@ -102,5 +102,10 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 		u.blocked = clip(e.Err)
 	case u.rec.Phase != member.Reverting:
 		u.countExit("did not start: " + e.Err)
+	case was == actStart && u.actTries > failingExits && u.rec.Result == member.Failed:
+		// The previous release does not start either. End the rollback, which would otherwise keep
+		// other voters waiting and prevent every update. The method supervise keeps trying.
+		u.move(member.Reverted, u.rec.Reason)
+		u.markFailing()
 	}
 }

@@ -18,6 +18,9 @@ func (u *Updater) onWanted(w Wanted) {
 	if u.wanted && w.Release.Digest != u.want.Release.Digest {
 		u.prepTries, u.prepAt = 0, u.saveRetryAt
 	}
+	if u.rec.Phase == member.Staged && w.MayArm && !u.want.MayArm { // a new turn ends a deferral
+		u.prepAt, u.rec.Result = u.saveRetryAt, member.Unknown
+	}
 	u.want, u.wanted = w, true
 	if u.rec.Phase == member.Trial && u.rec.HasCommitted &&
 		w.Release.Digest == u.rec.Slots[u.rec.Committed].Release.Digest {
@@ -116,7 +119,7 @@ func (u *Updater) begin(w *Wanted) {
 		content.Good = s.Good && s.Release.Digest == w.Release.Digest
 	}
 	u.rec.Slots[into] = content
-	u.rec.Result, u.progress, u.prepTries = member.Unknown, 0, 0
+	u.rec.Result, u.progress, u.prepTries, u.turnTries = member.Unknown, 0, 0, 0
 	u.move(next, "")
 }
 
@@ -150,14 +153,19 @@ func (u *Updater) prepare() {
 			u.emit(Stage{Op: u.startPrep(prepStage), Slot: u.rec.Into, Content: u.rec.Slots[u.rec.Into]})
 		}
 	case member.Staged:
-		if w.MayArm && w.Waits == "" && !u.closed && u.stoppedBy == "" && u.act == actNone && u.idlePrep() {
+		if u.mayArm(w) && u.act == actNone && u.idlePrep() {
 			u.arm(w)
 		}
 	case member.Armed:
-		if !w.MayArm || w.Waits != "" || u.closed || u.stoppedBy != "" || u.prep != prepArm {
+		if !u.mayArm(w) || u.prep != prepArm {
 			u.prep, u.rec.Phase = prepNone, member.Staged
 		}
 	}
+}
+
+// mayArm reports whether the order, the dependencies, the gate and a manual stop all allow a switch.
+func (u *Updater) mayArm(w *Wanted) bool {
+	return w.MayArm && w.Waits == "" && !u.closed && u.stoppedBy == ""
 }
 
 func (u *Updater) idlePrep() bool { return u.prep == prepNone && !u.now.Before(u.prepAt) }
@@ -248,14 +256,16 @@ func (u *Updater) recordFailure(d manifest.Digest) {
 	if d.IsZero() {
 		return
 	}
-	var kept []Failure
-	for _, f := range u.rec.Failed {
-		if f.Release != d {
-			kept = append(kept, f)
-		}
-	}
+	u.forgetFailure(d)
+	kept := u.rec.Failed
 	if len(kept) >= MaxFailed {
 		kept = kept[len(kept)-MaxFailed+1:]
 	}
 	u.rec.Failed = append(kept, Failure{Release: d, Rollout: u.rec.Rollout})
+}
+
+// forgetFailure removes release d from the record's failures. It copies the list, which saved records
+// share.
+func (u *Updater) forgetFailure(d manifest.Digest) {
+	u.rec.Failed = slices.DeleteFunc(slices.Clone(u.rec.Failed), func(f Failure) bool { return f.Release == d })
 }

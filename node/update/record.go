@@ -87,8 +87,8 @@ type Record struct {
 	Result member.Result `cbor:"18,keyasint"` // applies to Target or to the committed release
 	Reason string        `cbor:"19,keyasint"` // free text, at most member.MaxReason bytes
 	Failed []Failure     `cbor:"20,keyasint"` // oldest first, at most MaxFailed
-	// Retries counts the retries of a failed first install; see MaxRetries. A commit or a new
-	// target resets it.
+	// Retries counts the automatic retries of Target; see MaxRetries. On a robot with a committed
+	// release, its highest bit is set while a retry is due. A commit or a new target resets it.
 	Retries uint8 `cbor:"21,keyasint"`
 }
 

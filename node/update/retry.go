@@ -9,58 +9,112 @@ import (
 
 const (
 	// MaxRetries is how often a robot without a committed release retries a failed install of the
-	// active release.
+	// active release. A robot on which both releases fail then continues with one retry a day.
 	MaxRetries = 8
 	// firstRetry is the delay before the first retry. Each later delay is four times as long, up to
-	// maxRetry.
+	// maxRetry. After MaxRetries it is lateRetry.
 	firstRetry = time.Minute
 	maxRetry   = time.Hour
-	// retriesOver is the value of Record.Retries after a manual rollback. It disables retries.
+	lateRetry  = 24 * time.Hour
+	// retryDue is the bit of Record.Retries that is set once both releases have failed, until the
+	// retry begins. It is saved because a robot is usually switched off for a repair. Older builds
+	// reject new fields in a record, but ignore Retries if a release is committed.
+	retryDue = 0x80
+	// retriesOver is the value of Record.Retries after a manual rollback. It disables automatic retries.
 	retriesOver = 255
 )
 
-// If a robot's first install fails, it has nothing to run until a later rollout includes it. The
-// cause may have been local, such as an unplugged camera or a full disk, and an active release is
-// known to work on the rest of the swarm. The robot therefore retries with backoff, a bounded
-// number of times across restarts.
+// A release may fail for a local reason, such as an unplugged camera or a full disk. An active
+// release is known to work on the rest of the swarm, so the robot retries it with backoff if it has
+// nothing that works: after a failed first install, and if the previous release fails too.
 //
 // A release that is still rolling out is not retried, because its failure must count in the gate. A
-// blocked release is not retried either.
+// blocked release is never wanted, so it is not retried either.
 
 // retries reports whether the failed release w is due for a retry. If a retry is allowed but not
 // due yet, the method schedules it.
 func (u *Updater) retries(w *Wanted) bool {
-	if u.rec.HasCommitted || w.Kind != CatchUp || u.rec.Retries >= MaxRetries || w.Release.Digest != u.rec.Target.Digest {
+	allowed := w.Kind == CatchUp && u.rec.Retries < MaxRetries
+	if u.rec.HasCommitted {
+		allowed = w.Kind != Rollout && u.isRetryDue()
+	}
+	if !allowed || w.Release.Digest != u.rec.Target.Digest {
 		u.retryAt = noTime
 		return false
 	}
+	tries := u.rec.Retries &^ retryDue
 	if u.retryAt.IsZero() { // a restart resets the delay: the downtime is unknown
-		u.retryAt = u.now.Add(retryDelay(u.rec.Retries))
+		u.retryAt = u.now.Add(retryDelay(tries))
 	}
-	if u.now.Before(u.retryAt) {
+	if u.rec.HasCommitted && !u.mayArm(w) { // keep reporting the failure until the retry can proceed
 		return false
 	}
-	u.retryAt = noTime
-	u.rec.Retries++
+	if u.now.Before(u.retryAt) {
+		if !u.recovered() || u.now.Before(u.earlyRetryAt) {
+			return false
+		}
+		u.earlyRetryAt = u.now.Add(maxRetry) // the previous release works again, which suggests a repair
+	}
+	u.retryAt, u.rec.Retries = noTime, min(tries+1, MaxRetries)
 	u.rec.Attempts, u.rec.Transitions = MaxAttempts, 0
+	if u.rec.HasCommitted {
+		u.permitRetry(Retry{Release: w.Release.Digest, Reason: "automatic retry"})
+	}
 	return true
+}
+
+// isRetryDue reports whether both releases have failed since the last retry.
+func (u *Updater) isRetryDue() bool {
+	return u.rec.Retries&retryDue != 0 && u.rec.Retries != retriesOver
+}
+
+// onRetry handles a request to retry a release. It does nothing if that release has not failed, or
+// during an update.
+func (u *Updater) onRetry(e Retry) {
+	if !u.failedBefore(e.Release, 0) || preparing(u.rec.Phase) || u.rec.Phase == member.Trial {
+		return
+	}
+	u.rec.Attempts, u.rec.Transitions, u.rec.Retries, u.retryAt = MaxAttempts, 0, 0, noTime
+	u.permitRetry(e)
+}
+
+// permitRetry removes a failure from the record. The update then proceeds like any other, also after
+// a restart.
+func (u *Updater) permitRetry(e Retry) {
+	u.forgetFailure(e.Release)
+	if s := &u.rec.Slots[u.rec.Committed.Other()]; s.Release.Digest == e.Release {
+		s.Good = false // it must pass a full trial again
+	}
+	u.retry, u.save = e, true
 }
 
 // retryDelay returns the delay after the given number of retries.
 func retryDelay(tries uint8) time.Duration {
-	return min(firstRetry<<(2*min(tries, 8)), maxRetry)
+	if tries >= MaxRetries {
+		return lateRetry
+	}
+	return min(firstRetry<<(2*tries), maxRetry)
 }
 
-// retryReason adds the retry state of a failed first install to s.Reason.
+// retryReason adds the state of a retry to s.Reason.
 func (u *Updater) retryReason(s *Status) {
 	switch {
+	case s.Reason == "" && s.Release.Digest == u.retry.Release && (preparing(s.Phase) || s.Phase == member.Trial):
+		s.Reason = clip(u.retry.Reason)
+	case u.rec.HasCommitted && !u.retryAt.IsZero() && u.rolledBackFailure():
+		s.Reason = clip(fmt.Sprintf("retry in %s: %s", formatDelay(retryDelay(u.rec.Retries&^retryDue)), s.Reason))
 	case u.rec.HasCommitted:
 	case !u.retryAt.IsZero():
-		s.Reason = clip(fmt.Sprintf("retry %d/%d in %s: %s", u.rec.Retries+1, MaxRetries, minutes(retryDelay(u.rec.Retries)), s.Reason))
+		s.Reason = clip(fmt.Sprintf("retry %d/%d in %s: %s", u.rec.Retries+1, MaxRetries, formatDelay(retryDelay(u.rec.Retries)), s.Reason))
 	case u.rec.Retries == MaxRetries && u.rec.Phase == member.Reverted && u.rec.Result == member.Failed:
 		s.Reason = clip(fmt.Sprintf("no retry after %d: %s", MaxRetries, s.Reason))
 	}
 }
 
-// minutes formats d in whole minutes, such as "4m".
-func minutes(d time.Duration) string { return fmt.Sprintf("%dm", d/time.Minute) }
+// formatDelay formats d in whole minutes, such as "4m", or in hours if it is longer than one.
+func formatDelay(d time.Duration) string {
+	if d > time.Hour {
+		return fmt.Sprintf("%dh", d/time.Hour)
+	}
+	return fmt.Sprintf("%dm", d/time.Minute)
+}

@@ -13,6 +13,7 @@ func (u *Updater) revert(reason string, result member.Result) {
 	}
 	u.rec.Result = result
 	u.actTries, u.actAt, u.stuck, u.charged = 0, u.now, false, bootCharge{}
+	u.watch, u.retry = failureWatch{}, Retry{}
 	u.move(member.Reverting, reason)
 }
 
@@ -22,9 +23,7 @@ func (u *Updater) onBack(e Back) {
 	result := member.Unknown
 	if e.ByHand {
 		result, u.forced = member.Failed, true
-		if !u.rec.HasCommitted {
-			u.rec.Retries = retriesOver
-		}
+		u.rec.Retries, u.retryAt = retriesOver, noTime
 	} else { // the rollback order supersedes what was wanted
 		u.want, u.wanted, u.retryAt = Wanted{}, false, noTime
 	}

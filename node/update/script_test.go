@@ -92,9 +92,9 @@ func (s *script) line(f []string) {
 		}
 		s.out.Reset()
 		s.out.WriteString(said)
-	case "wanted": // wanted v2 rollout=1 arm waits never back active healthy=20s within=5m image=v1
+	case "wanted": // wanted v2 rollout=1 arm waits never back known active healthy=20s within=5m image=v1
 		n, _ := strconv.ParseUint(f[1][1:], 10, 64)
-		w := Wanted{Release: release(f[1], n), Variant: variant(f[1]), MayArm: has("arm"), MinHealthy: time.Minute, HealthyDeadline: 10 * time.Minute}
+		w := Wanted{Release: release(f[1], n), Variant: variant(f[1]), MayArm: has("arm"), KnownGood: has("known"), MinHealthy: time.Minute, HealthyDeadline: 10 * time.Minute}
 		if has("back") {
 			w.Kind = Revert
 		}
@@ -122,6 +122,11 @@ func (s *script) line(f []string) {
 			}
 		}
 		s.step(w)
+	case "quietly": // quietly staged: runs a line without output
+		said := s.out.String()
+		s.line(f[1:])
+		s.out.Reset()
+		s.out.WriteString(said)
 	case "advance":
 		s.advance(rest)
 	case "disk":
@@ -161,7 +166,11 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 	case "granted":
 		return Granted{s.ops["arm"]}
 	case "refused":
-		return Refused{Op: s.ops["arm"], Reason: rest}
+		return Refused{Op: s.ops["arm"], Reason: rest, Turn: has("turn")}
+	case "turn-ended":
+		return TurnEnded{s.ops["arm"]}
+	case "retry": // retry v2
+		return Retry{Release: release(rest, 0).Digest, Reason: "retry requested by laptop"}
 	case "activated":
 		return Activated{s.ops["act"]}
 	case "activate-failed":

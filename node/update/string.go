@@ -33,7 +33,7 @@ func (e Restarted) String() string {
 // String is "wanted 1.4.2 (9f86d081884c) rollout 3 may arm".
 func (e Wanted) String() string {
 	return words("wanted", e.Release.String(), when(e.Variant == nil, "with no variant for this robot"),
-		fmt.Sprintf("%s %d", e.Kind, e.Rollout), when(e.MayArm, "may arm"), e.Waits)
+		fmt.Sprintf("%s %d", e.Kind, e.Rollout), when(e.MayArm, "may arm"), when(e.KnownGood, "known good"), e.Waits)
 }
 
 // String is "unwanted: the reason".
@@ -41,6 +41,12 @@ func (e Unwanted) String() string { return "unwanted: " + e.Reason }
 
 // String is "back: the reason" or "back by hand: the reason".
 func (e Back) String() string { return words("back", when(e.ByHand, "by hand")) + ": " + e.Reason }
+
+// String is "retry: the reason".
+func (e Retry) String() string { return "retry: " + e.Reason }
+
+// String is "turn ended".
+func (e TurnEnded) String() string { return "turn ended" }
 
 // String is "fetch done".
 func (e FetchDone) String() string { return "fetch done" }

@@ -2,7 +2,6 @@ package update
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/planted"
@@ -20,7 +19,7 @@ func (u *Updater) beginTrial() {
 	u.charged, u.crashed = bootCharge{attempts: 1}, false
 	u.move(member.Trial, "")
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
-	u.restarts, u.resumed, u.healthyAt = 0, false, time.Time{}
+	u.restarts, u.resumed, u.healthyAt, u.watch = 0, false, noTime, failureWatch{}
 	u.switchTo(u.rec.Into, false)
 }
 
@@ -33,7 +32,7 @@ func (u *Updater) checkTrial() {
 		u.restartTrial()
 		return
 	}
-	healthy := !u.healthyAt.IsZero() && (u.now.Sub(u.healthyAt) >= u.minHealthy() || planted.Is("commit-early"))
+	healthy := !u.healthyAt.IsZero() && (!u.now.Before(u.commitTime()) || planted.Is("commit-early"))
 	switch {
 	case healthy && u.now.Before(u.saveRetryAt): // keep running, and commit once the record can be saved
 	case healthy:
@@ -42,6 +41,18 @@ func (u *Updater) checkTrial() {
 		u.revert(fmt.Sprintf("not healthy for %v within %v", u.minHealthy(),
 			time.Duration(u.rec.HealthyDeadline)*time.Second), member.Failed)
 	}
+}
+
+// commitTime returns when the trial passes if the payload stays healthy, or zero if it is not healthy.
+func (u *Updater) commitTime() time.Time {
+	if u.healthyAt.IsZero() {
+		return noTime
+	}
+	full := u.healthyAt.Add(u.minHealthy())
+	if w := &u.want; w.KnownGood && w.Kind == Revert && w.Release.Digest == u.rec.Target.Digest {
+		return earlier(full, u.upAt.Add(shortTrial))
+	}
+	return full
 }
 
 // restartTrial starts the payload of the release on trial. This is needed if an earlier start was
@@ -65,19 +76,23 @@ func (u *Updater) commit() {
 	r.Slots[r.Into].Good = true
 	r.Attempts, r.Transitions, r.Retries, r.Boots, r.Result = 0, 0, 0, 0, member.Good
 	u.charged, u.crashed = bootCharge{}, false
-	d := r.Target.Digest
-	r.Failed = slices.DeleteFunc(slices.Clone(r.Failed), func(f Failure) bool { return f.Release == d })
+	u.forgetFailure(r.Target.Digest)
 	u.lateEnd = u.now.Add(u.cfg.LateWindow)
-	u.upAt, u.healthyAt, u.exits = u.now, u.now, nil
+	if r.Kind == Revert { // the other slot holds a blocked release, so a crash loop must not fall back
+		u.lateEnd = noTime
+	}
+	u.upAt, u.healthyAt, u.exits, u.actTries, u.retry = u.now, u.now, nil, 0, Retry{}
 	u.unmark()
 	u.move(member.Committed, "")
 }
 
 // onProbe tracks healthy time, and rolls back a trial on a failed probe.
 func (u *Updater) onProbe(e Probe) {
-	switch {
-	case u.act != actNone || !u.up:
+	if u.act != actNone || !u.up {
 		return // the payload was starting or stopping
+	}
+	u.watchProbe(e)
+	switch {
 	case e.OK && u.healthyAt.IsZero():
 		u.healthyAt = u.now
 	case e.OK:

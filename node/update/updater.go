@@ -26,6 +26,11 @@ const (
 	// payload just before this process, for example when both are in one systemd unit.
 	exitGrace = time.Second
 
+	// shortTrial is the least time for which a known good release must run before it is committed.
+	// It catches a payload that has no probes and exits at once, for example because the failed
+	// release has migrated its data.
+	shortTrial = 2 * time.Second
+
 	maxStageFailures = 3               // excluding temporary errors
 	maxMoves         = 12              // phase changes per step; the rest wait for the next event
 	deferAfter       = 3               // consecutive failures before the robot reports a deferral
@@ -95,9 +100,14 @@ type Updater struct {
 	prep      prep
 	prepOp    uint32
 	prepTries int       // consecutive failures
+	turnTries int       // consecutive refusals because it is another robot's turn
 	prepAt    time.Time // earliest next operation on the target
-	retryAt   time.Time // next retry of a failed first install; zero if none is scheduled
 	progress  uint16    // download progress, per mille
+
+	watch        failureWatch
+	retryAt      time.Time // next automatic retry of a failed release; zero if none is scheduled
+	earlyRetryAt time.Time // before this time, a recovery does not bring a retry forward
+	retry        Retry     // the retry in progress; zero if there is none
 
 	act       act
 	actOp     uint32
@@ -265,6 +275,10 @@ func (u *Updater) Deadline() time.Time {
 	sooner(u.saveRetryAt)
 	sooner(u.markAt)
 	sooner(u.refundAt())
+	if u.crashLooped() || u.isRetryDue() {
+		sooner(u.recoveryTime())
+		sooner(u.earlyRetryAt)
+	}
 	if u.ended != nil {
 		sooner(u.endedAt.Add(exitGrace))
 	}
@@ -273,9 +287,7 @@ func (u *Updater) Deadline() time.Time {
 	}
 	if u.rec.Phase == member.Trial {
 		sooner(u.trialEnd)
-		if !u.healthyAt.IsZero() {
-			sooner(u.healthyAt.Add(u.minHealthy()))
-		}
+		sooner(u.commitTime())
 	} else if u.up && (u.rec.Boots > 0 || len(u.exits) > 0 || u.crashed) {
 		sooner(u.upAt.Add(SettledAfter))
 	}
@@ -300,6 +312,7 @@ func (u *Updater) elapse() {
 	if at := u.refundAt(); !at.IsZero() && !u.now.Before(at) {
 		u.refund()
 	}
+	u.clearFailure()
 	if !u.saveAt.IsZero() && !u.now.Before(u.saveAt) {
 		u.save = true
 	}

@@ -37,6 +37,7 @@ type behaviour struct {
 	later   time.Duration // once committed, it exits this long after each start
 	hangs   time.Duration // it hangs the machine this long after each start
 	noStart bool
+	until   time.Duration // if set, the robot is repaired at this time, and the image works from then on
 }
 
 // cut is the panic value that simulates a power failure or a killed daemon during a step.
@@ -190,7 +191,7 @@ func (w *world) happens() []Event {
 	if !w.running {
 		return []Event{Tick{}}
 	}
-	b := w.behaves[w.image[w.slot]]
+	b := w.behaviourOf(w.image[w.slot])
 	if b.hangs > 0 && w.now.Sub(w.startedAt) >= b.hangs {
 		panic(cut{power: true})
 	}
@@ -200,6 +201,14 @@ func (w *world) happens() []Event {
 		return []Event{Tick{}, PayloadExited{Slot: w.slot, Reason: "exit status 1"}}
 	}
 	return []Event{Tick{}, Probe{OK: !b.unwell, Reason: "probe web: no answer"}}
+}
+
+// behaviourOf returns how an image acts at the current time.
+func (w *world) behaviourOf(image manifest.Digest) behaviour {
+	if b := w.behaves[image]; b.until == 0 || w.now.Sub(epoch) < b.until {
+		return b
+	}
+	return behaviour{}
 }
 
 // technician stops the payload, or starts what the link points to.
@@ -257,7 +266,7 @@ func (w *world) refunds(e Event, next Record) {
 	switch e.(type) {
 	case Leaving, PayloadStopped, ActivateFailed:
 	default:
-		require.True(w.t, w.running && w.slot == next.Into && !w.behaves[w.image[w.slot]].unwell, "an attempt comes back for nothing")
+		require.True(w.t, w.running && w.slot == next.Into && !w.behaviourOf(w.image[w.slot]).unwell, "an attempt comes back for nothing")
 		require.GreaterOrEqual(w.t, w.now.Sub(w.startedAt), minRefundDelay)
 	}
 }
@@ -313,7 +322,7 @@ func (w *world) start(s Slot, op uint32) {
 		w.trials[d]++
 		require.LessOrEqual(w.t, w.trials[d], w.mostTrials, "an uncommitted release is started too often")
 	}
-	if w.behaves[d].noStart {
+	if w.behaviourOf(d).noStart {
 		w.later(ActivateFailed{Op: op, Err: "no such file"})
 		return
 	}
