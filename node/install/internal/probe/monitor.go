@@ -93,12 +93,14 @@ func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 	return nil
 }
 
-// poll runs one watch repeatedly and counts its consecutive failures.
+// poll runs one watch repeatedly and counts its consecutive failures. While the payload is starting,
+// it checks at least every DefaultProbeEvery, so that a long interval does not delay the first
+// success. Failures of these extra checks do not count.
 func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	begin := time.Now()
 	tick := time.NewTicker(w.Every)
 	defer tick.Stop()
-	failures, up := 0, false
+	failures, up, extra := 0, false, false
 	for {
 		err := w.check(ctx)
 		if ctx.Err() != nil {
@@ -108,7 +110,7 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 		switch {
 		case err == nil:
 			failures, up = 0, true
-		case errors.Is(err, outcome.ErrNotYet), !up && time.Since(begin) < w.StartAfter:
+		case extra, errors.Is(err, outcome.ErrNotYet), !up && time.Since(begin) < w.StartAfter:
 		default:
 			if failures++; failures >= w.FailAfter || errors.Is(err, ErrFailNow) {
 				a.failed = fmt.Sprintf("probe %s: %v", w.Name, err)
@@ -120,8 +122,15 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 		case <-ctx.Done():
 			return nil
 		}
+		var soon <-chan time.Time
+		if !up && w.Every > DefaultProbeEvery && time.Since(begin) < max(w.StartAfter, w.Every) {
+			soon = time.After(DefaultProbeEvery)
+		}
 		select {
 		case <-tick.C:
+			extra = false
+		case <-soon:
+			extra = true
 		case <-ctx.Done():
 			return nil
 		}

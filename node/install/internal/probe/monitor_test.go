@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,4 +96,27 @@ func TestProbesFold(t *testing.T) {
 		cancel()
 		require.NoError(t, <-done)
 	})
+}
+
+func TestLongIntervalDoesNotDelayFirstSuccess(t *testing.T) {
+	for upAfter, want := range map[time.Duration][]string{
+		9 * time.Second: {"10s true", "31s true", "1m2s true"},
+		time.Hour:       {"1m2s false"}, // the third scheduled check
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			starts := scripted(func(d time.Duration) error { return map[bool]error{true: errors.New("refused")}[d < upAfter] })
+			p, err := NewMonitor([]Watch{{Name: "web", Prober: starts.at(begin), Every: 31 * time.Second}})
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error, 1)
+			go func() { done <- p.Run(ctx, nil, nil) }()
+			for _, want := range want {
+				r := <-p.Results()
+				require.Equal(t, want, fmt.Sprint(time.Since(begin), " ", r.OK))
+			}
+			cancel()
+			require.NoError(t, <-done)
+		})
+	}
 }
