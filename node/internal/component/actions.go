@@ -60,12 +60,14 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	case update.Arm:
 		during, cancel := context.WithCancel(ctx)
 		r.cancelGather = cancel
-		spawn(func() update.Event {
+		g.Go(func() error {
 			defer cancel()
 			if err := r.node.AwaitGroup(during, r.cfg.Name, a.Release); err != nil {
-				return update.Refused{Op: a.Op, Reason: err.Error()}
+				r.send(ctx, update.Refused{Op: a.Op, Reason: err.Error()})
+			} else {
+				r.armInTurn(ctx, g, a)
 			}
-			return r.arm(ctx, a)
+			return nil
 		})
 	case update.Switch:
 		r.stopProbes()

@@ -70,6 +70,9 @@ type Node interface {
 	// AwaitGroup waits until all robots that switch together with this one are ready. The program keeps
 	// running during the wait.
 	AwaitGroup(ctx context.Context, component string, to manifest.Ref) error
+	// AwaitTurnEnd returns true once another voter has finished switching. It returns false when ctx
+	// ends, or if this node cannot observe that.
+	AwaitTurnEnd(ctx context.Context) bool
 	// Arm returns nil if the voters permit this robot to switch now. empty means that no release is
 	// running yet.
 	Arm(ctx context.Context, component string, to manifest.Ref, empty bool) error

@@ -37,6 +37,7 @@ func (n *loneNode) Wanted(context.Context, *verified.View, string, manifest.Ref)
 }
 func (n *loneNode) OnCommit(string)                                        {}
 func (n *loneNode) AwaitGroup(context.Context, string, manifest.Ref) error { return nil }
+func (n *loneNode) AwaitTurnEnd(context.Context) bool                      { return false }
 func (n *loneNode) Arm(context.Context, string, manifest.Ref, bool) error  { return context.Canceled }
 func (n *loneNode) Manifest(context.Context, manifest.Digest) (*manifest.Manifest, error) {
 	if n.manifest == nil {

@@ -15,16 +15,18 @@ import (
 // reconcile sends the component's desired state to the state machine whenever that state may have
 // changed. It derives the state from the swarm's newest decided state (the order).
 func (r *Runner) reconcile(ctx context.Context) error {
+	good := r.loadKnownGood()
 	for {
 		v := r.node.View()
 		e, err := r.desired(ctx, v)
+		good = r.refreshKnownGood(good)
 		retry := time.NewTimer(time.Hour)
 		if err != nil {
 			r.log.Debug("not clear yet what is wanted", "err", err)
 			retry.Reset(r.env.RetryDelay)
 		} else if e != nil {
 			select {
-			case r.events <- e:
+			case r.events <- r.markKnownGood(good, e):
 			case <-ctx.Done():
 			}
 		}
@@ -59,11 +61,7 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 		}
 		cancel()
 	}()
-	runs := r.Status().Committed
-	if unreleased(runs) {
-		runs = manifest.Ref{}
-	}
-	e, err := r.node.Wanted(ctx, v, r.cfg.Name, runs)
+	e, err := r.node.Wanted(ctx, v, r.cfg.Name, r.current.Load().Released())
 	if _, back := e.(update.Back); back {
 		return e, r.awaitRollbackTurn(ctx, v)
 	}
@@ -136,6 +134,14 @@ func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error 
 func (r *Runner) MustRollBack(v *verified.View) bool {
 	runs := r.Status().Committed
 	return !unreleased(runs) && v.RolledBack(v.Self, r.cfg.Name, runs.Digest)
+}
+
+// Released returns the committed release, or zero if that software was installed before any release.
+func (s *Snapshot) Released() manifest.Ref {
+	if unreleased(s.Committed) {
+		return manifest.Ref{}
+	}
+	return s.Committed
 }
 
 // unreleased reports whether r is a placeholder for software that was installed before any release.

@@ -78,7 +78,11 @@ func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty boo
 		turn, _, _ := strings.Cut(text[i:], "\n")
 		return component.TurnError(turn)
 	}
-	return errors.New(strings.TrimPrefix(text, model.ErrNoAck.Error()+": "))
+	text = strings.TrimPrefix(text, model.ErrNoAck.Error()+": ")
+	if ho.queuesForRollback(name, text) {
+		return component.TurnError(text)
+	}
+	return errors.New(text)
 }
 
 func (ho *Host) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {

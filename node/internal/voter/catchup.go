@@ -17,6 +17,9 @@ const minConcurrentCatchUps = 2
 // catchUpTimeout is how long a robot counts as catching up if it reports no result.
 const catchUpTimeout = 2 * time.Minute
 
+// CatchUpsFull ends the refusal that a robot receives while too many others are catching up.
+const CatchUpsFull = "robots are between two releases already; wait"
+
 // catchups tracks the robots that this voter has recently permitted to catch up. Robots that are
 // voters use voterLock instead.
 type catchups struct {
@@ -38,7 +41,7 @@ func (c *catchups) enter(i member.Index, others member.Set, limit int) string {
 		}
 	}
 	if n := others.Count(); n >= limit {
-		return fmt.Sprintf("%d robots are between two releases already; wait", n)
+		return fmt.Sprintf("%d %s", n, CatchUpsFull)
 	}
 	c.at[i] = time.Now()
 	return ""

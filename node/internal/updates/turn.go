@@ -1,0 +1,53 @@
+package updates
+
+import (
+	"context"
+	"strings"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/voter"
+)
+
+// AwaitTurnEnd blocks until another voter reports that it has finished switching, and returns true.
+// It returns false when ctx ends, and at once if this robot is not a voter, because only voters
+// receive those reports.
+func (ho *Host) AwaitTurnEnd(ctx context.Context) bool {
+	var before member.Set
+	for {
+		changed, v := ho.History.Changed(), ho.Cluster.ReadyView()
+		if v == nil || v.Order == nil || !v.IsVoter() {
+			return false
+		}
+		now := ho.switchingVoters(v)
+		if before.Minus(now).Count() > 0 {
+			return true
+		}
+		before = now
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// switchingVoters returns the other voters that report a trial or a rollback.
+func (ho *Host) switchingVoters(v *verified.View) (out member.Set) {
+	for _, seat := range v.Electorate.Voters {
+		for _, c := range v.Order.Components {
+			h, _, ok := ho.Reports.Health.Newest(seat.Member, c.Name)
+			if ok && seat.Member != v.Self && (h.Phase == member.Trial || h.Phase == member.Reverting) {
+				out = out.With(int(seat.Member))
+			}
+		}
+	}
+	return out
+}
+
+// queuesForRollback reports whether a refusal only means that other robots are rolling back first.
+// Such a robot repeats its request soon instead of backing off, if extra requests are cheap.
+func (ho *Host) queuesForRollback(component, refusal string) bool {
+	v, r := ho.Cluster.View(), ho.Programs.Named(component)
+	return strings.Contains(refusal, voter.CatchUpsFull) && ho.Cluster.IsEager(v) && r != nil && r.MustRollBack(v)
+}
