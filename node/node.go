@@ -78,6 +78,7 @@ type Node struct {
 	rollouts  *diagnostics.Rollouts
 	records   *diagnostics.Records
 	host      *updates.Host
+	retrier   *updates.Retrier
 
 	lock       *flock.Flock // locks the state directory
 	leaderless status.LeaderlessTimer

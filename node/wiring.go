@@ -102,6 +102,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
 		},
 	}
+	n.retrier = &updates.Retrier{Host: n.host, RPC: n.rpc}
 
 	// Callbacks to higher services.
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
@@ -119,7 +120,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
-		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(),
+		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 	)...)
 	return n
 }

@@ -142,6 +142,63 @@ paths:
                 $ref: '#/components/schemas/Links'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/nodes/{id}/retry:
+    get:
+      operationId: getRetry
+      tags: [look]
+      summary: The state of a retry on a robot
+      description: Shows for each component whether the active release has failed, is being retried or is committed. An operator's node can query any robot; other nodes only themselves.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+        - name: component
+          in: query
+          required: false
+          description: The default is all components.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RetryStatus'
+        default:
+          $ref: '#/components/responses/Problem'
+    post:
+      operationId: retry
+      tags: [machine]
+      summary: Try the active release again after it has failed
+      description: Responds when the retry has begun; `accepted` marks the components that it affects. An operator's node can name any robot; other nodes only themselves. The problem code is `partly` if the robot does not respond, and `refused` if it runs an older Starling.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RetryRequest'
+            example:
+              component: app
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RetryStatus'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/releases:
     get:
       operationId: listReleases
@@ -1229,6 +1286,9 @@ components:
       properties:
         rule:
           type: string
+        code:
+          type: string
+          description: the condition; status shows a warning with the same code
         member:
           type: string
           description: the affected member; empty means the whole swarm
@@ -1276,6 +1336,10 @@ components:
           type: integer
           format: int64
           description: number of messages that were dropped
+        skipped:
+          type: integer
+          format: int64
+          description: '`skipped` counts the messages that were not sent because another node had delivered the same alerts.'
         waiting:
           type: integer
         error:
@@ -1740,6 +1804,9 @@ components:
             type: string
         next:
           type: string
+        until:
+          type: string
+          description: '`until` is the condition that ends the node''s wait. It is absent if the node is not waiting.'
     Facts:
       type: object
       description: Facts holds the system information that each robot reports. See MetricsView.
@@ -2872,6 +2939,53 @@ components:
         stale:
           type: boolean
           description: '`stale` reports that the robot is offline, so the report shows its last known state.'
+    RetryComponent:
+      type: object
+      description: A RetryComponent is the state of a retry of one component's active release.
+      required: [component, state, accepted, release, phase, reason, next]
+      properties:
+        component:
+          type: string
+        state:
+          type: string
+          description: failed, updating, waiting, current or refused
+        accepted:
+          type: boolean
+          description: this request has started a retry
+        release:
+          type: string
+          description: the version that `state` refers to
+        phase:
+          type: string
+          description: the phase of the robot's update
+        reason:
+          type: string
+          description: the cause of a failure, a wait or a refusal
+        next:
+          type: string
+          description: suggested next step; may be empty
+    RetryRequest:
+      type: object
+      description: A RetryRequest makes a robot try the active release again.
+      additionalProperties: false
+      properties:
+        component:
+          type: string
+          description: empty selects all components that have failed
+    RetryStatus:
+      type: object
+      description: A RetryStatus lists the components of a robot, each with the state of a retry of its active release.
+      required: [schema, node, components]
+      properties:
+        schema:
+          type: string
+          const: starling.retry/v1
+        node:
+          type: string
+        components:
+          type: array
+          items:
+            $ref: '#/components/schemas/RetryComponent'
     Revocation:
       type: object
       description: A Revocation is the result of Revoke.
@@ -2924,7 +3038,7 @@ components:
     RolloutCounts:
       type: object
       description: RolloutCounts counts the robots of a rollout by state, as `seen_by` sees them. `heard` is the number of robots that have reported, and `oldest_seconds` is the age of the oldest of those reports. Voters and operators' nodes receive the reports of all robots; other nodes have only their own.
-      required: [seen_by, robots, apart, heard, oldest_seconds, opened, open, committed, switching, fetching, failed, deferred]
+      required: [seen_by, robots, apart, heard, oldest_seconds, opened, open, committed, switching, fetching, failed, deferred, not_running, offline, unknown]
       properties:
         seen_by:
           type: string
@@ -2957,6 +3071,15 @@ components:
           type: integer
         deferred:
           type: integer
+        not_running:
+          type: integer
+          description: '`not_running` counts the robots that have committed the release, but whose program is down, crash-looping or stopped. They are not counted as `committed`.'
+        offline:
+          type: integer
+          description: '`offline` counts the robots among `committed` that are offline, so their last report may be outdated.'
+        unknown:
+          type: integer
+          description: '`unknown` counts the robots from which `seen_by` has no report. They may be in any state.'
     RolloutDetail:
       type: object
       description: A RolloutDetail is one rollout with the events that this node recorded for it, oldest first.
@@ -3238,6 +3361,11 @@ components:
           items:
             $ref: '#/components/schemas/RolloutView'
           description: '`beside` lists the concurrent rollouts of other components that this node knows.'
+        waits:
+          type: array
+          items:
+            $ref: '#/components/schemas/Wait'
+          description: '`waits` lists what rollouts, rollbacks and robots that catch up are waiting for.'
         others:
           type: array
           items:
@@ -3441,6 +3569,22 @@ components:
           type: boolean
         self:
           type: boolean
+    Wait:
+      type: object
+      description: A Wait describes what the update of a component is waiting for.
+      required: [component, reason, until]
+      properties:
+        component:
+          type: string
+        reason:
+          type: string
+        until:
+          type: string
+          description: the condition that ends the wait
+        ends:
+          type: string
+          format: date-time
+          description: '`ends` is the expected end of the wait. It is absent if the end does not depend on time alone.'
     Warning:
       type: object
       description: A Warning is a problem that needs a person's attention.

@@ -26,7 +26,7 @@ import (
 
 // looks lists the GET routes that are requested from every node in every phase. Error responses are
 // validated too.
-var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own nodes/r01/links nodes/op/links releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
+var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own nodes/r01/links nodes/op/links nodes/r01/retry releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
 	alerts metrics metrics?node=r01&day=true facts store work gate conditions trust roster`)
 
 // unasked lists the routes whose success is not tested here. They change who controls the swarm,
@@ -95,6 +95,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	c.must(sockets[2], "POST /v1/alerts/test", "")
 	c.must(r01, "POST /v1/store/verify", "")
 	c.must(r01, "POST /v1/rollback", "")
+	c.must(op, "POST /v1/nodes/r01/retry", "")
 	c.must(r01, "POST /v1/program", "")
 	third, _ := l.star("1.2", 3, true)
 	c.must(op, "POST /v1/import", fmt.Sprintf(`{"path": %q}`, third))

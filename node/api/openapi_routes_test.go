@@ -57,6 +57,9 @@ var lookRoutes = []route{
 	{pattern: "GET /v1/nodes/{id}/links", id: "getLinks", summary: "Round trip, loss and throughput of a member's links", params: aMember, out: node.Links{},
 		text: "The node requests the measurements from the member and waits up to five seconds. " +
 			"If the member does not respond or runs an older version, the response has only this node's measurement, and the reason in `unavailable`."},
+	{pattern: "GET /v1/nodes/{id}/retry", id: "getRetry", summary: "The state of a retry on a robot", out: node.RetryStatus{},
+		params: append(aMember[:1:1], param{name: "component", kind: "string", text: "The default is all components."}),
+		text:   "Shows for each component whether the active release has failed, is being retried or is committed. An operator's node can query any robot; other nodes only themselves."},
 	{pattern: "GET /v1/releases", id: "listReleases", summary: "Releases that the owner has signed", out: node.Releases{}, text: "Covers all components."},
 	{pattern: "GET /v1/releases/{component}/{version}/bundle", id: "exportRelease", summary: "A release as a .star file", out: octets("A .star file."),
 		params: append(aRelease[:2:2], param{name: "packs", kind: "boolean", text: "Include the delta packs that lead to the release. The default is false."}),
@@ -109,6 +112,10 @@ var machineRoutes = []route{
 		in: node.ProgramRequest{}, example: `{"action": "stop"}`, text: "A stopped program stays stopped until it is started or the machine reboots."},
 	{pattern: "POST /v1/rollback", id: "rollBack", summary: "Roll back to the last committed slot", out: node.ComponentView{},
 		in: rollbackRequest{}, example: `{"reason": "it veers to the left"}`, text: "Affects only this robot, and needs no key and no network."},
+	{pattern: "POST /v1/nodes/{id}/retry", id: "retry", summary: "Try the active release again after it has failed", params: aMember, out: node.RetryStatus{},
+		in: retryRequest{}, example: `{"component": "app"}`,
+		text: "Responds when the retry has begun; `accepted` marks the components that it affects. An operator's node can name any robot; other nodes only themselves. " +
+			"The problem code is `partly` if the robot does not respond, and `refused` if it runs an older Starling."},
 	{pattern: "POST /v1/import", id: "importRelease", summary: "Import the images of a .star file", out: Imported{},
 		in: importRequest{}, example: `{"path": "/media/stick/app-1.4.2.star"}`, text: "The node reads the file itself and then serves its images. `GET /v1/work` reports the progress."},
 	{pattern: "POST /v1/store/verify", id: "verifyStore", summary: "Verify all images", out: node.StoreCheck{}, text: "Damaged data is not served afterwards."},

@@ -4,6 +4,7 @@
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
 //	GET  /v1/nodes/{id}/own /v1/nodes/{id}/links               (requested from that member)
+//	GET  /v1/nodes/{id}/retry?component=C; POST the same path  (requested from that robot)
 //	GET  /v1/rollouts/{id}/course                              (requested from a voter)
 //	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the bundle is binary)
 //	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (binary)
@@ -147,6 +148,7 @@ func (s *Server) routes() {
 	get("/v1/nodes/{id}", s.getNode)
 	get("/v1/nodes/{id}/own", s.getOwn)
 	get("/v1/nodes/{id}/links", s.getLinks)
+	get("/v1/nodes/{id}/retry", s.getRetry)
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
 	get("/v1/work", func(*http.Request) (any, error) { return s.n.Works(), nil })
@@ -183,6 +185,7 @@ func (s *Server) routes() {
 	post("/v1/nodes/{id}/labels", withJSON(s.postLabels))
 	post("/v1/nodes/{id}/revoke", s.postRevoke)
 	post("/v1/nodes/{id}/replace", withJSON(s.postReplace))
+	post("/v1/nodes/{id}/retry", withJSON(s.postRetry))
 	post("/v1/begin", withJSON(s.postBegin))
 	post("/v1/gate", withJSON(s.postGate))
 	post("/v1/reach", withJSON(s.postReach))
