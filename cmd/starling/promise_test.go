@@ -62,6 +62,7 @@ func TestKeys(t *testing.T) {
 		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": watchcmd.RolloutResult{}, "starling.signed/v1": releasecmd.SignResult{}, "starling.step/v1": watchcmd.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
 		benchcmd.Schema:                benchcmd.Result{},
+		"starling.retry-results/v1":    rolloutcmd.RetryResults{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},
 		"starling.audit/v1":            auditreport.Sheet{},

@@ -21,7 +21,7 @@ import (
 
 // NewNode returns "starling node".
 func NewNode(c *cli.Env) *cobra.Command {
-	return cli.Group("node", "List, show, label, find, replace and revoke members", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), nodeReplace(c), nodeRevoke(c))
+	return cli.Group("node", "List, show, label, find, retry, replace and revoke members", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), rolloutcmd.NewRetry(c), nodeReplace(c), nodeRevoke(c))
 }
 
 func nodeLs(c *cli.Env) *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -24,7 +25,10 @@ func rolloutStart(c *cli.Env) *cobra.Command {
 		Short: "Start a rollout, after showing its plan and asking",
 		Long: `Sign a plan for RELEASE, or take the one that rollout plan -o wrote, and start it.
 Without --yes the plan is shown first, and you are asked. From then on the swarm
-carries it through by itself, also when this laptop is gone.`,
+carries it through by itself, also when this laptop is gone.
+
+If RELEASE is already active, --only retries it on the selected robots that do not run it,
+like starling node retry --detach.`,
 		Example: `  starling rollout start 1.5.0
   starling rollout start 1.5.0 --canary 10% --watch 30m --yes
   starling rollout start --plan may.plan`,
@@ -41,7 +45,11 @@ carries it through by itself, also when this laptop is gone.`,
 			}
 			return ConfirmAndStart(cmd.Context(), c, func(ctx context.Context, v *operator.Operator) (*Plan, error) {
 				if file == "" {
-					return DraftVersion(ctx, c, v, args[0], k)
+					p, err := DraftVersion(ctx, c, v, args[0], k)
+					if problem.HasCode(err, api.Refused) {
+						err = retryActive(ctx, c, v, args[0], k, err)
+					}
+					return p, err
 				}
 				data, err := bounded.ReadFile(file, "a signed plan", cli.MaxSignedBytes)
 				if err != nil {

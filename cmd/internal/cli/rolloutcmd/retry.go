@@ -1,0 +1,270 @@
+package rolloutcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// NewRetry returns "starling node retry".
+func NewRetry(c *cli.Env) *cobra.Command {
+	var component string
+	var detach bool
+	cmd := &cobra.Command{
+		Use:   "retry [ROBOT…]",
+		Short: "Try the active release again on robots where it has failed",
+		Long: `Make robots try the active release again after it has failed there for a local reason,
+such as a loose cable. Repair the robot first.
+
+The retry is a normal update with a full trial. It waits for the robot's update lock and
+for the voters' permission. It is refused while updates are frozen, for a pinned robot,
+and for a release that is blocked or still rolling out. The command waits for the result.
+
+Run it on an operator's laptop, or without ROBOT on the robot itself.`,
+		Example: `  starling node retry r07
+  starling node retry r07 r11 --component maps
+  sudo starling node retry`,
+		Annotations: cli.Endless,
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, robots []string) error {
+			if slices.Contains(robots, "") {
+				return problem.Usage("the name of a robot is empty")
+			}
+			if len(robots) == 0 {
+				s, err := cl.Status(cmd.Context())
+				if err != nil {
+					return err
+				}
+				if len(s.Here) == 0 {
+					return problem.New(api.Usage, "starling node retry ROBOT", "no robot is named, and this machine runs no program")
+				}
+				if !s.Joined {
+					return node.ErrNotReady
+				}
+				robots = []string{string(s.Self.ID)}
+			}
+			return retryRobots(cmd.Context(), c, cl, robots, component, detach)
+		}),
+	}
+	cmd.Flags().StringVar(&component, "component", "", "retry only this component (default all that have failed)")
+	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait for the trial")
+	return cmd
+}
+
+// retryActive handles "rollout start RELEASE --only ROBOTS" after planning has refused the release.
+// If the release is already active, no rollout is needed: the selected robots that lack it retry it.
+// Otherwise retryActive returns the refusal. The result is never nil, because no plan follows.
+func retryActive(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags, refusal error) error {
+	if k.Selection.Only.IsZero() || v.CheckBootstrapped() != nil {
+		return refusal
+	}
+	component, version := cli.SplitRelease(name, k.Component)
+	l, err := v.FindRelease(component, version)
+	if err != nil || l.Ref.Digest != v.Swarm().Active(component).Digest {
+		return refusal
+	}
+	selected, err := v.Swarm().Select("--only", k.Selection.Only)
+	if err != nil {
+		return err
+	}
+	all, err := v.Client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	var robots []string
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; selected.Has(int(n.Index)) && !n.Runs(component, l.Ref.Digest) {
+			robots = append(robots, string(n.ID))
+		}
+	}
+	if len(robots) == 0 {
+		return refusal
+	}
+	c.Note("%s %s is already active, so no rollout is needed and the plan's settings do not apply", component, l.Ref.Version)
+	if err := c.Confirm(fmt.Sprintf("Retry %s %s on %s?", component, l.Ref.Version, strings.Join(robots, ", "))); err != nil {
+		return err
+	}
+	return cmp.Or(retryRobots(ctx, c, v.Client, robots, component, true), error(problem.Outcome{Code: api.Done}))
+}
+
+const (
+	// retryPollInterval is how often the command requests the state of a retry.
+	retryPollInterval = time.Second
+	// maxRetryRequests limits the concurrent requests to robots.
+	maxRetryRequests = 16
+	// maxRetrySilence is how long a robot may be unreachable during its retry, for example to reboot.
+	maxRetrySilence = 10 * time.Minute
+)
+
+// RetryResults is the output of "node retry --json".
+type RetryResults struct {
+	Schema  string         `json:"schema"`
+	Results []*retryResult `json:"results"`
+}
+
+// A retryResult is the outcome of a retry of one component of one robot.
+type retryResult struct {
+	Node      string          `json:"node"`
+	Component string          `json:"component"`
+	Release   string          `json:"release"`
+	State     node.RetryState `json:"state"` // empty if the robot has not responded
+	Code      api.Code        `json:"code"`
+	Text      string          `json:"text"`
+	Next      string          `json:"next"`
+
+	phase    string
+	answered time.Time // when the robot last responded
+}
+
+// retryRobots requests the retries, waits for their results unless detach is set, and prints them.
+func retryRobots(ctx context.Context, c *cli.Env, cl *api.Client, robots []string, component string, detach bool) error {
+	robots = slices.Compact(slices.Sorted(slices.Values(robots)))
+	started := make([][]*retryResult, len(robots))
+	concurrently(len(robots), func(i int) { started[i] = startRetry(ctx, cl, robots[i], component) })
+	results := slices.Concat(started...)
+	if !detach {
+		awaitRetries(ctx, c, cl, results)
+	}
+	code := api.Done
+	for _, r := range results {
+		if r.State == node.RetryWaiting && detach {
+			r.Code = api.Done
+		}
+		if code == api.Done {
+			code = r.Code
+		}
+	}
+	err := c.Result(RetryResults{Schema: "starling.retry-results/v1", Results: results}, func() { printRetries(c, results) })
+	if err != nil || code == api.Done {
+		return err
+	}
+	return problem.Outcome{Code: code}
+}
+
+// concurrently calls f for each index below n, at most maxRetryRequests at a time.
+func concurrently(n int, f func(int)) {
+	var g errgroup.Group
+	g.SetLimit(maxRetryRequests)
+	for i := range n {
+		g.Go(func() error { f(i); return nil })
+	}
+	_ = g.Wait() // f returns no errors
+}
+
+// startRetry requests a retry from one robot. It omits the components that have not failed, unless
+// there are no others.
+func startRetry(ctx context.Context, cl *api.Client, robot, component string) []*retryResult {
+	s, err := cl.Retry(ctx, member.ID(robot), component)
+	if err != nil {
+		p := problem.Of(problem.OlderAgent(err, "/v1/nodes/"+robot+"/retry"))
+		return []*retryResult{{Node: robot, Component: component, Code: p.Code, Text: "cannot retry: " + p.Reason, Next: p.Next}}
+	}
+	var concerned, others []*retryResult
+	for _, sc := range s.Components {
+		r := &retryResult{Node: robot}
+		r.update(sc)
+		switch {
+		case sc.Accepted:
+			concerned = append(concerned, r)
+		case sc.State == node.RetryCurrent:
+			r.Code, r.Next = api.Refused, sc.Next
+			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, sc.Reason), "; ")
+			others = append(others, r)
+		case sc.State == node.RetryRefused && sc.Phase != member.Reverted.String():
+			others = append(others, r)
+		default:
+			concerned = append(concerned, r)
+		}
+	}
+	if len(concerned) == 0 {
+		return others
+	}
+	return concerned
+}
+
+// update sets the result from the robot's response.
+func (r *retryResult) update(s node.RetryComponent) {
+	r.Component, r.Release, r.State, r.Next, r.phase, r.answered = s.Component, s.Release, s.State, s.Next, s.Phase, time.Now()
+	release := strings.TrimSpace(s.Component + " " + s.Release)
+	switch s.State {
+	case node.RetryUpdating:
+		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s is retrying %s", r.Node, release), "starling node show "+r.Node
+	case node.RetryCurrent:
+		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s has passed the trial and committed %s", r.Node, release), ""
+	case node.RetryWaiting:
+		r.Code, r.Text = api.Missing, fmt.Sprintf("%s is waiting to retry %s: %s", r.Node, release, s.Reason)
+	case node.RetryFailed:
+		r.Code, r.Text = api.Failed, fmt.Sprintf("%s failed again on %s: %s", release, r.Node, s.Reason)
+	default:
+		r.Code, r.Text = api.Refused, fmt.Sprintf("cannot retry %s on %s: %s", release, r.Node, s.Reason)
+	}
+}
+
+func (r *retryResult) pending() bool { return r.State == node.RetryUpdating && r.Code == api.Done }
+
+// poll requests the state of a pending retry.
+func (r *retryResult) poll(ctx context.Context, cl *api.Client) {
+	s, err := cl.RetryStatus(ctx, member.ID(r.Node), r.Component)
+	switch {
+	case err == nil && len(s.Components) == 1:
+		r.update(s.Components[0])
+	case ctx.Err() != nil:
+		r.Code, r.Text = api.ProblemOf(ctx.Err()).Code, fmt.Sprintf("stopped waiting; %s continues to retry %s %s", r.Node, r.Component, r.Release)
+	case time.Since(r.answered) > maxRetrySilence:
+		r.Code, r.Text = api.Partly, fmt.Sprintf("%s has not responded for %s during its retry of %s %s", r.Node, maxRetrySilence, r.Component, r.Release)
+	}
+}
+
+// awaitRetries polls the robots until no retry is pending, and prints each change of phase.
+func awaitRetries(ctx context.Context, c *cli.Env, cl *api.Client, results []*retryResult) {
+	tick := time.NewTicker(retryPollInterval)
+	defer tick.Stop()
+	shown := map[*retryResult]string{}
+	for {
+		pending := slices.DeleteFunc(slices.Clone(results), func(r *retryResult) bool { return !r.pending() })
+		if len(pending) == 0 {
+			return
+		}
+		for _, r := range pending {
+			if shown[r] != r.phase && !c.JSON {
+				shown[r] = r.phase
+				c.Note("%s: %s", r.Text, r.phase)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+		concurrently(len(pending), func(i int) { pending[i].poll(ctx, cl) })
+	}
+}
+
+func printRetries(c *cli.Env, results []*retryResult) {
+	for _, r := range results {
+		if r.Code == api.Done || r.State == node.RetryWaiting {
+			c.Print("%s", r.Text)
+			if r.Next != "" {
+				c.Hint("%s", r.Next)
+			}
+			continue
+		}
+		fmt.Fprintf(c.Err, "error: %s\n", plain.Message(r.Text))
+		if r.Next != "" {
+			fmt.Fprintf(c.Err, "→ %s\n", plain.Message(r.Next))
+		}
+	}
+}
