@@ -73,6 +73,15 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		})
 	case s.Skip != nil:
 		return o.skip(ctx, s.Skip, a)
+	case s.Retry != nil:
+		n, err := o.activeNode()
+		if err != nil {
+			return err
+		}
+		return a.each(w.pick(s.Retry, w.random("retry").number()), func(name string) error {
+			_, err := n.Retry(ctx, member.ID(name), "")
+			return err
+		})
 	case s.Label != nil:
 		n, err := o.activeNode()
 		if err != nil {

@@ -27,6 +27,7 @@ type Step struct {
 	Return   *Pick     `yaml:"return"`   // bring them back online
 	Revoke   *Pick     `yaml:"revoke"`   // revoke robots' membership permanently
 	Skip     *Pick     `yaml:"skip"`     // continue the open rollouts without these robots
+	Retry    *Pick     `yaml:"retry"`    // make robots try the active release again
 	Label    *Label    `yaml:"label"`
 	Invite   *Invite   `yaml:"invite"`  // let late groups join
 	Genesis  *Genesis  `yaml:"genesis"` // re-bootstrap after the quorum is lost

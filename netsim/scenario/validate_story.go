@@ -66,7 +66,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	for key, of := range map[string]struct {
 		*Pick
 		kind string
-	}{"leave": {step.Leave, Operators}, "return": {step.Return, Operators}, "revoke": {step.Revoke, Robots}} {
+	}{"leave": {step.Leave, Operators}, "return": {step.Return, Operators}, "revoke": {step.Revoke, Robots}, "retry": {step.Retry, Robots}} {
 		if of.Pick != nil {
 			c.requirePick(path+"."+key, *of.Pick)
 			c.requireStaticKind(path+"."+key, *of.Pick, of.kind)

@@ -92,6 +92,7 @@ story:
   - {return: north}
   - {revoke: cart-5}
   - {skip: random 1 of canaries}
+  - {retry: robots}
   - {label: {pick: cart-1, set: {role: ""}}}
   - {invite: {groups: [new], over: 30s}}
   - {genesis: {voters: 4}}
