@@ -232,3 +232,11 @@ func FuzzSelector(f *testing.F) {
 		}
 	})
 }
+
+func TestAnEmptySelectorDoesNotSelectAllRobots(t *testing.T) {
+	for _, only := range []Selector{{Names: []string{}}, {Names: []string{""}}, {Labels: map[string]string{}}, {Labels: map[string]string{"role": ""}}} {
+		f := newFleet(t, rollout.ChoiceLevel)
+		f.Selection.Only = only
+		require.ErrorContains(t, f.Choose(&f.plan), "--only", "%#v", only)
+	}
+}

@@ -3,6 +3,7 @@
 package flagrules
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -80,6 +81,22 @@ func (v *value) Set(text string) error {
 			return fmt.Errorf("want a number%s, in digits only", want)
 		}
 		return nil
+	}
+	return v.Value.Set(text)
+}
+
+// RequireValue makes f reject an empty value, as from an unset shell variable. f may be nil.
+func RequireValue(f *pflag.Flag) {
+	if f != nil {
+		f.Value = required{f.Value}
+	}
+}
+
+type required struct{ pflag.Value }
+
+func (v required) Set(text string) error {
+	if strings.TrimSpace(text) == "" {
+		return errors.New("it is empty: give a value, or leave the flag out")
 	}
 	return v.Value.Set(text)
 }

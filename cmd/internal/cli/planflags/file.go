@@ -96,6 +96,9 @@ func checkList(flag string, items []string) error {
 		return errors.New("the list selects no robots: name some, or remove the line to include all")
 	}
 	if isNames := flag == "only" || flag == "together" || flag == "canary" && !isShare(strings.Join(items, ",")); isNames {
+		if len(items) > 1 && slices.ContainsFunc(items, func(item string) bool { return strings.TrimSpace(item) == "" }) {
+			return errors.New("the list has an empty item")
+		}
 		return nil
 	}
 	for i := 1; i < len(items); i++ {

@@ -104,7 +104,8 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 			k.installDeadline = "24h"
 		}
 	}
-	p.Component, k.EmptyOnly = k.Component, k.only == "" && k.Cmd.Flags().Changed("only")
+	p.Component = k.Component
+	k.checkGiven(r, k.Cmd.Flags())
 	switch k.parse(r, k.canary); {
 	case k.Canaries.IsZero():
 		p.CanaryPermille, p.CanaryMin = r.permille("--canary", k.canary), k.canaryMin

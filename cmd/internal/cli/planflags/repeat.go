@@ -40,6 +40,9 @@ func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 			rules["watch"] = flagrules.Always(flagrules.Pass)
 		}
 	}
+	for _, name := range []string{"plan", "to"} { // the default would affect other robots or releases
+		flagrules.RequireValue(cmd.Flags().Lookup(name))
+	}
 	flagrules.Apply(cmd.Flags(), rules, warn)
 	flagrules.Apply(cmd.PersistentFlags(), rules, warn)
 }

@@ -39,10 +39,22 @@ func TestRepeatedPlanFlags(t *testing.T) {
 	}
 }
 
+func TestEmptySelectorsAreRefused(t *testing.T) {
+	for _, flag := range []string{"--only", "--together", "--canary"} {
+		for _, text := range []string{"", " ", ",", "site=", `site=""`, "=x", "=", "site=a,role=", "site=a,", "site=a,,role=b"} {
+			_, err := parsePlan(t, flag, text)
+			require.ErrorContains(t, err, flag, "%q", text)
+		}
+	}
+	_, err := parsePlan(t, "--floor", "role=:2")
+	require.ErrorContains(t, err, "--floor")
+}
+
 func TestListsInAPlanFileKeepTheirItems(t *testing.T) {
 	for text, refusal := range map[string]string{
 		"only: []": "selects no robots", "watch: [1, 5h]": "separate items", "batch: [2, 5%]": "separate items",
 		"canary: [2, 5%]": "separate items", "metrics: [a=+2, 5%]": "separate items", "only: 5%": "robots by name",
+		"only:": "want a value", "only: ''": "is empty", "together: []": "is empty", "only: [site=a, '']": "empty item", "only: [site=]": "no value",
 		"only: [010]": "", "canary: [1, 2]": "", "waves: [10%, 100%]": "", "metrics: []": "",
 	} {
 		path := filepath.Join(t.TempDir(), "plan.yaml")

@@ -5,8 +5,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -16,7 +19,6 @@ type selectionFlags struct {
 
 	Requires       *releasecmd.Requirements // capabilities that the robots' drivers must have
 	only, together string
-	EmptyOnly      bool // --only was given without a value, as by an unset shell variable
 }
 
 func (w *selectionFlags) flags(cmd *cobra.Command) {
@@ -34,6 +36,26 @@ func (w *selectionFlags) parse(r *reader, canary string) {
 		canary = ""
 	}
 	w.Only, w.Together, w.Canaries = r.selector("--only", w.only), r.selector("--together", w.together), r.selector("--canary", canary)
+}
+
+// checkGiven rejects a selector flag that was given without a value, as by an unset shell variable.
+func (w *selectionFlags) checkGiven(r *reader, f *pflag.FlagSet) {
+	for _, name := range []string{"only", "together"} {
+		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == "" {
+			r.fail("--"+name, "is empty: name robots (r03,r11) or a label (site=north), or leave it out")
+		}
+	}
+}
+
+// CheckSigned rejects the flags that select robots. They cannot change a plan that is signed.
+func (k *Flags) CheckSigned() error {
+	for _, name := range []string{"only", "together", "canary", "floor"} {
+		if k.Cmd.Flags().Changed(name) {
+			return problem.New(api.Usage, "sign a new plan: starling rollout plan RELEASE --"+name+" VALUE -o FILE",
+				"--%s cannot change a signed plan", name)
+		}
+	}
+	return nil
 }
 
 func (r *reader) selector(flag, text string) operator.Selector {

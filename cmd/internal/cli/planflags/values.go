@@ -128,7 +128,7 @@ func (r *reader) floors(text string) (out []rollout.Floor) {
 		label, count, _ := cutLast(floor, ":")
 		least, badCount := strconv.ParseUint(strings.TrimSpace(count), 10, 16)
 		labels, err := human.Labels(label)
-		if badCount != nil || err != nil || len(labels) != 1 {
+		if badCount != nil || err != nil || len(labels) != 1 || slices.Contains(slices.Collect(maps.Values(labels)), "") {
 			r.failValue("--floor", text, "LABEL=VALUE:N, such as role=fire:2, with one label for each count; put a value with a comma in double quotes")
 			return nil
 		}

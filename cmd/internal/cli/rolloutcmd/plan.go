@@ -22,19 +22,13 @@ import (
 // A Plan is a draft with the details that only the command line shows.
 type Plan struct {
 	*operator.Draft
-	Built     *releasecmd.BuildChange
-	file      string // the .star file, if the release is not published yet
-	emptyOnly bool   // --only was given without a value
+	Built *releasecmd.BuildChange
+	file  string // the .star file, if the release is not published yet
 }
 
 // allWarnings returns the warnings about the drafted plan and the warnings about the flags.
 func (p *Plan) allWarnings(v *operator.Operator) []string {
-	out := []string{}
-	if p.emptyOnly {
-		out = append(out, "--only is empty, so all robots take part")
-	}
-	out = append(out, p.Warnings(v)...)
-	out = append(out, planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan), expiryWarning(p.Plan, p.Preview))
+	out := append(p.Warnings(v), planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan), expiryWarning(p.Plan, p.Preview))
 	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
 }
 
@@ -137,12 +131,15 @@ func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q oper
 	if err != nil {
 		return nil, err
 	}
-	return &Plan{Draft: p, file: q.File, emptyOnly: k.EmptyOnly}, k.Requires.Check(p.Release)
+	return &Plan{Draft: p, file: q.File}, k.Requires.Check(p.Release)
 }
 
 // OpenPlan verifies the signed plan in data, and prepares its rollout without starting it. path
 // names the plan in errors.
 func OpenPlan(ctx context.Context, c *cli.Env, v *operator.Operator, path string, data []byte, k *planflags.Flags) (*Plan, error) {
+	if err := k.CheckSigned(); err != nil {
+		return nil, err
+	}
 	plan, sealed, err := rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
