@@ -15,6 +15,9 @@ import (
 // Warnings returns the warnings to show to a user before starting the rollout, one sentence each.
 func (p *Draft) Warnings(v *Operator) []string {
 	out := []string{}
+	if w := p.versionWarning(); w != "" {
+		out = append(out, w)
+	}
 
 	if r := p.mustRollBack(v); r != nil {
 		out = append(out, fmt.Sprintf("rollout %d is taken back first, and %s %s blocked: to replace it as it is takes feature level %d, and the swarm is at %d",
