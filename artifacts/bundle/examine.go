@@ -28,6 +28,7 @@ type Found struct {
 	programs    map[string]executable.Program // by path
 	linked      map[string]executable.Linked  // ELF files, by path
 	venv        virtualEnvs
+	from        source // nil unless an Examined keeps the tree open
 }
 
 // Look lists the contents of an archive (see IsArchive) with its warnings. platform is as in

@@ -39,6 +39,7 @@ func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading)
 	if e.trees == nil {
 		e.trees = map[examinedKey]*tree{}
 	}
+	f.from = t.from
 	e.trees[key], f.Entries = t, slices.Clone(f.Entries) // a build adds entries to the tree
 	return f, nil
 }

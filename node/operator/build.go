@@ -123,6 +123,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 		}
 		out.Warnings = append(out.Warnings, unheeded...)
 		if contained {
+			out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
 			out.Platforms[v.Name] = found.Platform
 			if here := runtime.GOOS + "/" + runtime.GOARCH; found.Platform != "" && found.Platform != here && v.Match[member.PlatformLabel] == "" {
 				out.SystemNeeds = append(out.SystemNeeds, bundle.Warning{Name: v.Path, What: "is for " + found.Platform + ", and other robots cannot start it",
@@ -138,6 +139,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 		}
 		odd, system := inspectCommand(found, v, all)
 		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
+		out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
 		v.Run = wrapForColcon(found, v.Run)
 	}
 	return out, nil
