@@ -22,7 +22,7 @@ func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoV
 func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
 
 // ReportRecipients returns the members to send reports to: all other voters, plus the other
-// operators' nodes that are alive or suspect in gossip.
+// operators' nodes and base stations that are alive or suspect in gossip. Those raise the alerts.
 func (cl *State) ReportRecipients() []envelope.Key {
 	v := cl.View()
 	var out []envelope.Key
@@ -35,7 +35,7 @@ func (cl *State) ReportRecipients() []envelope.Key {
 	}
 	for _, m := range cl.Gossip.Members() {
 		key := v.KeyOf(m.Index)
-		if m.Index == v.Self || m.State > gossip.Suspect || key.IsZero() || v.Roster.At(m.Index).Role != member.Operator {
+		if m.Index == v.Self || m.State > gossip.Suspect || key.IsZero() || v.Roster.At(m.Index).Role == member.Robot {
 			continue
 		}
 		if v.Electorate == nil || v.Electorate.Seat(key) < 0 {

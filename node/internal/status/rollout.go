@@ -91,7 +91,7 @@ func (sn *Snapshot) hasReported(robot member.Index) bool {
 // After a rollback, they are the robots that still run the release. The second result is false
 // while the rollout is in progress, and on nodes that do not receive all robots' reports.
 func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
-	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.OperatorNode) {
+	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
 		return nil, false
 	}
 	rel := sn.Release(r.Release.Digest)
