@@ -1,6 +1,7 @@
 package exposition
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -106,12 +107,17 @@ func (p *page) rollouts(s *node.Status) {
 	}
 	p.family("rollout_robots", "Robots by how far they are with that rollout, as far as this node hears them.")
 	for i := range all {
-		if c := all[i].Counts; c != nil {
-			states := []string{"fetching", "switching", "committed", "failed", "deferred"}
-			for j, count := range []int{c.Fetching, c.Switching, c.Committed, c.Failed, c.Deferred} {
+		c := all[i].Counts
+		if c == nil {
+			continue
+		}
+		states := []string{"fetching", "switching", "committed", "failed", "deferred", "not_running"}
+		for j, count := range []int{c.Fetching, c.Switching, c.Committed, c.Failed, c.Deferred, c.NotRunning} {
+			if c.Heard > 0 || c.Unknown == 0 { // without any report, the counts are unknown and not zero
 				p.add(float64(count), "component", all[i].Component, "state", states[j])
 			}
 		}
+		p.add(float64(c.Unknown), "component", all[i].Component, "state", "unknown")
 	}
 }
 
@@ -123,6 +129,10 @@ func (p *page) components(here []node.ComponentView) {
 			version = c.Running.Version
 		}
 		p.add(1, "component", c.Name, "version", version, "phase", c.Phase)
+	}
+	p.family("component_program", "The state of a component's program on this robot.")
+	for i := range here {
+		p.add(1, "component", here[i].Name, "state", string(cmp.Or(here[i].Program, member.ProgramUnknown)))
 	}
 	each := func(name, help string, value func(*node.ComponentView) float64) {
 		p.family(name, help)

@@ -27,7 +27,7 @@ func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.Repo
 
 // retryHint returns the next step for a robot on which a release has failed.
 func retryHint(robot string) string {
-	return fmt.Sprintf("find the cause: starling logs %s; after repairing the robot: starling node retry %[1]s; if the release is at fault: starling ship PATH --version V", robot)
+	return repairHint(member.ID(robot)) + "; if the release is at fault: starling ship PATH --version V"
 }
 
 // withCause appends a cause to a sentence, if it is known.
@@ -118,13 +118,13 @@ func findFailingProgram(c *check) {
 		var merged func(others string) string
 		switch c.condition.Code {
 		case "program_down":
-			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause: starling logs "+robot
+			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause with: starling logs "+robot
 			merged = func(others string) string { return d.Text + "; also on " + others }
 		case "keeps_ending":
 			text := func(robots string) string {
 				return withCause("a program ends again and again on "+robots, cause) + " (" + program + ")"
 			}
-			d.Text, d.Next = text(robot), fmt.Sprintf("find the cause: starling logs %s; what to do next: starling rollout explain %[1]s", robot)
+			d.Text, d.Next = text(robot), fmt.Sprintf("find the cause with: starling logs %s; what to do next: starling rollout explain %[1]s", robot)
 			merged = func(others string) string { return text(robot + " " + others) }
 		default:
 			d.Text = withCause(robot+" runs "+program+" and is not well", cause)

@@ -28,7 +28,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		sn.warnPending(v, all, warn)
 		return
 	}
-	r, text := v.Order.Rollout, model.WithMemberNames(v, rollout.Explain(v.Order))
+	r, text := v.Order.Rollout, sn.rolloutText(v)
 	if r.Status == order.Held {
 		warn(true, "rollout_held", rolloutHint(r), "%s", text)
 		return
@@ -39,6 +39,8 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	}
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open
 	if still < expectedWait(r, p)+stallAfter {
+		warn(r.Status == order.Running && r.Stage >= order.Canary && r.Reason != "", "rollout_waits", // for deferred robots
+			"the reasons: starling rollout explain; to continue without a robot: starling rollout skip ROBOT", "%s", text)
 		sn.warnBatchBlocked(v, r, p, all, warn)
 		warnSoakStalled(r, p, all, warn)
 		return

@@ -215,3 +215,15 @@ func TestWhenARolloutLastMoved(t *testing.T) {
 	o.Time, p.Created = signed.Unix(), signed.Unix()
 	require.Equal(t, signed, n.lastProgress(o, p), "the clock was wrong")
 }
+
+func TestWaveThatWaitsForDeferredRobotsIsAWarning(t *testing.T) {
+	v := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "waits for robot 2"))
+	v.Learnt = time.Now()
+	v.Order.Time = v.Learnt.Unix()
+	n := snapshotOf(v)
+	n.OperatorNode, n.Plans[v.Order.Rollout.Plan] = true, &rollout.Plan{}
+	var got warned
+	n.warnRollout(v, func() *model.Nodes { return &model.Nodes{} }, got.warn)
+	require.Len(t, got, 1)
+	require.Regexp(t, `^rollout_waits: .*waits for r02 → .*rollout skip`, got[0])
+}
