@@ -41,6 +41,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/status"
@@ -77,6 +78,7 @@ type Node struct {
 	inspector *diagnostics.Inspector
 	rollouts  *diagnostics.Rollouts
 	records   *diagnostics.Records
+	receipts  *receipts.Exchange
 	host      *updates.Host
 	retrier   *updates.Retrier
 

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -92,6 +93,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
 	}
 	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
+	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc}
 	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
 
 	// The interface between the components and the node.
@@ -121,6 +123,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
+		n.receipts.Protocols(),
 	)...)
 	return n
 }

@@ -21,8 +21,11 @@ type Alerts struct {
 	// Command is a command to run for each message, as a list of words. It receives JSON on its
 	// standard input.
 	Command []string `yaml:"command"`
-	// Webhook is a URL to which each message is posted as JSON.
+	// Webhook is a URL to which each message is posted.
 	Webhook string `yaml:"webhook"`
+	// WebhookFormat is the format of the webhook's messages: json, slack, discord, teams or ntfy. The
+	// default is json, unless the URL is a well-known address of one of these services.
+	WebhookFormat string `yaml:"webhook_format"`
 	// WebhookHeaders are request headers for the webhook, such as "Authorization: Bearer TOKEN".
 	WebhookHeaders Variables `yaml:"webhook_headers" legacy:"verbatim"`
 	// Disable lists the rules to turn off: silent, battery, disk, threshold, held, quorum, lies,
@@ -54,6 +57,9 @@ type Alerts struct {
 
 // alertRules lists the valid values for Disable.
 var alertRules = []string{"silent", "battery", "disk", "threshold", "held", "quorum", "lies", "trust", "program", "rollback", "withdrawn", "frozen", "node", "all"}
+
+// webhookFormats lists the valid values for WebhookFormat.
+var webhookFormats = []string{"json", "slack", "discord", "teams", "ntfy"}
 
 // An AlertLevel is a percentage above 0 and below 100.
 type AlertLevel float64
@@ -91,7 +97,7 @@ func (a *Alerts) resolve(base string) {
 			a.Command[0] = path
 		}
 	}
-	a.Webhook = human.Trim(a.Webhook)
+	a.Webhook, a.WebhookFormat = human.Trim(a.Webhook), human.Word(a.WebhookFormat)
 	for _, words := range [][]string{a.Disable, a.Ignore} {
 		for i := range words {
 			words[i] = human.Word(words[i])
@@ -105,6 +111,9 @@ func (a *Alerts) faults() (all faults) {
 	}
 	if u, err := url.Parse(a.Webhook); a.Webhook != "" && (err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https") {
 		all.bad("alerts/webhook", "alerts.webhook: want a URL that begins with https:// or http://")
+	}
+	if a.WebhookFormat != "" && !slices.Contains(webhookFormats, a.WebhookFormat) {
+		all.bad("alerts/webhook_format", "alerts.webhook_format %q: want one of %s", a.WebhookFormat, strings.Join(webhookFormats, ", "))
 	}
 	for name, value := range a.WebhookHeaders {
 		if name == "" || strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" || strings.ContainsAny(value, "\r\n\x00") {

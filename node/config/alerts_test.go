@@ -42,6 +42,7 @@ func TestPrometheusIsSwitchedOn(t *testing.T) {
 func TestMistakesInAlertsShowTheirLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"alerts: {webhook: hook.test/a}":                 "begins with https://",
+		"alerts: {webhook_format: irc}":                  "want one of json, slack, discord, teams, ntfy",
 		"alerts: {command: page me}":                     "write [page, me]",
 		`alerts: {command: [""]}`:                        "empty word",
 		"alerts: {disable: [batery]}":                    "want some of silent, battery",

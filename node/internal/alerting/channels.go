@@ -3,7 +3,6 @@ package alerting
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -26,6 +26,10 @@ const (
 	commandTries = 3
 	// maxErrorBody is how many bytes of a webhook's error response are shown.
 	maxErrorBody = 120
+	// maxErrorRead is how many bytes are read. It is larger, so that no secret is cut before it is removed.
+	maxErrorRead = 4096
+	// minSecretBytes is the length from which a part of the webhook's URL counts as a secret.
+	minSecretBytes = 8
 )
 
 // A channel delivers messages to a destination outside this process.
@@ -67,7 +71,7 @@ var client = &http.Client{Timeout: webhookTimeout, CheckRedirect: func(*http.Req
 
 // post sends m to the webhook. Its errors omit the URL, which is often secret.
 func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, error) {
-	body, err := json.Marshal(m)
+	body, header, err := encodeWebhook(webhookFormat(&c.Alerts), m)
 	if err != nil {
 		return false, err
 	}
@@ -75,7 +79,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	if err != nil {
 		return false, errors.New("alerts.webhook is no URL")
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req.Header = header
 	req.Header.Set("User-Agent", "starling")
 	for name, value := range c.WebhookHeaders {
 		req.Header.Set(name, value)
@@ -95,15 +99,31 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	why := "write into alerts.webhook the URL that it leads to"
 	if code/100 != 3 {
-		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))                     // on a read error, the status code is enough
+		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorRead))                     // on a read error, the status code is enough
 		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // the start of an HTML page is not informative
 			why = ""
 		}
 		if path := req.URL.Path; len(path) > 1 {
 			why = strings.ReplaceAll(why, path, "/…")
 		}
+		why = human.Clip(redact(why, req.URL), maxErrorBody)
 	}
 	// These statuses reject this particular message. Retrying would block the messages behind it.
 	never := code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity
 	return !never, errors.New(strings.TrimSuffix(fmt.Sprintf("it answers %d %s: %s", code, http.StatusText(code), strings.TrimSpace(why)), ": "))
+}
+
+// redact removes the segments of u's path and the values of its query from text. Services put their
+// tokens there, and may quote them in an error.
+func redact(text string, u *url.URL) string {
+	parts := strings.Split(u.Path, "/")
+	for _, values := range u.Query() {
+		parts = append(parts, values...)
+	}
+	for _, part := range parts {
+		if len(part) >= minSecretBytes {
+			text = strings.ReplaceAll(text, part, "…")
+		}
+	}
+	return text
 }

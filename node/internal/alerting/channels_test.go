@@ -134,7 +134,7 @@ func TestTheOutboxKeepsTheNewest(t *testing.T) {
 		o.add(o.address([]api.AlertMessage{{ID: fmt.Sprint(i)}}))
 	}
 	o.add([]queuedMessage{{Channels: []string{"command"}}}) // a channel from an earlier configuration
-	require.Equal(t, "2", o.first(0).ID)
+	require.Equal(t, "2", o.first(0).Message.ID)
 	require.Equal(t, []api.AlertWay{{Way: "webhook", Lost: 2, Waiting: maxQueued}}, o.channelStatus())
 }
 
@@ -163,12 +163,15 @@ func TestWebhook(t *testing.T) {
 		switch r.URL.Path {
 		case "/moved":
 			http.Redirect(w, r, "/", http.StatusFound)
+		case "/hooks/t0ken-in-path":
+			http.Error(w, "bad token t0ken-in-path, signature "+r.FormValue("sig"), http.StatusForbidden)
 		case "/secret":
 			http.Error(w, "no /secret \x1b[2Jhere", http.StatusNotFound)
 		}
 	}))
 	defer server.Close()
 	for path, want := range map[string]string{
+		"/hooks/t0ken-in-path?sig=t0ken-in-query": "it answers 403 Forbidden: bad token …, signature …",
 		"/": "", "/moved": "it answers 302 Found: write into alerts.webhook the URL that it leads to", "/secret": "it answers 404 Not Found: no /… \\x1b[2Jhere",
 	} {
 		c := Config{Alerts: config.Alerts{Webhook: server.URL + path, WebhookHeaders: config.Variables{"Authorization": "Bearer b"}}}

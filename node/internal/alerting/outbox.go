@@ -2,6 +2,7 @@ package alerting
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/async"
 )
 
@@ -27,10 +29,14 @@ const (
 	maxErrorText = 300
 )
 
+// errDuplicate is the result of a message that another node has already delivered.
+var errDuplicate = errors.New("delivered by another node")
+
 // A queuedMessage is a message and the channels that have not delivered it yet.
 type queuedMessage struct {
 	Message  api.AlertMessage `json:"message"`
 	Channels []string         `json:"ways"`
+	notice   *alert.Notice    // the source of the message; nil after a restart
 }
 
 // An outbox delivers messages through each channel in order. A failing channel does not block the
@@ -38,8 +44,9 @@ type queuedMessage struct {
 type outbox struct {
 	channels []channel
 	log      *slog.Logger
-	wake     []chan struct{} // one per channel, capacity 1; signals a new message
-	changed  chan struct{}   // capacity 1; signals that a message was delivered or dropped
+	filter   *duplicateFilter // for the webhook; nil unless this node monitors the swarm
+	wake     []chan struct{}  // one per channel, capacity 1; signals a new message
+	changed  chan struct{}    // capacity 1; signals that a message was delivered or dropped
 
 	mu     sync.Mutex      // guards the fields below
 	queue  []queuedMessage // oldest first; an element's Channels slice is replaced, never modified
@@ -62,7 +69,7 @@ func (o *outbox) address(messages []api.AlertMessage) (out []queuedMessage) {
 	}
 	for _, m := range messages {
 		if names != nil {
-			out = append(out, queuedMessage{m, names})
+			out = append(out, queuedMessage{Message: m, Channels: names})
 		}
 	}
 	return out
@@ -121,10 +128,10 @@ func (o *outbox) channelStatus() []api.AlertWay {
 }
 
 // first returns the oldest message that is queued for channel i, or nil.
-func (o *outbox) first(i int) *api.AlertMessage {
+func (o *outbox) first(i int) *queuedMessage {
 	for _, l := range o.waiting() {
 		if slices.Contains(l.Channels, o.channels[i].name) {
-			return &l.Message
+			return &l
 		}
 	}
 	return nil
@@ -136,14 +143,20 @@ func (o *outbox) first(i int) *api.AlertMessage {
 func (o *outbox) recordAttempt(i int, id string, err error, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.counts[i].Error = errorText(err)
+	skipped := errors.Is(err, errDuplicate)
+	if !skipped {
+		o.counts[i].Error = errorText(err)
+	}
 	at := slices.IndexFunc(o.queue, func(l queuedMessage) bool { return l.Message.ID == id })
 	if again || at < 0 {
 		return
 	}
-	if err == nil {
+	switch {
+	case skipped:
+		o.counts[i].Skipped++
+	case err == nil:
 		o.counts[i].Sent++
-	} else {
+	default:
 		o.counts[i].Lost++
 	}
 	l := &o.queue[at]
@@ -160,12 +173,19 @@ func (o *outbox) deliver(ctx context.Context, i int) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cut) })()
 	w, tries, last := o.channels[i], 0, ""
 	for ctx.Err() == nil {
-		m := o.first(i)
-		if m == nil {
+		next := o.first(i)
+		if next == nil {
 			select {
 			case <-ctx.Done():
 			case <-o.wake[i]:
 			}
+			continue
+		}
+		m, filtered := &next.Message, o.filter != nil && w.name == "webhook" && next.notice != nil
+		if filtered && o.filter.isDuplicate(ctx, next.notice, m.Time) {
+			o.log.Info("alert already delivered by another node", "way", w.name, "id", m.ID)
+			o.filter.record(next.notice, false)
+			o.recordAttempt(i, m.ID, errDuplicate, false)
 			continue
 		}
 		if m.ID != last {
@@ -175,6 +195,9 @@ func (o *outbox) deliver(ctx context.Context, i int) {
 		again, err := w.send(sending, m, tries)
 		if err != nil && ctx.Err() != nil {
 			return
+		}
+		if filtered && err == nil {
+			o.filter.record(next.notice, true)
 		}
 		again = again && err != nil && time.Since(m.Time) < maxMessageAge
 		o.recordAttempt(i, m.ID, err, again)

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/status"
 )
 
@@ -34,6 +35,7 @@ type Node interface {
 	Status() *node.Status
 	Nodes() *node.Nodes
 	View() *node.View
+	AlertReceipts() receipts.Peers
 	Events(since uint64) []node.Event
 	Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error)
 }
@@ -108,6 +110,13 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	s.began = time.Now()
 	s.tracker, s.goodbyes = alert.New(alert.Timing{GroupWait: quiet / 20, MinInterval: quiet, ResolveAfter: quiet / 5, FlapWindow: 24 * quiet}, m.Notified), m.Goodbyes
 	s.out.add(m.Queue)
+	if s.cfg.Swarm && s.cfg.Webhook != "" {
+		s.out.filter = &duplicateFilter{
+			cfg: &s.cfg, rules: s.rules, peers: n.AlertReceipts(), log: s.cfg.Log, handled: map[alert.Key]handling{},
+			grace: quiet/20 + 3*s.intervals.evaluate, retry: s.intervals.evaluate / 2,
+		}
+		s.out.filter.peers.Serve(s.out.filter.receipts)
+	}
 
 	var others sync.WaitGroup
 	for i := range s.out.channels {
@@ -163,10 +172,17 @@ func (s *Service) step(ctx context.Context, n Node) {
 		holding = append(holding, result.Findings[i].Condition)
 	}
 	var messages []api.AlertMessage
-	for _, notice := range s.tracker.Step(in.Now, holding, result.Classify) {
+	notices := s.tracker.Step(in.Now, holding, result.Classify)
+	for _, notice := range notices {
 		messages = append(messages, compose(in.Now, in.Status, notice))
 	}
 	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(goodbyes, s.goodbyes)
+	for i := range letters {
+		letters[i].notice = &notices[i]
+	}
+	if s.out.filter != nil {
+		s.out.filter.observe(in.Status, in.Nodes)
+	}
 	if s.goodbyes = goodbyes; news || len(messages) > 0 || s.saveErr.Load() != nil {
 		s.save(letters)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 )
 
 // A swarm is a fake operator's node. It runs in a synctest bubble and captures the log.
@@ -32,19 +33,26 @@ type swarm struct {
 	fails   map[member.ID]error
 	asked   map[member.ID]int
 	told    []string
+	source  func(rule string) receipts.List // this node's receipts
+	peer    *swarm                          // the node that responds to requests for receipts
 
 	*Service
 	stop func()
 }
 
+func newSwarm(t *testing.T, robots int) *swarm {
+	s := &swarm{t: t, dir: t.TempDir(), stop: func() {}, metrics: map[member.ID]node.MetricsView{}, fails: map[member.ID]error{}, asked: map[member.ID]int{}}
+	s.status = node.Status{Joined: true, Swarm: "orchard", Self: node.Self{ID: "op"}, Quorum: node.Quorum{OK: true}}
+	s.nodes = []node.NodeView{{ID: "op", Role: "operator", Self: true, State: "alive"}}
+	for i := range robots {
+		s.nodes = append(s.nodes, node.NodeView{ID: member.ID(fmt.Sprintf("r%02d", i+1)), Role: "robot", State: "alive", Reports: []node.ReportView{{}}})
+	}
+	return s
+}
+
 func inSwarm(t *testing.T, robots int, test func(*swarm)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &swarm{t: t, dir: t.TempDir(), stop: func() {}, metrics: map[member.ID]node.MetricsView{}, fails: map[member.ID]error{}, asked: map[member.ID]int{}}
-		s.status = node.Status{Joined: true, Swarm: "orchard", Self: node.Self{ID: "op"}, Quorum: node.Quorum{OK: true}}
-		s.nodes = []node.NodeView{{ID: "op", Role: "operator", Self: true, State: "alive"}}
-		for i := range robots {
-			s.nodes = append(s.nodes, node.NodeView{ID: member.ID(fmt.Sprintf("r%02d", i+1)), Role: "robot", State: "alive", Reports: []node.ReportView{{}}})
-		}
+		s := newSwarm(t, robots)
 		defer func() { s.stop() }()
 		test(s)
 	})

@@ -24,10 +24,10 @@ const maxNamed = 10
 func NewAlerts(c *cli.Env) *cobra.Command {
 	cmd := cli.Group("alerts", "Show the alerts that are on, and whether their messages get out", alertsTest(c), alertsRules(c))
 	cmd.Long = `Show the alerts that are on at this machine's node. The operator's node and a base
-watch the whole swarm: silent robots, low batteries, full disks, breached
-thresholds, held rollouts, too few deciding robots, members that lie, and trust
-metadata that ages. Each is told when it begins and when it is over: in the node's
-log, and by the command and the webhook under alerts: in its configuration.`
+watch the whole swarm. Every problem that needs a person raises an alert, such as a
+failing program, an automatic rollback, a silent robot or a low battery. The start
+and the end of each alert go to the node's log, and to the command and the webhook
+under alerts: in its configuration.`
 	cmd.Example = `  starling alerts
   starling alerts --json
   starling alerts test`
@@ -158,6 +158,9 @@ func describeChannel(w api.AlertWay) string {
 	text := fmt.Sprintf("%d sent", w.Sent)
 	if w.To != "" {
 		text += " to " + w.To
+	}
+	if w.Skipped > 0 {
+		text += fmt.Sprintf(", %d already delivered by another node", w.Skipped)
 	}
 	if w.Waiting > 0 || w.Lost > 0 {
 		text += fmt.Sprintf(", %d wait, %d lost", w.Waiting, w.Lost)
