@@ -47,8 +47,8 @@ func TestObsoleteReleaseFilesAreRemoved(t *testing.T) {
 
 	signed[4].InUse, signed[1].InUse = "active", "pinned on r1"
 	signed[16].Quarantined = true
-	signed[5].Variants = []string{"all"}                                       // signed, but not imported
-	require.NoError(t, os.WriteFile(h.Path("app-2.star"), []byte("x"), 0o600)) // replaced by the user
+	signed[5].Variants = []string{"all"}                                          // signed, but not imported
+	require.NoError(t, os.Chtimes(h.Path("app-2.star"), time.Time{}, time.Now())) // rebuilt by the user
 	_, record := h.DefaultReleaseFile("app", "2")
 	require.NoError(t, record())
 	require.NoError(t, os.WriteFile(h.Path(".app-99.star.123"), nil, 0o600))
