@@ -132,6 +132,7 @@ func (hl *Log) load(path string) error {
 	data, err := io.ReadAll(io.LimitReader(f, tailBytes))
 	for line := range bytes.Lines(data) {
 		var ev model.Event
+		line = line[bytes.LastIndexByte(line, 0)+1:] // a power cut may have replaced the last newline with NUL bytes
 		if json.Unmarshal(line, &ev) == nil && ev.Number >= hl.next && ev.Number < numberLimit {
 			hl.keep(ev)
 		}

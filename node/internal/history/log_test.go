@@ -31,6 +31,7 @@ func TestADamagedHistoryGoesOn(t *testing.T) {
 		"a long line":       {line(1, "one") + line(2, strings.Repeat("<", 60_000)) + line(3, "three"), 3},
 		"a torn line":       {line(1, "one") + line(2, "two")[:20], 1},
 		"rot in the middle": {line(1, "one") + "\x00\x17rotten\n" + line(3, "three"), 3},
+		"a hole":            {line(1, "one") + line(2, "two")[:20] + strings.Repeat("\x00", 4096) + line(3, "three"), 3},
 		"rot in a number":   {line(1, "one") + line(1<<63, "two"), 1},
 		"nothing":           {"", 0},
 		"nothing but rot":   {strings.Repeat("\xa7", 5000), 0},

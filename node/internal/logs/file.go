@@ -184,7 +184,7 @@ func (h filePair) read(p *page, cursor string, last int) (string, error) {
 	if _, err := io.Copy(s, h.from(pos)); err != nil && !s.done {
 		return "", err
 	}
-	if long := s.size > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
+	if long := s.size-s.nuls > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
 		if line == lineTruncated || p.add(time.Time{}, s.text()) {
 			pos, line = pos+s.size, max(line, linePartlyShown)
 			if long {
