@@ -305,7 +305,9 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	need(manifest.BackslashRequirement, m.Format == manifest.BackslashFormat)
 	_, settled := entryAt(m.Entries, manifest.SettingsFile)
 	need(manifest.SettingsRequirement, settled)
-	measure, _ := manifest.ParseMeasure(v.Measure) // either empty or validated by addSettings
+	settings, _ := manifest.ParseSettings(v.Settings) // either empty or validated by addSettings
+	need(manifest.StopSignalRequirement, settings.StopSignal != "")
+	measure, _ := manifest.ParseMeasure(v.Measure) // likewise
 	need(manifest.ThresholdsRequirement, measure.Fails())
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)

@@ -22,6 +22,8 @@ const (
 	// which would run it without its probes and limits, defer it. Each new key needs a new
 	// requirement.
 	SettingsRequirement = "newer-starling.settings"
+	// StopSignalRequirement is required by a variant whose Settings have a StopSignal.
+	StopSignalRequirement = "newer-starling.stop-signal"
 	// MaxSettingsBytes bounds encoded Settings.
 	MaxSettingsBytes = 64 << 10
 	// LeastMemoryBytes is the lowest memory limit that container engines accept.
@@ -45,6 +47,9 @@ type Settings struct {
 	// Beside selects a blue-green update: the previous container keeps running until the new one
 	// has passed its trial.
 	Beside bool `json:"beside,omitempty"`
+	// StopSignal is the signal that requests the program to stop, such as "SIGINT". If it is empty,
+	// ROS launchers get SIGINT and other programs SIGTERM.
+	StopSignal string `json:"stop_signal,omitempty"`
 	// Measure is encoded separately, in MeasureFile. It may be nil.
 	Measure *Measure `json:"-"`
 }
@@ -102,6 +107,7 @@ func ParseSettings(data []byte) (Settings, error) {
 var (
 	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 	accountPattern  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+	stopSignals     = []string{"SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"}
 )
 
 // Check calls the given function for each invalid value, with the path of the value's key, such as
@@ -128,6 +134,9 @@ func (s *Settings) Check(bad func(at, format string, args ...any)) {
 		if _, err := path.Match(d, ""); err != nil || !strings.HasPrefix(d, "/dev/") || d != path.Clean(d) || strings.ContainsAny(d, " \n") || strings.Contains(d, ":/") {
 			bad("devices", "device %q: want a path such as /dev/ttyUSB0 or /dev/video*", d)
 		}
+	}
+	if s.StopSignal != "" && !slices.Contains(stopSignals, s.StopSignal) {
+		bad("stop_signal", "stop_signal %q: want one of %s", s.StopSignal, strings.Join(stopSignals, ", "))
 	}
 	checkProbes(s.Probes, bad)
 }
@@ -176,13 +185,14 @@ func (s *Settings) Confines() bool {
 // effective settings. If both set a field, the robot's settings cannot grant more than the
 // release's settings. The result has the lower value of each limit, and only the groups and devices
 // that both list. If the robot's settings name a user other than root, the result has that user.
-// The robot's environment variables take precedence, because they describe that machine. The fields
-// Probes and Beside always come from s.
+// The robot's environment variables and stop signal take precedence, because they describe that
+// machine. The fields Probes and Beside always come from s.
 func (s Settings) Narrow(robot Settings) Settings {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)
 	maps.Copy(env, robot.Env)
 	s.Env, s.Limits = env, s.Limits.Narrow(robot.Limits)
+	s.StopSignal = cmp.Or(robot.StopSignal, s.StopSignal)
 	if robot.User != "root" && robot.User != "0" {
 		s.User = cmp.Or(robot.User, s.User)
 	}

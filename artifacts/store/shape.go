@@ -33,7 +33,7 @@ func (i *Image) prepare() error {
 	defer func() { <-i.shaping }()
 	t, done := i.t.withDirCache()
 	defer done()
-	if err := t.chmod(".", 0o755); err != nil {
+	if err := t.chmod(".", ownerDir); err != nil { // the image may have private files
 		return err
 	}
 	for e := range i.m.Entries {
@@ -291,7 +291,8 @@ func compareEntry(t *tree, e *manifest.Entry) error {
 		}
 	}
 	floor := sealedMode(&manifest.Entry{Kind: e.Kind})
-	if got := s.mode&^writeBits | floor; got != sealedMode(e) {
+	private := e.Kind == manifest.File && s.mode&^writeBits == sealedMode(e)&0o700 // a driver has hidden it from other users
+	if got := s.mode&^writeBits | floor; got != sealedMode(e) && !private {
 		return fmt.Errorf("%w: %q has mode %#o, the manifest says %#o", ErrDamaged, e.Path, s.mode, e.Mode)
 	}
 	return nil

@@ -128,6 +128,10 @@ type Component struct {
 	Hooks string `yaml:"hooks"`
 	// Grace is how long the program has to stop before it is killed. The default is 10s.
 	Grace time.Duration `yaml:"grace"`
+	// StopSignal is the signal that requests the program to stop: SIGTERM, SIGINT, SIGHUP, SIGQUIT,
+	// SIGUSR1 or SIGUSR2. It overrides the release's. The default is SIGINT for ROS launchers and
+	// recorders, and otherwise SIGTERM.
+	StopSignal string `yaml:"stop_signal"`
 	// MinHealthy is how long a release on trial must run without a failed probe before it is
 	// committed. The default is 1m, or 1s for driver "data". It applies only where no rollout plan
 	// does: to the first install, and to a robot that catches up.

@@ -50,7 +50,7 @@ func PrintRelease(s manifest.Settings) ([]byte, error) {
 func releaseFileOf(s manifest.Settings) *releaseFile {
 	l := s.Limits
 	f := &releaseFile{
-		Env: s.Env, User: s.User, Groups: s.Groups, Devices: s.Devices, Beside: s.Beside,
+		Env: s.Env, User: s.User, Groups: s.Groups, Devices: s.Devices, Beside: s.Beside, StopSignal: s.StopSignal,
 		Limits: Limits{Memory: Bytes(l.MemoryBytes), CPU: Cores(l.CPUPercent), Tasks: l.Tasks, Log: Bytes(l.LogBytes)},
 	}
 	for _, p := range s.Probes {

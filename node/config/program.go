@@ -57,6 +57,9 @@ func (c *Component) Settings() manifest.Settings {
 		Env: c.Env, User: c.User, Groups: c.Groups, Devices: c.Devices,
 		Limits: manifest.Limits{MemoryBytes: int64(c.Limits.Memory), CPUPercent: int64(c.Limits.CPU), Tasks: c.Limits.Tasks, LogBytes: int64(c.Limits.Log)},
 	}
+	if name := strings.ToUpper(human.Word(c.StopSignal)); name != "" {
+		s.StopSignal = "SIG" + strings.TrimPrefix(name, "SIG")
+	}
 	for _, p := range c.Probes {
 		s.Probes = append(s.Probes, manifest.Probe(p))
 	}

@@ -18,6 +18,8 @@ type releaseFile struct {
 	Probes  []Probe   `yaml:"probes"`
 	Beside  bool      `yaml:"beside"`
 	Measure Measure   `yaml:"measure"`
+
+	StopSignal string `yaml:"stop_signal"`
 }
 
 // ParseRelease parses the YAML settings of a release. Errors wrap ErrConfig and refer to lines of
@@ -29,7 +31,7 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	if err != nil {
 		return manifest.Settings{}, err
 	}
-	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes}
+	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes, StopSignal: f.StopSignal}
 	s := c.Settings()
 	s.Beside = f.Beside
 	if m := f.Measure.Manifest(); len(m.Sources)+len(m.Thresholds) > 0 {

@@ -30,7 +30,7 @@ func TestAnAdoptedUnitIsLeftAlone(t *testing.T) {
 	require.NotContains(t, asked, "restart")
 
 	// UnitFiles lists every file that the driver has written.
-	require.NoError(t, d.supervisor.SetLimits(t.Context(), manifest.Limits{Tasks: 9}))
+	require.NoError(t, d.supervisor.SetLimits(t.Context(), manifest.Limits{Tasks: 9}, "", ""))
 	var files []string
 	require.NoError(t, filepath.WalkDir(systemd, func(path string, e os.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {

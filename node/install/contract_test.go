@@ -129,7 +129,7 @@ func (k kind) lives(t *testing.T) {
 	r := k.rig(t)
 	d, f := r.find()
 	require.Equal(t, Found{Linked: true, Marked: true, Running: true}, f)
-	require.Empty(t, d.Capabilities().Missing([]string{"atomic", "ab", "revert", "no-reboot", manifest.SettingsRequirement}))
+	require.Empty(t, d.Capabilities().Missing([]string{"atomic", "ab", "revert", "no-reboot", manifest.SettingsRequirement, manifest.StopSignalRequirement}))
 	require.Positive(t, d.Capabilities().SpaceFactor)
 	defer r.run(d)()
 

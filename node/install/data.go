@@ -56,6 +56,9 @@ func (d *Data) Find(context.Context) (Found, error) {
 // Activate restores the link and runs the command again.
 func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 	before, linked := d.read(linkCurrent)
+	if err := d.checkSwitch(p.Slot); err != nil {
+		return err
+	}
 	if err := d.Switch(p.Slot); err != nil {
 		return err
 	}

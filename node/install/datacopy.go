@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -164,6 +165,9 @@ func (d *DirSlot) needsBackup(from update.Slot, p Payload, back bool) bool {
 func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.needsBackup(from, p, back) {
 		return nil
+	}
+	if err := localfs.CheckMoreInodes(d.cfg.Data, localfs.CountFiles(d.cfg.Data)); err != nil {
+		return outcome.Refuse(err.Error()+" (to copy the program's data)", ErrLater)
 	}
 	if err := d.checkCopySpace(ctx, d.cfg.Data); err != nil {
 		return outcome.Refuse("no room to copy the program's data: "+err.Error(), ErrLater)

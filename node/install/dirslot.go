@@ -50,7 +50,7 @@ type DirSlotConfig struct {
 	// directory. LogBytes limits its size unless the settings do; zero means DefaultLogBytes.
 	Log      string
 	LogBytes int64
-	// Grace is the time from SIGTERM to SIGKILL; zero means DefaultGrace.
+	// Grace is the time from the stop signal to SIGKILL; zero means DefaultGrace.
 	Grace time.Duration
 	// Engine runs container releases: "podman", "docker", or the path of such a program. Empty
 	// selects an installed one. ContainerOptions are added to its "run" command.
@@ -159,6 +159,7 @@ func (d *DirSlot) payload() *process {
 // If it finds more than one payload, it terminates the extra payloads.
 func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
+	d.hideComposeFiles()
 	p, err := d.readPid()
 	if err != nil {
 		d.log.Warn("pid file unreadable, looking for the payload among all that runs", "err", err)
@@ -252,6 +253,10 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
+	if err := d.checkHost(l); err != nil {
+		return err
+	}
+	d.hideComposeFiles()
 	if err := d.recordInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
@@ -306,7 +311,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 			e.Slot = p.Slot
 		}
 	}
-	if left := d.processTree(p); len(left) > 0 {
+	if left := d.processTree(p); len(left) > 0 && !p.isDropped() { // otherwise Stop signals them
 		e.Left = proc.Names(left)
 		d.log.Warn("what the payload had started ends with it", "processes", e.Left)
 		if err := d.terminate(ctx, p, d.cfg.Grace, d.processTree); err != nil {

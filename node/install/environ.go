@@ -5,8 +5,11 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
-	"github.com/starling-swarm/starling/node/install/internal/container"
 )
+
+// unbufferedOutput makes Python and ROS write each line at once. By default they buffer output that
+// does not go to a terminal, and lose it if they are killed.
+var unbufferedOutput = []string{"PYTHONUNBUFFERED=1", "RCUTILS_LOGGING_BUFFERED_STREAM=0", "ROSCONSOLE_STDOUT_LINE_BUFFERED=1"}
 
 // environ returns the payload's environment. It consists of this process's environment, the
 // payload's variables, and defaults for unset variables that programs expect.
@@ -17,6 +20,7 @@ func (d *DirSlot) environ(l *launch) []string {
 	env := command.Environ(command.SystemdVariables...)
 	if l.as.UID != 0 {
 		env = command.Environ(append([]string{"HOME", "USER", "LOGNAME"}, command.SystemdVariables...)...)
+		env = append(env, "USER="+l.as.User, "LOGNAME="+l.as.User)
 	}
 	env = append(env, d.variables(l)...)
 	isSet := func(names ...string) bool {
@@ -37,10 +41,7 @@ func (d *DirSlot) environ(l *launch) []string {
 	if cache := d.pythonCache(l.Slot); cache != "" && !isSet("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
 		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
 	}
-	if container.ComposeFile(l.dir) != "" { // otherwise podman-compose's messages appear late in the log
-		env = append(env, "PYTHONUNBUFFERED=1")
-	}
-	return append(env, "PWD="+l.dir)
+	return slices.Concat(env, command.Unset(unbufferedOutput, env), []string{"PWD=" + l.dir})
 }
 
 // variables returns the variables configured for the payload, followed by Starling's own.

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -61,7 +62,7 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 		return nil, err
 	}
 	if !container.NeedsEngine(l.dir) {
-		return l, nil
+		return l, d.checkAccess(l)
 	}
 	if l.engine, err = d.containers.ReadyEngine(ctx, l.dir); err != nil || l.image != nil {
 		return l, err
@@ -118,7 +119,11 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 			argv[0] = inSlot
 		}
 	}
-	if argv[0], err = exec.LookPath(argv[0]); err != nil {
+	program := argv[0]
+	if argv[0], err = exec.LookPath(program); err != nil {
+		if strings.HasPrefix(program, l.dir+"/") && localfs.NoExec(program) {
+			return nil, noExecError(l.dir)
+		}
 		return nil, fmt.Errorf("slot %s: %w", l.Slot, err)
 	}
 	return argv, nil

@@ -54,7 +54,7 @@ func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 		d.log.Warn("payload log not trimmed", "err", err)
 	}
-	out, err = os.OpenFile(d.cfg.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
+	out, err = os.OpenFile(d.cfg.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640) // write-only, because the payload inherits it
 	if err != nil {
 		d.log.Warn("payload log not opened; what the payload says is lost until it is started again", "err", err)
 		out, err = os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -63,7 +63,26 @@ func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	if at, err = out.Seek(0, io.SeekEnd); err != nil {
 		d.log.Warn("length of the payload log not known", "err", err)
 	}
+	if endsMidLine(d.cfg.Log, at) { // after a power cut; the next line must not be joined to it
+		n, _ := out.WriteString("\n") // fails on a full disk, as the payload's own writes will
+		at += int64(n)
+	}
 	return out, at, nil
+}
+
+// endsMidLine reports whether the last byte of a log of the given size is not a newline.
+func endsMidLine(path string, size int64) bool {
+	if size == 0 {
+		return false
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	var last [1]byte
+	_, err = in.ReadAt(last[:], size-1)
+	return err == nil && last[0] != '\n'
 }
 
 // appendToLog appends text to the payload's log. It is used for output that the payload does not

@@ -103,6 +103,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 		return nil, err
 	}
 	defer out.Close()
+	catchIgnoredSignals()
 	// There is no context, because the payload outlives this process.
 	cmd := exec.Command("/bin/sh", append([]string{"-c", gateScript, "payload"}, l.argv...)...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = l.dir, d.environ(l), out, out

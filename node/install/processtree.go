@@ -45,7 +45,7 @@ func (p *process) sessionMembers() []proc.Process {
 
 // terminate stops the processes that list(p) returns, and then reaps p. p may be nil.
 func (d *DirSlot) terminate(ctx context.Context, p *process, grace time.Duration, list func(*process) []proc.Process) error {
-	err := proc.Terminate(ctx, grace, func() []proc.Process { return list(p) })
+	err := proc.Terminate(ctx, d.stopSignal(p), grace, func() []proc.Process { return list(p) })
 	if err == nil && p != nil {
 		p.reap()
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -116,6 +117,9 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	}
 	into := filepath.Join(pythonFolder, p.Slot.String()+"-"+p.Manifest.Short())
 	if err := sharePython(cache, into, slot); err != nil {
+		return err
+	}
+	if err := localfs.CheckMoreInodes(d.cfg.Cache, 2*len(compiled)); err != nil { // a link and at most one directory each
 		return err
 	}
 	made := ""

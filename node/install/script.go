@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -78,7 +79,8 @@ type ScriptConfig struct {
 	Can Capabilities
 	// Launcher starts the script.
 	Launcher Launcher
-	// Settings are the robot's settings, of which only the variables are used. It may be nil.
+	// Settings are the robot's settings, of which only the variables and the stop signal are used.
+	// It may be nil.
 	Settings *manifest.Settings
 }
 
@@ -114,7 +116,7 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	cfg.Settings = cmp.Or(cfg.Settings, &manifest.Settings{})
 	d := &Script{cfg: cfg, turns: make(chan Turn), exited: make(chan Exit), watch: make(chan bool, 1)}
 	for _, s := range []update.Slot{update.A, update.B} {
-		if err := os.MkdirAll(d.SlotDir(s), 0o755); err != nil {
+		if err := localfs.MkdirAll(d.SlotDir(s)); err != nil {
 			return nil, fmt.Errorf("install: %w", err)
 		}
 	}
@@ -129,6 +131,8 @@ func (d *Script) SlotDir(s update.Slot) string { return filepath.Join(d.cfg.Root
 
 // Find runs the script's "status" subcommand.
 func (d *Script) Find(ctx context.Context) (Found, error) {
+	// There is no logger here. Install reports the error for a new release.
+	_, _ = hideSettings(d.SlotDir(update.A)), hideSettings(d.SlotDir(update.B))
 	st, err := d.status(ctx)
 	if err != nil {
 		return Found{}, err
@@ -180,6 +184,9 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 
 // Install runs the script's "install" subcommand.
 func (d *Script) Install(ctx context.Context, p Payload) error {
+	if err := hideSettings(d.SlotDir(p.Slot)); err != nil {
+		return err
+	}
 	_, err := d.Call(ctx, VerbInstall, p)
 	return err
 }
@@ -313,10 +320,14 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 		in.Slot, in.SlotDir = p.Slot.String(), d.SlotDir(p.Slot)
 		in.Version, in.Release, in.Run = p.Release.Version, p.Release.Digest, p.Run
 	}
+	env := variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot})
+	env = append(env, command.Unset(unbufferedOutput, append(os.Environ(), env...))...)
+	if sig := d.stopSignal(); sig != "" {
+		env = append(env, "STARLING_STOP_SIGNAL="+sig)
+	}
 	c := command.Script{
 		Name: filepath.Base(d.cfg.Path) + " " + string(v), Argv: []string{d.cfg.Path, string(v)},
-		Dir: d.cfg.Root, Input: in, Timeout: d.cfg.Timeout, Launcher: d.cfg.Launcher, Quiet: v == VerbStatus,
-		Env: variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}),
+		Dir: d.cfg.Root, Input: in, Timeout: d.cfg.Timeout, Launcher: d.cfg.Launcher, Quiet: v == VerbStatus, Env: env,
 	}
 	return c.Run(ctx)
 }

@@ -23,6 +23,8 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	}
 	if c := l.compose; c != nil {
 		spec.StopScript, spec.Grace, spec.Properties = c.StopScript(spec.Grace), c.StopTimeout(spec.Grace), c.ShutdownProperties(d.service.Name)
+	} else if sig := killSignal(l.settings, l.argv, l.dir); sig != "" {
+		spec.Properties = []string{"KillSignal=" + sig}
 	}
 	s, err := d.service.Start(ctx, spec)
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -36,7 +38,8 @@ func newSlots(root, component string) (slots, error) {
 		return slots{}, fmt.Errorf("install: %w", err)
 	}
 	s := slots{dir: dir, component: component}
-	a, b := os.MkdirAll(s.SlotDir(update.A), 0o755), os.MkdirAll(s.SlotDir(update.B), 0o755)
+	localfs.AllowTraversal(dir) // it may have been created under a strict umask
+	a, b := localfs.MkdirAll(s.SlotDir(update.A)), localfs.MkdirAll(s.SlotDir(update.B))
 	if a != nil && b != nil { // one slot is enough to run its release; Install reports a missing one
 		return slots{}, fmt.Errorf("install: make the slots: %w", errors.Join(a, b))
 	}
@@ -51,12 +54,12 @@ func (s *slots) Capabilities() Capabilities {
 // SlotDir returns the slot's directory.
 func (s *slots) SlotDir(slot update.Slot) string { return filepath.Join(s.dir, slot.String()) }
 
-// Install checks that the slot exists.
+// Install checks that the slot exists, and hides the release's settings from other users.
 func (s *slots) Install(_ context.Context, p Payload) error {
 	if _, err := os.Stat(s.SlotDir(p.Slot)); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
-	return nil
+	return hideSettings(s.SlotDir(p.Slot))
 }
 
 // Commit points the link "committed" to the slot.
@@ -85,6 +88,9 @@ func (s *slots) point(link string, slot update.Slot) error {
 	if err == nil {
 		err = durable.SyncDir(s.dir)
 	}
+	if localfs.Fault(err) != nil {
+		return outcome.Refuse(s.diskFault(err), ErrUnable, err)
+	}
 	if err != nil {
 		return fmt.Errorf("point %s to %s: %w", link, slot, err)
 	}
@@ -101,11 +107,12 @@ func (s *slots) read(link string) (update.Slot, bool) {
 	return slot, err == nil
 }
 
-// links removes temporary files left by a power cut, and reads the links.
+// links removes temporary files left by a power cut, restricts private files, and reads the links.
 func (s *slots) links(log *slog.Logger) Found {
 	if err := durable.Sweep(s.dir); err != nil {
 		log.Warn("leftovers of a power cut not removed", "err", err)
 	}
+	s.hideFiles(log)
 	var f Found
 	f.Link, f.Linked = s.read(linkCurrent)
 	f.Mark, f.Marked = s.read(linkCommitted)

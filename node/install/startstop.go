@@ -18,6 +18,9 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 	if err != nil {
 		return err
 	}
+	if err := d.checkSwitch(p.Slot); err != nil && !back { // a rollback stops a bad payload in any case
+		return err
+	}
 	if back {
 		if before := d.runningContainer(ctx, p.Slot); before != nil {
 			return d.rollBackTo(ctx, before)
@@ -67,6 +70,8 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 		}
 	}
 	d.prepareDirs(l)
+	d.hideFiles(d.log) // a repair of the image resets the modes
+	d.hideComposeFiles()
 	d.began.mark()
 	var p *process
 	switch {
@@ -87,8 +92,8 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	return nil
 }
 
-// Stop sends SIGTERM to the payload and its descendants, and SIGKILL after the grace period. It
-// also stops payloads of this component that were not adopted.
+// Stop sends the stop signal to the payload and its descendants, and SIGKILL after the grace
+// period. It also stops payloads of this component that were not adopted.
 func (d *DirSlot) Stop(ctx context.Context) error {
 	d.mu.Lock()
 	p := d.current
@@ -128,7 +133,7 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 		d.log.Info("the engine of the other slot's release does not answer", "err", err)
 	}
 	if d.service.Enabled || p != nil && p.unit != "" && p.Alive() {
-		if err := d.service.Stop(ctx); err != nil {
+		if err := d.stopService(ctx, p); err != nil {
 			return err
 		}
 	}

@@ -38,6 +38,8 @@ type UnitConfig struct {
 	UnitDirs []string
 	// Env holds the robot's variables, which override the release's.
 	Env map[string]string
+	// StopSignal is the robot's stop signal, such as "SIGINT", which overrides the release's.
+	StopSignal string
 	// Launcher starts the commands of a release's probes.
 	Launcher Launcher
 	// Logger receives the driver's log; nil discards it.
@@ -116,6 +118,9 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
+	if err := d.checkHost(ctx, p); err != nil {
+		return err
+	}
 	if s.User != "" || s.Groups != nil || s.Devices != nil {
 		d.log.Warn("the release names a user, groups or devices; those of the unit count", "release", p.Release.Version)
 	}
@@ -134,6 +139,9 @@ func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 	}
 	if text := s.LoadError(); text != "" && !back {
 		return outcome.Refuse(text, ErrUnable, ErrLater)
+	}
+	if err := d.checkSwitch(p.Slot); err != nil && !back {
+		return err
 	}
 	if err := d.Stop(ctx); err != nil {
 		return err
@@ -186,6 +194,10 @@ func (d *Unit) Adopt(slot update.Slot) error {
 // unit directory.
 func UnitFiles(component, name string) []string { return unit.Files(component, name) }
 
+// UnitsOf returns the systemd units that a Unit driver has configured to run the component in dir,
+// which is <Root>/<Component>.
+func UnitsOf(dir string) []string { return unit.UnitsOf(dir) }
+
 // endFormerPayload stops a payload that a DirSlot driver left running in the component's directory.
 func (d *Unit) endFormerPayload(ctx context.Context) error {
 	if fsutil.Missing(d.pidPath()) {
@@ -228,9 +240,15 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	if p == nil {
 		return nil
 	}
-	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe also reports this error
+	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env, StopSignal: d.cfg.StopSignal}) // a probe also reports this error
 	env := variables(s, d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version))
-	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
+	own, err := d.supervisor.Own(ctx)
+	if err == nil { // the file overrides the unit's variables, so it gets only the defaults that the unit lacks
+		home := "HOME=" + cmp.Or(command.HomeOf(cmp.Or(own.User, "root")), data)
+		env = append(env, command.Unset(append([]string{home}, unbufferedOutput...), append(own.Env, env...))...)
+	}
+	fallback := cmp.Or(killSignal(s, []string{"run"}, d.SlotDir(p.Slot)), killSignal(s, []string{"sh", "-c", own.ExecStart}, d.SlotDir(p.Slot)))
+	return errors.Join(unread, err, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
 }
 
 // chownIfRoot makes the named user the owner of each of the given folders that root still owns.

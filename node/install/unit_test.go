@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -413,7 +415,11 @@ STARLING_DATA="%[1]s/app/data"
 STARLING_CACHE="%[1]s/app/cache"
 STARLING_COMPONENT="app"
 STARLING_VERSION="1.0 \"rc\""
-`, root), string(env))
+HOME="%[2]s"
+PYTHONUNBUFFERED="1"
+RCUTILS_LOGGING_BUFFERED_STREAM="0"
+ROSCONSOLE_STDOUT_LINE_BUFFERED="1"
+`, root, cmp.Or(command.HomeOf("root"), data)), string(env))
 	dropIn, err := os.ReadFile(filepath.Join(root, "run", "nav.service.d", "50-starling.conf"))
 	require.NoError(t, err)
 	require.Contains(t, string(dropIn), "[Service]\nEnvironmentFile=-"+root+"/app/environment\n")

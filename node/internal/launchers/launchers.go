@@ -59,13 +59,17 @@ func Find(argv []string, release fs.FS) Launcher {
 type search struct {
 	release fs.FS
 	read    map[string]bool // scripts that have been searched
+	rosOnly bool            // search for the commands that isROS accepts instead
 }
 
 func (s *search) command(words []string, depth int) Launcher {
 	wrapped := false
 	for i, word := range words {
 		name := path.Base(word)
-		if sub, ok := known[name]; ok {
+		if s.rosOnly && isROS(words[i:]) {
+			return Launcher{Name: name, ROS: true}
+		}
+		if sub, ok := known[name]; ok && !s.rosOnly {
 			if sub != "" && !slices.Contains(words[i+1:], sub) {
 				break
 			}

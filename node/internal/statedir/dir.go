@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/node/internal/localfs"
 )
 
 var (
@@ -62,6 +65,9 @@ func (d Dir) Path(parts ...string) string {
 
 // Lock creates the directory if necessary and locks it for this process.
 func (d Dir) Lock() (*flock.Flock, error) {
+	if parent := filepath.Dir(filepath.Clean(string(d))); errors.Is(unix.Access(parent, unix.F_OK), unix.ENOENT) {
+		_ = localfs.MkdirAll(parent) // the next call reports the error
+	}
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, fmt.Errorf("make the state directory: %w", err)
 	}

@@ -99,6 +99,8 @@ func checkDriverSupport(s *manifest.Settings, driver string) error {
 	switch {
 	case s.Beside && driver != manifest.ContainerDriver:
 		return errors.New("beside is for --driver container: everything else stops before its successor starts")
+	case s.StopSignal != "" && driver == "data":
+		return errors.New("stop_signal has no effect with --driver data, which runs no program")
 	case s.Confines() && driver == manifest.ComposeDriver:
 		return errors.New("each service has its own limits, user, groups and devices: write them in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
 	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:

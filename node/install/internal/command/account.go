@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
@@ -12,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 )
 
 // An Account is the user and groups that a command runs as. The zero value is this process's own.
@@ -63,6 +65,25 @@ func lookupUser(name string) (*user.User, error) {
 		return &user.User{Uid: name, Gid: name}, nil
 	}
 	return u, err
+}
+
+// HomeOf returns the home directory of a user, or "" if it does not exist. System users often have
+// none.
+func HomeOf(name string) string {
+	u, err := lookupUser(name)
+	if err != nil || u.HomeDir == "" || fsutil.Missing(u.HomeDir) {
+		return ""
+	}
+	return u.HomeDir
+}
+
+// CheckAccess returns an error that defers the update if the account cannot enter dir or one of its
+// parents.
+func (a Account) CheckAccess(dir string) error {
+	if closed := localfs.ClosedTo(dir, a.UID, append([]uint32{a.GID}, a.groups...)); closed != "" {
+		return outcome.Refuse(fmt.Sprintf("user %s cannot enter a directory: sudo chmod o+x %s", a.User, human.ShellQuote(closed)), outcome.ErrUnable, outcome.ErrLater)
+	}
+	return nil
 }
 
 func ParseID(text string) (id uint32, is bool) {

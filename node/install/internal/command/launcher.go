@@ -3,6 +3,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -83,7 +84,7 @@ type Job struct {
 // cancelled. If the command failed, the error has an ExitCode method. If systemd failed, the error
 // wraps systemd.ErrManager.
 func Run(ctx context.Context, l Launcher, j Job) error {
-	j.Env = append(Environ(SystemdVariables...), j.Env...)
+	j.Env = slices.Concat(Environ(SystemdVariables...), j.home(), j.Env)
 	if UsesSystemd(l) {
 		return l.runService(ctx, j)
 	}
@@ -100,6 +101,32 @@ func Run(ctx context.Context, l Launcher, j Job) error {
 		return nil
 	}
 	return err
+}
+
+// home returns a HOME for a job that cannot use this process's, because the job runs as another
+// user or because systemd has set none. ROS tools fail if they cannot write to ~/.ros. A probe gets
+// $STARLING_DATA, as its payload does.
+func (j Job) home() []string {
+	if j.Account.UID == 0 && os.Getenv("HOME") != "" {
+		return nil
+	}
+	for _, kv := range j.Env {
+		if data, ok := strings.CutPrefix(kv, "STARLING_DATA="); ok && j.Account.UID != 0 {
+			return []string{"HOME=" + data}
+		}
+	}
+	if home := HomeOf(cmp.Or(j.Account.User, strconv.Itoa(os.Getuid()))); home != "" {
+		return []string{"HOME=" + home}
+	}
+	return nil
+}
+
+// Unset returns those NAME=value pairs of defaults whose names are absent from env.
+func Unset(defaults, env []string) []string {
+	return slices.DeleteFunc(slices.Clone(defaults), func(kv string) bool {
+		name, _, _ := strings.Cut(kv, "=")
+		return slices.ContainsFunc(env, func(set string) bool { return strings.HasPrefix(set, name+"=") })
+	})
 }
 
 func (l Launcher) runService(ctx context.Context, j Job) error {

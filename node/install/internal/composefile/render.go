@@ -21,6 +21,10 @@ type Options struct {
 	Tool     Tool
 	LogBytes int64               // the limit of each service's log in the engine
 	Volumes  map[string][]string // the VOLUME paths of each image, by tag
+	Images   map[string]Image    // by tag
+	// StopSignal and the variables in Defaults apply to each service that does not set its own.
+	StopSignal string
+	Defaults   []string
 }
 
 // Render returns the files to pass to the compose tool, by file name. All variables in them are
@@ -41,9 +45,11 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 		nameDevices(s)
 		quoteHealthcheck(s, o.Tool)
 		p.anchorMounts(s)
+		unset := out.unsetDefaults(s, o)
 		if err := out.resolveEnvironment(name, o.Tool, files); err != nil {
 			return nil, err
 		}
+		applyDefaults(s, unset, o)
 		if o.Tool.PodmanCompose {
 			adaptToPodmanCompose(s)
 		}

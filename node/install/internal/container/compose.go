@@ -51,7 +51,7 @@ type Compose struct {
 	dir      string // the slot
 	rendered string // the folder for the rendered files
 	env      []string
-	logBytes int64
+	options  composefile.Options
 	log      *slog.Logger
 
 	project *composefile.Project // nil if it could not be loaded
@@ -64,7 +64,8 @@ type Compose struct {
 func (r *Runtime) Compose(spec Spec) *Compose {
 	c := &Compose{
 		name: r.Project(), dir: spec.Dir, rendered: filepath.Join(r.Dir, "compose-"+spec.Slot.String()),
-		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), logBytes: spec.LogBytes, log: r.Log,
+		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), log: r.Log,
+		options: composefile.Options{LogBytes: spec.LogBytes, StopSignal: spec.StopSignal, Defaults: spec.Defaults},
 	}
 	c.project, c.loadErr = composefile.Load(c.source(), c.env)
 	return c
@@ -80,6 +81,19 @@ func (r *Runtime) composeReleaseIn(s update.Slot) *Compose {
 		return &Compose{name: r.Project(), dir: r.slotDir(s), log: r.Log, loadErr: err}
 	}
 	return r.Compose(spec)
+}
+
+// PrivateFiles returns the files of the compose release in a slot that only the compose tool reads.
+// It returns nil for another kind of release.
+func (r *Runtime) PrivateFiles(s update.Slot) []string {
+	if ComposeFile(r.slotDir(s)) == "" {
+		return nil
+	}
+	c := r.composeReleaseIn(s)
+	if c.project == nil {
+		return []string{c.source()}
+	}
+	return c.project.PrivateFiles(c.source())
 }
 
 func (c *Compose) source() string { return filepath.Join(c.dir, ComposeFile(c.dir)) }
@@ -121,11 +135,16 @@ func (c *Compose) render() (string, error) {
 	if !c.resolved() {
 		return c.source(), c.loadErr
 	}
-	volumes, err := imageVolumes(filepath.Join(c.dir, manifest.ComposeImages))
+	configs, err := imageConfigs(filepath.Join(c.dir, manifest.ComposeImages))
 	if err != nil {
 		return "", err
 	}
-	files, err := c.project.Render(composefile.Options{Tool: c.tool.Tool, LogBytes: c.logBytes, Volumes: volumes})
+	o := c.options
+	o.Tool, o.Volumes, o.Images = c.tool.Tool, map[string][]string{}, map[string]composefile.Image{}
+	for tag, config := range configs {
+		o.Volumes[tag], o.Images[tag] = config.volumes(), config.Image
+	}
+	files, err := c.project.Render(o)
 	if err != nil {
 		return "", err
 	}

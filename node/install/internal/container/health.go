@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -60,6 +61,7 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 
 // imageConfig is the part of an image's configuration that is used here.
 type imageConfig struct {
+	composefile.Image
 	User        string
 	Healthcheck healthcheck
 	Volumes     map[string]struct{}

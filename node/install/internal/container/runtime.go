@@ -48,6 +48,10 @@ type Spec struct {
 	Dir      string   // the slot's directory, with symlinks resolved
 	Env      []string // of the container, or of the compose tool
 	LogBytes int64
+	// Defaults are variables for each container that does not set them itself.
+	Defaults []string
+	// StopSignal overrides the image's STOPSIGNAL. It may be empty.
+	StopSignal string
 
 	// These fields apply to a single container only.
 	Argv    []string // empty runs the image's command
@@ -93,9 +97,9 @@ func NeedsEngine(dir string) bool { return ImageIn(dir) != nil || ComposeFile(di
 // containerArgs returns the engine's "run" arguments and standard input. As is usual on robots, the
 // container uses the host network by default.
 //
-// Variables are passed on standard input, because any user can read a command line. Multi-line
-// values are the exception, because engines accept them only as arguments.
-func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input string) {
+// Variables are passed on standard input, because any user can read a command line. That format
+// has no multi-line values, so the engine reads those from its own environment, which is env.
+func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input string, env []string) {
 	args = []string{"run", "--detach", "--pull=never", "--name", r.ContainerName(spec.Slot), "--label", "starling=" + r.Dir,
 		"--log-driver", "json-file", "--log-opt", "max-size=" + strconv.FormatInt(spec.LogBytes, 10)}
 	if !slices.ContainsFunc(r.Options, func(o string) bool {
@@ -107,16 +111,20 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 	for _, folder := range r.Mounts {
 		args = append(args, "--volume", folder+":"+folder)
 	}
-	for _, kv := range spec.Env {
-		if strings.ContainsAny(kv, "\r\n") {
-			args = append(args, "--env", kv)
+	config := configIn(spec.Dir)
+	if sig := config.StopSignalFor(spec.StopSignal, nil, spec.Argv); sig != "" {
+		args = append(args, "--stop-signal", sig)
+	}
+	for _, kv := range append(command.Unset(spec.Defaults, slices.Concat(config.Env, spec.Env)), spec.Env...) {
+		if name, _, _ := strings.Cut(kv, "="); strings.ContainsAny(kv, "\r\n") {
+			args, env = append(args, "--env", name), append(env, kv)
 		} else {
 			input += kv + "\n"
 		}
 	}
 	args = append(args, "--env-file", "/dev/stdin")
 	args = append(args, r.Options...)
-	return slices.Concat(args, volumeOptions(r.Project(), configIn(spec.Dir).volumes(), args), spec.options(), []string{image.Tag()}, spec.Argv), input
+	return slices.Concat(args, volumeOptions(r.Project(), config.volumes(), args), spec.options(), []string{image.Tag()}, spec.Argv), input, env
 }
 
 // Start starts a container from the image in a slot and returns the PID of its init process.
@@ -127,7 +135,8 @@ func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec)
 			return 0, err
 		}
 	}
-	args, input := r.containerArgs(image, spec)
+	args, input, env := r.containerArgs(image, spec)
+	e = &Engine{name: e.name, path: e.path, launcher: e.launcher, env: env}
 	if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
 		// After a power cut, podman may still reserve the name although it lists no such container.
 		if _, unknown := e.query(ctx, "rm", "--force", r.ContainerName(spec.Slot)); unknown != nil {

@@ -18,18 +18,28 @@ import (
 
 // imageVolumes returns the VOLUME paths of the images in a folder, by tag.
 func imageVolumes(dir string) (map[string][]string, error) {
-	images, err := imagesIn(dir)
+	configs, err := imageConfigs(dir)
 	volumes := map[string][]string{}
+	for tag, config := range configs {
+		volumes[tag] = config.volumes()
+	}
+	return volumes, err
+}
+
+// imageConfigs returns the configurations of the images in a folder, by tag.
+func imageConfigs(dir string) (map[string]imageConfig, error) {
+	images, err := imagesIn(dir)
+	configs := map[string]imageConfig{}
 	for _, image := range images {
 		var file struct{ Config imageConfig }
 		if err := readDocument(filepath.Join(dir, filepath.Base(image.Config)), &file); err != nil {
 			return nil, err
 		}
 		for _, tag := range image.RepoTags {
-			volumes[tag] = file.Config.volumes()
+			configs[tag] = file.Config
 		}
 	}
-	return volumes, err
+	return configs, err
 }
 
 func (c imageConfig) volumes() (paths []string) {

@@ -4,11 +4,9 @@ package proc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/node/update"
@@ -64,46 +62,4 @@ func (p Process) poll(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-const (
-	// exitPollInterval is how often signalled processes are checked.
-	exitPollInterval = 10 * time.Millisecond
-	// killWait is how long killed processes may take to exit. A process in an uninterruptible read
-	// of a broken disk never does.
-	killWait = 10 * time.Second
-)
-
-// Terminate sends SIGTERM to the processes that the callback list returns, and SIGKILL after the
-// grace period. It returns nil once the callback returns no processes.
-func Terminate(ctx context.Context, grace time.Duration, list func() []Process) error {
-	// SIGKILL is sent even if ctx is cancelled, because the caller must know whether it worked.
-	if signalAll(ctx, syscall.SIGTERM, grace, list) || signalAll(context.WithoutCancel(ctx), syscall.SIGKILL, killWait, list) {
-		return nil
-	}
-	return errors.New("it does not die: " + Names(list()))
-}
-
-// signalAll sends sig once to each listed process, including those that appear later. It reports
-// whether all of them exited within the timeout.
-func signalAll(ctx context.Context, sig syscall.Signal, timeout time.Duration, list func() []Process) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	tick := time.NewTicker(exitPollInterval)
-	defer tick.Stop()
-	for signalled := []Process(nil); ; {
-		if !slices.ContainsFunc(signalled, Process.Alive) {
-			if signalled = list(); len(signalled) == 0 {
-				return true
-			}
-			for _, p := range signalled {
-				p.signal(sig)
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }

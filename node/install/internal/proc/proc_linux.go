@@ -237,3 +237,31 @@ func (p Process) Wait(ctx context.Context) error {
 	}
 	return nil
 }
+
+// cmdline returns the arguments of the process, or nil if it has exited.
+func (p Process) cmdline() []string {
+	data, err := os.ReadFile("/proc/" + strconv.Itoa(p.PID) + "/cmdline")
+	if err != nil {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+}
+
+// inTreeOf reports whether p is the process root or one of its descendants.
+func (p Process) inTreeOf(root Process) bool {
+	for s, ok := readStat(p.PID); ok; s, ok = readStat(s.parent) {
+		if s.pid == root.PID {
+			return root.Alive()
+		}
+	}
+	return false
+}
+
+// ignores reports whether the process has set sig to SIG_IGN.
+func (p Process) ignores(sig syscall.Signal) bool {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(p.PID) + "/status") // empty if it has exited
+	_, rest, _ := strings.Cut(string(status), "\nSigIgn:\t")
+	hex, _, _ := strings.Cut(rest, "\n")
+	mask, err := strconv.ParseUint(hex, 16, 64)
+	return err == nil && mask&(1<<(sig-1)) != 0
+}

@@ -64,3 +64,14 @@ func (p Process) signal(sig syscall.Signal) {
 
 // Wait returns nil when the process has exited, or ctx's error.
 func (p Process) Wait(ctx context.Context) error { return p.poll(ctx) }
+
+// cmdline returns the arguments of the process, or nil if it has exited.
+func (p Process) cmdline() []string {
+	out, _ := exec.Command("ps", "-o", "args=", "-p", strconv.Itoa(p.PID)).Output()
+	return strings.Fields(string(out))
+}
+
+// inTreeOf reports whether p is the process root. Descendants are not recognized on this system.
+func (p Process) inTreeOf(root Process) bool { return p.PID == root.PID }
+
+func (Process) ignores(syscall.Signal) bool { return false }

@@ -34,6 +34,6 @@ func TestTerminateKillsAfterTheGracePeriod(t *testing.T) {
 	require.NoError(t, cmd.Start())
 	_, err = out.Read(make([]byte, 3))
 	require.NoError(t, err)
-	require.NoError(t, Terminate(t.Context(), exitPollInterval, func() []Process { return Session(cmd.Process.Pid) }))
+	require.NoError(t, Terminate(t.Context(), 0, exitPollInterval, func() []Process { return Session(cmd.Process.Pid) }))
 	require.EqualError(t, cmd.Wait(), "signal: killed")
 }

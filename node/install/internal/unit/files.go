@@ -3,6 +3,7 @@ package unit
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,7 +70,7 @@ func (u *Supervisor) WriteFiles(ctx context.Context) error {
 func (u *Supervisor) writeUnits(ctx context.Context, files [][2]string) error {
 	var errs []error
 	for _, dir := range u.UnitDirs {
-		changed, err := writeAll(dir, files)
+		changed, err := writeAll(dir, files, 0o644)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -92,7 +93,7 @@ func unitName(unit string) string {
 
 // writeAll writes files below dir, and reports whether any file changed. Each element of files
 // holds a file's name and its content.
-func writeAll(dir string, files [][2]string) (changed bool, err error) {
+func writeAll(dir string, files [][2]string, mode fs.FileMode) (changed bool, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f[0])
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -102,7 +103,7 @@ func writeAll(dir string, files [][2]string) (changed bool, err error) {
 		if err == nil && string(was) == f[1] {
 			continue
 		}
-		if err := durable.WriteFile(path, []byte(f[1]), 0o644); err != nil {
+		if err := durable.WriteFile(path, []byte(f[1]), mode); err != nil {
 			return changed, err
 		}
 		changed = true
@@ -121,13 +122,8 @@ var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
 // still active or enabled. The parameter own is the name of the component's current unit.
 // CheckFormerUnits does not stop the other unit, because that unit belongs to the user.
 func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
-	for _, dir := range unitDirs {
-		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is valid
-		for _, file := range files {
-			unit := strings.TrimSuffix(filepath.Base(filepath.Dir(file)), ".d")
-			if text, err := os.ReadFile(file); err != nil || unit == own || !strings.Contains(string(text), environmentLine(componentDir)) {
-				continue
-			}
+	for _, unit := range UnitsOf(componentDir) {
+		if unit != own {
 			out, err := Systemctl(ctx, "show", "--property=Names,ActiveState,UnitFileState", unit)
 			if err != nil {
 				return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
@@ -141,14 +137,27 @@ func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 	return nil
 }
 
+// UnitsOf returns the units that a Supervisor has tied to a component's directory.
+func UnitsOf(componentDir string) (units []string) {
+	for _, dir := range unitDirs {
+		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is valid
+		for _, file := range files {
+			if text, err := os.ReadFile(file); err == nil && strings.Contains(string(text), environmentLine(componentDir)) {
+				units = append(units, strings.TrimSuffix(filepath.Base(filepath.Dir(file)), ".d"))
+			}
+		}
+	}
+	return units
+}
+
 // Files returns the files that a Supervisor maintains, relative to systemd's unit directory.
 func Files(component, unit string) []string {
 	dropIns := unitName(unit) + ".d"
 	return []string{filepath.Join(dropIns, dropInFile), allowedOf(unit), "starling-" + component + ".target", filepath.Join(dropIns, limitsFile)}
 }
 
-// WriteEnvironment writes the unit's environment file.
+// WriteEnvironment writes the unit's environment file. Only systemd needs to read it.
 func (u *Supervisor) WriteEnvironment(env []string) error {
-	_, err := writeAll(u.Dir, [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), systemd.Environment(env)}})
+	_, err := writeAll(u.Dir, [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), systemd.Environment(env)}}, 0o600)
 	return err
 }

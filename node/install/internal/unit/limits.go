@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -19,7 +20,10 @@ const limitsFile = "zz-starling-limits.conf"
 // SetLimits applies each of a release's resource limits that is lower than the unit's own limit.
 // The unit must be stopped. SetLimits first removes the previous release's limits, so that it can
 // read the unit's own limits from systemd.
-func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error {
+//
+// It also sets the unit's KillSignal to stopSignal. If that is empty, fallback replaces only
+// systemd's default, SIGTERM. Both may be empty.
+func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits, stopSignal, fallback string) error {
 	name := filepath.Join(unitName(u.Name)+".d", limitsFile)
 	for _, dir := range u.UnitDirs {
 		path := filepath.Join(dir, name)
@@ -33,10 +37,10 @@ func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error 
 			return err
 		}
 	}
-	if len(LimitProperties(want)) == 0 {
+	if len(LimitProperties(want)) == 0 && stopSignal == "" && fallback == "" {
 		return nil
 	}
-	out, err := u.Systemctl(ctx, "show", "--property=MemoryMax,CPUQuotaPerSecUSec,TasksMax", u.Name)
+	out, err := u.Systemctl(ctx, "show", "--property=MemoryMax,CPUQuotaPerSecUSec,TasksMax,KillSignal", u.Name)
 	if err != nil {
 		return err
 	}
@@ -46,6 +50,12 @@ func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error 
 		own.CPUPercent = int64(100 * quota / time.Second)
 	}
 	text := "# Kept by starlingd: the limits of the release, or the unit's where those are lower.\n[Service]\n" + strings.Join(LimitProperties(want.Narrow(own)), "\n") + "\n"
+	if stopSignal == "" && s.Number("KillSignal") == int64(syscall.SIGTERM) {
+		stopSignal = fallback
+	}
+	if stopSignal != "" {
+		text += "KillSignal=" + stopSignal + "\n"
+	}
 	if command := noSwapCommand(want.Narrow(own), memoryCgroupV1); command != "" {
 		text += "ExecStartPre=-+" + command + "\n"
 	}

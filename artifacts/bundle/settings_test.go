@@ -1,0 +1,19 @@
+package bundle_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// An older robot rejects settings with an unknown key, so it must defer such a release.
+func TestStopSignalNeedsANewerRobot(t *testing.T) {
+	dir := app(t)
+	s := spec(dir, dir)
+	s.Variants[0].Settings, s.Variants[1].Settings = []byte(`{"user":"robot"}`), []byte(`{"stop_signal":"SIGINT"}`)
+	_, r := build(t, s)
+	require.Equal(t, []string{manifest.SettingsRequirement}, r.Variants[0].Requires)
+	require.Equal(t, []string{manifest.SettingsRequirement, manifest.StopSignalRequirement}, r.Variants[1].Requires)
+}
