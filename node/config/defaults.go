@@ -10,6 +10,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
+const defaultGrace = 10 * time.Second
+
 // resolve resolves relative paths against base, the file's directory, and fills in the defaults.
 func (c *Config) resolve(base string) {
 	abs := func(p *string) {
@@ -41,7 +43,7 @@ func (c *Config) resolve(base string) {
 			comp.Driver = "dirslot"
 		}
 		if comp.Grace == 0 {
-			comp.Grace = 10 * time.Second
+			comp.Grace = defaultGrace
 		}
 		if comp.Dir == "" {
 			comp.Dir = filepath.Join(c.Dir, "slots", name)

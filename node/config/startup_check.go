@@ -12,12 +12,10 @@ import (
 )
 
 // Check loads and validates a configuration file for "starlingd --check". It does everything that
-// CheckRunnable does, and also rejects the mistakes that Load tolerates.
+// CheckRunnable does. It also rejects the mistakes that Load tolerates, and settings that cannot
+// work on this machine, such as an unknown user.
 func Check(path string, env []string) (c *Config, notes []string, err error) {
-	if c, notes, err = CheckRunnable(path, env); c != nil {
-		err = errors.Join(c.tolerated, err)
-	}
-	return c, notes, err
+	return check(path, env, true)
 }
 
 // CheckRunnable is like Load, but also rejects probes that can never succeed on this machine,
@@ -25,6 +23,10 @@ func Check(path string, env []string) (c *Config, notes []string, err error) {
 // daemon runs CheckRunnable when it updates itself, so CheckRunnable must accept every file that
 // earlier releases of Starling accepted.
 func CheckRunnable(path string, env []string) (c *Config, notes []string, err error) {
+	return check(path, env, false)
+}
+
+func check(path string, env []string, strict bool) (c *Config, notes []string, err error) {
 	src, err := open(path, env)
 	if err != nil {
 		return nil, nil, err
@@ -34,6 +36,10 @@ func CheckRunnable(path string, env []string) (c *Config, notes []string, err er
 		return nil, nil, err
 	}
 	var all faults
+	if strict {
+		all, notes = c.checkMachine()
+		err = errors.Join(c.tolerated, err)
+	}
 	names := slices.Sorted(maps.Keys(c.Components))
 	if c.Base { // a base runs no program
 		names = nil
