@@ -71,7 +71,10 @@ const (
 
 // diskFull fills the disks of machines, leaving only the free space that the fault specifies.
 func (w *World) diskFull(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.eachMachine(names, func(m *machine) { m.disk.Fill(int64(f.DiskFull.Free)) })
+	w.eachMachine(names, func(m *machine) {
+		m.disk.Fill(int64(f.DiskFull.Free))
+		m.disk.ReportInodes(uint64(f.DiskFull.Inodes))
+	})
 	return func() {
 		w.eachMachine(names, func(m *machine) { m.disk.Empty() })
 	}, nil

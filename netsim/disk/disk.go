@@ -53,6 +53,7 @@ type Disk struct {
 
 	free       int64 // free bytes; applies only if limited is true
 	limited    bool
+	inodes     uint64      // see ReportInodes
 	writeFault *writeFault // nil unless write faults are being injected
 }
 

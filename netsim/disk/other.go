@@ -33,6 +33,7 @@ func New(Config) (*Set, error) { return nil, ErrUnsupported }
 func (*Set) Hook() error                   { return ErrUnsupported }
 func (*Set) Add(string) *Disk              { return nil }
 func (*Disk) Fill(int64)                   {}
+func (*Disk) ReportInodes(uint64)          {}
 func (*Disk) Empty()                       {}
 func (*Disk) Lie(string, float64, uint64)  {}
 func (*Disk) Honest() (spoilt, writes int) { return 0, 0 }

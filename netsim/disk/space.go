@@ -17,6 +17,14 @@ func (d *Disk) Fill(free int64) {
 	d.limited, d.free = true, free
 }
 
+// ReportInodes sets the number of free inodes that statfs reports while the space is limited. Zero
+// reports the host's number. The number does not limit the creation of files.
+func (d *Disk) ReportInodes(free uint64) {
+	d.set.mu.Lock()
+	defer d.set.mu.Unlock()
+	d.inodes = free
+}
+
 // Empty removes the limit set by Fill.
 func (d *Disk) Empty() {
 	d.set.mu.Lock()
@@ -114,10 +122,16 @@ func (d *Disk) fstatfs(fd int, st *unix.Statfs_t) (int, syscall.Errno) {
 	return n, e
 }
 
+// totalInodes is the number of inodes of a disk with ReportInodes.
+const totalInodes = 1 << 16
+
 // setFreeBlocks overwrites the free space in st with the simulated value.
 func (d *Disk) setFreeBlocks(st *unix.Statfs_t) {
 	if d.limited && st.Bsize > 0 {
 		st.Bavail = uint64(d.free) / uint64(st.Bsize)
 		st.Bfree = st.Bavail
+	}
+	if d.limited && d.inodes > 0 {
+		st.Files, st.Ffree = totalInodes, d.inodes
 	}
 }

@@ -58,9 +58,11 @@ type Clock struct {
 	DriftPPM int           `yaml:"drift_ppm" min:"-100000" max:"100000"`
 }
 
-// DiskFull limits a machine's free disk space to Free.
+// DiskFull limits a machine's free disk space to Free. Unless Inodes is zero, the disk also reports
+// that only so many inodes are free.
 type DiskFull struct {
-	Free Bytes `yaml:"free"`
+	Free   Bytes `yaml:"free"`
+	Inodes int   `yaml:"inodes"`
 }
 
 // BadWrite makes a disk silently corrupt writes. A write is torn (only its start is stored), is
