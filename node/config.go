@@ -47,6 +47,9 @@ type Config struct {
 	// Components are the parts of the robot's software. The list is empty on a machine that runs no
 	// managed program.
 	Components []Component
+	// Former lists components that are not configured any more, but whose programs may still run.
+	// Only Name and Installer are used. Status warns about such a program, and SetProgram stops it.
+	Former []Component
 	// UploadBytesPerSec and DownloadBytesPerSec limit bulk transfers. PeerBytesPerSec limits the
 	// upload to any one member. Zero means no limit.
 	UploadBytesPerSec, DownloadBytesPerSec, PeerBytesPerSec int64

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/network"
+	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/recorder"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 )
@@ -91,6 +92,9 @@ func (n *Node) openIdentity() error {
 func (n *Node) openPrograms() (err error) {
 	if n.lock, err = n.cluster.Dir.Lock(); err != nil {
 		return err
+	}
+	for _, c := range n.cfg.Former {
+		n.programs.Former = append(n.programs.Former, &programs.Former{Name: c.Name, Driver: c.Installer})
 	}
 	for _, c := range n.cfg.Components {
 		c.Name = cmp.Or(c.Name, manifest.DefaultComponent)

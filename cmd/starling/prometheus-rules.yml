@@ -220,6 +220,24 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
           next: "Run the starling rollback command that the warning shows, or ship a newer release."
+      - alert: StarlingFormerComponent
+        expr: max by (swarm, member, name) (starling_condition{code="former_component"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program still runs although robot.yaml has dropped its component, or changed its driver or directory."
+          next: "Restore the component, or run starling program stop NAME."
+      - alert: StarlingRobotFormerComponent
+        expr: max by (swarm, member, name) (starling_condition{code="robot_former_component"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot reports former_component."
+          next: "On that robot, restore the component, or run starling program stop NAME."
+      - alert: StarlingNoInodes
+        expr: max by (swarm, member, name) (starling_condition{code="no_inodes"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot's disk has too few free inodes for a release, or almost none at all."
+          next: "Find the file system with df -i. Delete small files there, or ship a release with fewer files."
       - alert: StarlingTooOld
         expr: max by (swarm, member, name) (starling_condition{code="too_old"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: critical}

@@ -66,6 +66,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 			continue
 		}
 		out.Components = append(out.Components, comp)
+		allowTraversal(c.Dir, c.Components[name].Dir)
 	}
 	return out, errors.Join(errs...)
 }
@@ -170,7 +171,7 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // there is no program to observe for longer
 		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Env: cc.Env, Launcher: by, Logger: log})
 	case cc.Unit != "":
-		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, Launcher: by, Logger: log})
+		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, StopSignal: cc.Settings().StopSignal, Launcher: by, Logger: log})
 	default:
 		out.Installer, err = install.NewDirSlot(install.DirSlotConfig{
 			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache, RestoreData: cc.RestoreData,

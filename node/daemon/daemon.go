@@ -39,6 +39,7 @@ type Options struct {
 
 	retry      bool // this process has made an earlier attempt; see Keep
 	warnings   []node.Warning
+	mistakes   error         // the error of config.Check; nil if Run was called without a file
 	agent      *agent.Config // nil unless this process updates itself
 	monitoring *monitoring
 }
@@ -54,7 +55,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		own := *c
 		own.Join, c = "", &own
 	}
-	warnings := append(warnOfMistakes(c, log), opts.warnings...)
+	warnings := append(warnOfMistakes(c, opts.mistakes, log), opts.warnings...)
 	cfg, err := Config(c, log)
 	programs := len(cfg.Components)
 	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
@@ -72,6 +73,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		}
 		cfg.Invite = opts.Invite
 	}
+	cfg.Former = formerComponents(c, log)
 	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, warnings, true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
@@ -164,6 +166,9 @@ func Check(c *config.Config) (notes []string, err error) {
 		notes = append(notes, fmt.Sprintf("%s belongs to swarm %s", c.Dir, swarm))
 	case i != nil:
 		notes = append(notes, fmt.Sprintf("would join swarm %s by invite %s, which expires %s", i.Swarm, i.ID, i.Expires.Format(time.RFC3339)))
+		if time.Now().After(i.Expires) {
+			notes = append(notes, "warning: the invite has expired, unless this machine's clock is wrong; create another with: starling invite")
+		}
 	default:
 		return nil, joined
 	}

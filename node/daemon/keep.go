@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 )
 
 // If the node cannot start, the service retries with exponential backoff from firstPause to
@@ -95,6 +97,13 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 			}
 		}
 		try := opts
+		_, _, try.mistakes = config.Check(file, env)
+		if underSystemd(env) && file != "" { // "starling join --service" creates a file that all users can read
+			hideSecrets(file, c, log)
+			if err := localfs.MakePrivate(LastGood(file)); err != nil {
+				log.Warn("other users can read the backup of the configuration", "err", err)
+			}
+		}
 		if try.warnings = warnings; warnings == nil && underSystemd(env) && file != "" {
 			try.Started = func(n *node.Node) {
 				if err := saveLastGood(file); err != nil {
@@ -122,16 +131,17 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 	}
 }
 
-// warnOfMistakes logs the mistakes that config.Load tolerated, and returns them for the status.
-func warnOfMistakes(c *config.Config, log *slog.Logger) []node.Warning {
+// warnOfMistakes logs the mistakes that "starlingd --check" would report, and returns them for the
+// status. If checked is nil, these are the mistakes that config.Load tolerated.
+func warnOfMistakes(c *config.Config, checked error, log *slog.Logger) []node.Warning {
 	for _, text := range c.Ambiguous() {
 		log.Warn("a value in the configuration is ambiguous", "err", text)
 	}
-	if c.Tolerated() == nil {
+	if checked = cmp.Or(checked, c.Tolerated()); checked == nil {
 		return nil
 	}
 	const text = "the node runs despite a mistake in its configuration"
-	cause := reason(c.Tolerated())
+	cause := reason(checked)
 	log.Warn(text, "err", cause)
 	return []node.Warning{{
 		Code: "bad_config", Text: text + ": " + cause,
@@ -161,11 +171,7 @@ func saveLastGood(file string) error {
 	if old, err := config.ReadFile(LastGood(file)); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	info, err := os.Stat(file)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(LastGood(file), text, info.Mode().Perm())
+	return durable.WriteFile(LastGood(file), text, 0o600)
 }
 
 // retryable reports whether err has a cause outside this process, so that a retry without a restart

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/update"
@@ -22,8 +23,16 @@ type ProgramRequest struct {
 
 // SetProgram stops or starts a component's program. A stop returns when all of the program's
 // processes have exited. A start returns as soon as the program is starting. A stopped program
-// stays stopped until it is started or the machine reboots, even if this process restarts.
+// stays stopped until it is started or the machine reboots, even if this process restarts. A stop
+// also ends the program of a former component with that name.
 func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
+	if q.Action == "stop" {
+		if found, err := ps.stopFormer(ctx, q.Component); err != nil {
+			return nil, err
+		} else if found && ps.Named(q.Component) == nil {
+			return &model.ComponentView{Name: q.Component, Program: member.ProgramNone, Gate: viewGate(install.GateState{})}, nil
+		}
+	}
 	r, err := ps.Find(q.Component)
 	if err != nil {
 		return nil, err

@@ -37,6 +37,8 @@ type Set struct {
 	// Agent is the component that updates starlingd itself, or nil. It is hidden until the swarm has a
 	// release for it, and never counts as "the only component".
 	Agent *component.Runner
+	// Former holds the components that are not configured any more.
+	Former []*Former
 
 	group *errgroup.Group // nil before Start
 	stop  context.CancelFunc
@@ -116,6 +118,12 @@ func (ps *Set) Start() {
 	ps.group, ps.stop = g, stop
 	for _, r := range ps.All() {
 		g.Go(func() error { return r.Run(ctx) })
+	}
+	for _, f := range ps.Former {
+		g.Go(func() error {
+			f.watch(ctx, ps.Log, ps.History.NotifyChange)
+			return nil
+		})
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 const (
 	DiskRefuses = "its disk takes nothing: "
 	NoRoom      = "store: no space" // not enough disk space for a release
+	// FormerComponent is followed by the name of a component that is not configured but still runs.
+	FormerComponent = "a former component still runs: "
 )
 
 // A Table is a member.Table that is safe for concurrent use.

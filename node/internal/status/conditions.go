@@ -270,6 +270,24 @@ var Conditions = []Condition{
 		find:   findAbandonedRelease,
 	},
 	{
+		Code: "former_component", Rule: "node", Severity: Warning, For: settle,
+		Cause:  "A program still runs although `robot.yaml` has dropped its component, or changed its driver or directory.",
+		Remedy: "Restore the component, or run `starling program stop NAME`.",
+		warn:   warnFormerComponents,
+	},
+	{
+		Code: "robot_former_component", Rule: "node", Severity: Warning, For: settle,
+		Cause:  "A robot reports `former_component`.",
+		Remedy: "On that robot, restore the component, or run `starling program stop NAME`.",
+		find:   findFormerComponents,
+	},
+	{
+		Code: "no_inodes", Rule: "disk", Severity: Warning,
+		Cause:  "A robot's disk has too few free inodes for a release, or almost none at all.",
+		Remedy: "Find the file system with `df -i`. Delete small files there, or ship a release with fewer files.",
+		find:   findNoInodes,
+	},
+	{
 		Code: "silent", Rule: "silent", Severity: Warning, Prometheus: "StarlingRobotSilent",
 		Cause:  "A robot or base station is unreachable for `silent_for` (10 minutes), and did not announce a shutdown.",
 		Remedy: "Find the machine. If it is lost for good, run `starling node revoke NAME`.",

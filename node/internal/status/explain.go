@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/reports"
@@ -213,6 +214,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "trial", wait, "%s runs %s on trial", w.ID, rep.Release)
 	case gate != "" && t.Cause != rollout.Stay:
 		explainAs(x, "gate_closed", "it counts as busy, not as failed; its application opens the lock: starling lock show", "%s does not switch to %s: %s", w.ID, to, gate)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, localfs.NoInodes):
+		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, reports.NoRoom):
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedWaits):

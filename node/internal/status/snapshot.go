@@ -91,6 +91,8 @@ type Machine struct {
 	ReserveLeft int64
 	SpaceError  error // the result of store.Admit for one byte
 
+	FormerComponents []string // not configured any more, but their programs run
+
 	Breaches, FailingSources []measure.Problem
 }
 

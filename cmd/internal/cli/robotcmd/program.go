@@ -44,7 +44,9 @@ func programAction(c *cli.Env, action, short, long string) *cobra.Command {
 				switch {
 				case action == "stop":
 					c.Print("%s is stopped: nothing of it runs", out.Name)
-					c.Hint("starling program start %s", out.Name)
+					if out.Phase != "" { // a former component has no phase and cannot be started
+						c.Hint("starling program start %s", out.Name)
+					}
 				case out.Running == nil:
 					c.Print("%s may run, and has no release yet", out.Name)
 				default:

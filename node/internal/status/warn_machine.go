@@ -1,0 +1,43 @@
+package status
+
+import (
+	"strings"
+
+	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
+)
+
+// freeInodesHint is the next step for a robot whose disk cannot hold more files.
+const freeInodesHint = "on that robot: df -i shows the file system; delete small files there, or ship fewer files; the update then continues automatically"
+
+func findNoInodes(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		if strings.HasPrefix(r.Reason, localfs.NoInodes) {
+			c.holds(robot, "", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes"})
+		}
+	})
+}
+
+// formerHint returns the next step for the running program of a former component.
+func formerHint(name string) string {
+	return "restore the component in robot.yaml, or stop its program: starling program stop " + name + "; if a systemd unit runs it, also disable the unit"
+}
+
+func warnFormerComponents(c *localCheck) {
+	for _, name := range c.machine.FormerComponents {
+		c.warn(true, "former_component", formerHint(name), "a program of %s still runs unsupervised: robot.yaml has dropped the component, or changed its driver or directory", name)
+	}
+}
+
+func findFormerComponents(c *check) {
+	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
+		if name, ok := strings.CutPrefix(r.Reason, reports.FormerComponent); ok && !w.Self {
+			c.holds(robot, "", alert.Description{
+				Text: robot + " still runs a program of the former component " + name, Next: "on that robot: " + formerHint(name),
+				Over: robot + " runs no program of a former component",
+			})
+		}
+	})
+}
