@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/documents"
 	"github.com/starling-swarm/starling/node/internal/history"
+	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
@@ -144,6 +145,12 @@ func (ho *Host) SendReport() { ho.Reports.SendNow() }
 func (ho *Host) MachineProblem() string {
 	if why := ho.History.WriteErrorText(); why != "" {
 		return reports.DiskRefuses + why
+	}
+	if localfs.CheckMoreInodes(string(ho.Cluster.Dir), 1) != nil {
+		return localfs.NoInodes + ": almost none are free"
+	}
+	if names := ho.Programs.FormerRunning(); len(names) > 0 {
+		return reports.FormerComponent + names[0]
 	}
 	return ""
 }
