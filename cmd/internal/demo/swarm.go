@@ -10,6 +10,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -336,26 +340,41 @@ func Stop(dir string, out io.Writer) error {
 	if err := json.Unmarshal(data, &p); err != nil {
 		return fmt.Errorf("read %s/pids: %w", dir, err)
 	}
-	for _, pid := range p.Pids {
-		if pid > 1 {
-			if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-				return fmt.Errorf("end process %d: %w", pid, err)
-			}
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	name := filepath.Base(safefile.Resolve(abs))
+	pids := slices.DeleteFunc(p.Pids, func(pid int) bool { return !isDemoNode(pid, name) })
+	for _, pid := range pids {
+		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return fmt.Errorf("end process %d: %w", pid, err)
 		}
 	}
-	for _, pid := range p.Pids {
-		for range 100 {
-			if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-				break
-			}
+	for _, pid := range pids {
+		for i := 0; i < 100 && isDemoNode(pid, name); i++ {
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
 	if err := errors.Join(stopPrograms(dir), removeAll(dir)); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "ended %d processes and removed %s\n", len(p.Pids), dir)
+	fmt.Fprintf(out, "ended %d processes and removed %s\n", len(pids), dir)
 	return nil
+}
+
+// isDemoNode reports whether a process is a node of the demo whose directory has the given name,
+// which is random. After a node has exited, or after a reboot, its PID may belong to any process.
+func isDemoNode(pid int, name string) bool {
+	if pid <= 1 {
+		return false
+	}
+	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if runtime.GOOS != "linux" {
+		args, err = exec.Command("ps", "-ww", "-o", "command=", "-p", strconv.Itoa(pid)).Output()
+	}
+	line := strings.ReplaceAll(string(args), "\x00", " ")
+	return err == nil && strings.Contains(line, " agent --") && strings.Contains(line, "/"+name+"/")
 }
 
 // showLogs prints the last lines of each process after a failure.
