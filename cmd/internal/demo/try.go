@@ -1,6 +1,8 @@
 package demo
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,24 +78,50 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 		}
 		return nil
 	}
-	dir, err := safefile.TempDir("starling-try-")
-	if err != nil {
-		return fmt.Errorf("make a directory for the robots: %w", err)
-	}
 	if bad {
 		if err := badlink.Open(ctx, o.Robots+1, link); err != nil {
-			return errors.Join(problem.New(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err), os.RemoveAll(dir))
+			return problem.New(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err)
 		}
 	}
-	t := &trial{o: o, impaired: bad, demo: &demo{o: Options{Robots: o.Robots}, dir: dir, out: out, onWriteError: cancel, began: time.Now(), robots: map[string]*demoRobot{}}}
-	err = t.runScenario(ctx, path)
+
+	began := time.Now()
+	run := func(robots int, update bool) (*trial, error) {
+		own := *o
+		own.Robots = robots
+		t := &trial{o: &own, impaired: bad, demo: &demo{o: Options{Robots: robots}, out: out, onWriteError: cancel, began: began, robots: map[string]*demoRobot{}}}
+		return t, t.play(ctx, path, update)
+	}
+	t, err := run(o.Robots, true)
+	// With bad links, the links are a likely cause of the failure, and one robot would not test them.
+	if t.oneSurvivor && !bad {
+		t, err = retryAlone(t, err, run)
+	}
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		if len(t.order) == 0 {
-			t.showLogs(errOut)
-		}
-		t.printLogTails(errOut)
+		_, _ = t.logs.WriteTo(errOut) // the error is reported either way
 	}
-	return errors.Join(err, t.cleanUp())
+	return err
+}
+
+// retryAlone handles a trial in which the program ran on one robot and failed on all others. The
+// robots share one machine, so the copies may compete for a port, a device or a lock file. That is
+// assumed only if the same happens again, because a program that crashes at random could otherwise
+// pass on its second attempt. retryAlone returns the trial that decides the result.
+func retryAlone(first *trial, failure error, run func(robots int, update bool) (*trial, error)) (*trial, error) {
+	first.printf("%s", problem.Of(failure).Reason)
+	first.printf("only one copy kept running; starting again to check whether the copies conflict")
+	switch again, err := run(first.o.Robots, false); {
+	case err == nil:
+		return first, problem.New(api.Failed, "look for a cause that is not always present, such as a race at startup", "%s; a second attempt did not fail", problem.Of(failure).Reason)
+	case !again.oneSurvivor:
+		return again, err
+	}
+	first.printf("again only one copy kept running; continuing with one robot")
+	alone, err := run(1, true)
+	if err == nil {
+		first.printf("note: only one robot was tested, because only one copy of the program runs on this machine at a time. " +
+			"This is expected if it needs a fixed port, a device or a lock file; --robots 1 skips the check")
+	}
+	return alone, err
 }
 
 // A trial is a temporary swarm that runs the user's program.
@@ -101,21 +129,36 @@ type trial struct {
 	*demo
 	o        *TryOptions
 	impaired bool
+
+	oneSurvivor bool         // release 1 ran on exactly one of several robots
+	logs        bytes.Buffer // the log tails after a failure
 }
 
-func (t *trial) runScenario(ctx context.Context, path string) error {
+// play runs the program, updates it if requested, and removes the swarm.
+func (t *trial) play(ctx context.Context, path string, update bool) (err error) {
+	if t.dir, err = safefile.TempDir("starling-try-"); err != nil {
+		return fmt.Errorf("make a directory for the robots: %w", err)
+	}
+	if err = t.runScenario(ctx, path, update); err != nil {
+		if len(t.order) == 0 {
+			t.showLogs(&t.logs)
+		}
+		t.printLogTails(&t.logs)
+	}
+	return errors.Join(err, t.cleanUp())
+}
+
+func (t *trial) runScenario(ctx context.Context, path string, update bool) error {
 	var err error
 	if t.self, err = os.Executable(); err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Watch+10*time.Minute, errors.New("it took too long"))
 	defer cancel()
-	for _, act := range []func(context.Context, string) error{t.createSwarm, t.update} {
-		if err := act(ctx, path); err != nil {
-			return err
-		}
+	if err := t.createSwarm(ctx, path); err != nil || !update {
+		return err
 	}
-	return nil
+	return t.update(ctx, path)
 }
 
 // createSwarm creates a swarm that runs the unchanged program.
@@ -228,28 +271,40 @@ func (t *trial) joined() (n int) {
 }
 
 // awaitVersion waits until all robots have committed a version. It fails if a program exits or a
-// robot rolls the version back.
+// robot rolls the version back. For the first version, it awaits the result of every robot.
 func (t *trial) awaitVersion(ctx context.Context, version string) error {
-	ended := ""
+	first := version == "1"
+	failed, ended := map[string]bool{}, ""
 	err := t.until(ctx, "all robots run release "+version, func() bool {
+		settled := 0
 		for _, name := range t.order {
-			switch a := t.robots[name].app(); {
+			a := t.robots[name].app()
+			switch {
+			case failed[name]:
 			case a.LastExit != "":
-				ended = name + "'s program ended: " + a.LastExit
+				failed[name], ended = true, cmp.Or(ended, name+"'s program ended: "+a.LastExit)
 			case a.Phase == member.Reverted.String() && a.Release != nil && a.Release.Version == version:
-				ended = name + " did not keep it: " + a.Reason
+				failed[name], ended = true, cmp.Or(ended, name+" did not keep it: "+a.Reason)
+			case a.Committed == nil || a.Committed.Version != version:
+				continue
 			}
+			settled++
 		}
 		t.printPhases(version)
-		return ended != "" || t.count(version) == t.o.Robots
+		if ended == "" {
+			return t.count(version) == t.o.Robots
+		}
+		return !first || settled == t.o.Robots
 	})
-	if err != nil {
+	if err != nil || ended == "" {
 		return err
 	}
-	if ended != "" {
-		return problem.New(api.Failed, "what the programs said last stands above", "%s", ended)
+	next := "what the programs said last stands above"
+	if t.o.Robots > 1 && len(failed) == t.o.Robots-1 {
+		t.oneSurvivor = first
+		next += "; if the program needs a fixed port, a device or a lock file, add --robots 1"
 	}
-	return nil
+	return problem.New(api.Failed, next, "%s", ended)
 }
 
 // printPhases prints each robot's phase for a version if any has changed.

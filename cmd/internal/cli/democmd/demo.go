@@ -61,6 +61,9 @@ started by a node of its own with its own folders, as a release that was built, 
 fetched. Then an update with the same program goes out. What became of each program is
 told at the end, with its last words.
 
+The copies share this machine. If only one of them keeps running, twice in a row, the program
+probably needs a fixed port, a device or a lock file. The test then continues with one robot.
+
 With --delay or --loss the robots' links are bad. The programs then run in a network of their
 own, where they reach each other at 10.99.1.2, 10.99.1.3 and so on, and nothing else.
 
