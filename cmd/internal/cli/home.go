@@ -28,16 +28,19 @@ func (c *Env) Home() (swarmdir.Dir, error) {
 	if h := c.GivenHome(); h != "" {
 		return h, nil
 	}
+	var entries []fs.DirEntry
 	base, err := swarmdir.Base()
-	if err != nil {
+	if err == nil {
+		entries, err = os.ReadDir(base)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if h, ok := c.Machine.Home(); ok { // a service's user may have no readable home directory
+			return h, nil
+		}
 		return "", err
 	}
 	var operated, all []string
 	var lost error
-	entries, err := os.ReadDir(base)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") { // being created, or left by a killed command
 			continue

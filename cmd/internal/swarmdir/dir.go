@@ -3,7 +3,9 @@ package swarmdir
 import (
 	"fmt"
 	"os"
+	"os/user"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -56,13 +58,20 @@ func (h Dir) unconfigured() error {
 	return problem.New(api.Usage, next, "%s holds an operator's keys, and %s is gone", h, OperatorFile)
 }
 
-// Base returns the directory that holds this user's swarm directories and the builder's key.
+// Base returns the directory that holds this user's swarm directories and the builder's key. Without
+// $HOME, as in a system service, it takes the home directory from the user database.
 func Base() (string, error) {
 	dir, err := os.UserConfigDir()
-	if err != nil {
-		return "", problem.New(api.Usage, "name a directory with --dir", "no place for configuration: %v", err)
+	if err == nil {
+		return filepath.Join(dir, "starling"), nil
 	}
-	return filepath.Join(dir, "starling"), nil
+	if u, unknown := user.Current(); os.Getenv("XDG_CONFIG_HOME") == "" && unknown == nil && filepath.IsAbs(u.HomeDir) {
+		if runtime.GOOS == "darwin" {
+			return filepath.Join(u.HomeDir, "Library", "Application Support", "starling"), nil
+		}
+		return filepath.Join(u.HomeDir, ".config", "starling"), nil
+	}
+	return "", problem.New(api.Usage, "set $HOME, or name a directory with --dir", "no place for configuration: %v", err)
 }
 
 // KeyFile returns the path of a role's key.
