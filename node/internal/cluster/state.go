@@ -122,8 +122,11 @@ func (cl *State) ID() member.ID {
 func (cl *State) Key() envelope.Key { return envelope.KeyOf(cl.PrivateKey) }
 
 // IsMember reports whether k is in the roster. The node's p2p hosts call it when they apply their
-// connection limits.
-func (cl *State) IsMember(k envelope.Key) bool { return cl.IsReady() && cl.View().Member(k) != nil }
+// connection limits, and when they count connections to select the first address of the node.
+func (cl *State) IsMember(k envelope.Key) bool {
+	v := cl.LoadedView()
+	return v != nil && v.Member(k) != nil
+}
 
 // IsOperator reports whether k belongs to an operator in the roster.
 func (cl *State) IsOperator(k envelope.Key) bool {
