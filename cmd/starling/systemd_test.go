@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -80,7 +81,22 @@ func showUnit(root, unit string) {
 	if argv := strings.Fields(keys["ExecStart"]); len(argv) > 0 {
 		fmt.Printf("ExecStart={ path=%s ; argv[]=%s ; }\n", argv[0], keys["ExecStart"])
 	}
+	if state == "active" {
+		fmt.Printf("StatusText=%s\n", unitFault(root, unit))
+	}
 	fmt.Println()
+}
+
+var loggedFault = regexp.MustCompile(`msg="no node runs here, trying again" err="(.*)"`)
+
+// unitFault returns the fault that a unit without a node reports as its status. It reads the log of
+// the current start, because no process receives notifications after the start.
+func unitFault(root, unit string) string {
+	log, _ := os.ReadFile(filepath.Join(root, "run", unit+".log")) // a missing log has no fault
+	if m := loggedFault.FindSubmatch(log); m != nil {
+		return string(m[1])
+	}
+	return ""
 }
 
 // unitKeys reads a unit and its drop-ins. The last value of each key wins.
@@ -122,7 +138,7 @@ func startUnit(root, unit string) error {
 		return err
 	}
 	defer os.Remove(filepath.Join(root, "run", "notify"))
-	log, err := os.OpenFile(filepath.Join(root, "run", unit+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(filepath.Join(root, "run", unit+".log"), os.O_CREATE|os.O_TRUNC|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
+// PendingInviteFile is the name of the file in a node's state directory that holds an invite until
+// the node has joined. The node then removes the file.
+const PendingInviteFile = "pending-invite"
+
 const (
 	// InviteFormat is the newest invite format this build reads and writes.
 	InviteFormat = 1

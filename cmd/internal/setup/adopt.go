@@ -53,7 +53,7 @@ func (m Machine) Adopt(ctx context.Context, unit, component string) (string, err
 	if err != nil {
 		return "", err
 	}
-	return component, m.withNodeStopped(ctx, func() error {
+	return component, m.WithNodeStopped(ctx, func() error {
 		if err := errors.Join(suspendInstalls(file), stopOwnProcess(ctx, cfg, component)); err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
 		if cfg.Components[name].Unit != unit {
 			continue
 		}
-		return name, m.withNodeStopped(ctx, func() error {
+		return name, m.WithNodeStopped(ctx, func() error {
 			if err := errors.Join(suspendInstalls(file), m.removeUnitFiles(ctx, append(install.UnitFiles(name, unit), dropInOf(unit))...)); err != nil {
 				return err
 			}
@@ -152,9 +152,9 @@ func componentFor(cfg *config.Config, unit, component string) (string, error) {
 	return component, nil
 }
 
-// withNodeStopped stops the node and calls f. If the node was running before, it is then started
+// WithNodeStopped stops the node and calls f. If the node was running before, it is then started
 // again.
-func (m Machine) withNodeStopped(ctx context.Context, f func() error) error {
+func (m Machine) WithNodeStopped(ctx context.Context, f func() error) error {
 	p, err := m.Properties(ctx, NodeUnit, "ActiveState")
 	if err != nil {
 		return err

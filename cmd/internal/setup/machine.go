@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -101,7 +102,7 @@ func (m Machine) Systemctl(ctx context.Context, args ...string) (string, error) 
 // standard error.
 func systemTool(ctx context.Context, name string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, name, args...)
+	cmd := exec.CommandContext(ctx, toolPath(name), args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
 		if ctx.Err() != nil {
@@ -114,6 +115,16 @@ func systemTool(ctx context.Context, name string, args ...string) (string, error
 		return "", fmt.Errorf("%s %s: %s", name, strings.Join(args, " "), words)
 	}
 	return stdout.String(), nil
+}
+
+// toolPath returns the path of a systemd tool, even if $PATH is unset or lacks the system's directories.
+func toolPath(name string) string {
+	for _, path := range []string{name, "/usr/bin/" + name, "/bin/" + name} {
+		if _, err := exec.LookPath(path); err == nil {
+			return path
+		}
+	}
+	return name
 }
 
 // Properties returns the named properties of a unit. Unknown properties are empty.
@@ -196,9 +207,52 @@ func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "no node runs here: %s is %s", NodeUnit, p["ActiveState"])
 	}
 	if why, next, ok := strings.Cut(p["StatusText"], " → "); ok {
+		if reportsError(why, node.ErrRefused) && !strings.Contains(why, "--anew") {
+			next += "; then on this robot: sudo starling join INVITE --service"
+		}
 		return problem.Make(api.Unreachable, next, "%s runs, and has no node yet: %s", NodeUnit, why)
 	}
 	return nil
+}
+
+// reportsError reports whether the service's status line names the error target.
+func reportsError(status string, target error) bool {
+	return strings.Contains(status, strings.TrimPrefix(target.Error(), "node: "))
+}
+
+// joinPollInterval is how often AwaitJoined requests the status.
+const joinPollInterval = 200 * time.Millisecond
+
+// AwaitJoined waits until the service's node has joined its swarm, or until ctx ends. It returns the
+// node's latest status, and passes every status before that to the callback. It returns an error if
+// the node never responded, or if it cannot join without a person's help.
+func (m Machine) AwaitJoined(ctx context.Context, socket string, waiting func(*node.Status)) (*node.Status, error) {
+	tick := time.NewTicker(joinPollInterval)
+	defer tick.Stop()
+	var last *node.Status
+	var lastErr error
+	for {
+		s, err := m.Status(ctx, socket)
+		switch {
+		case err == nil && s.Joined:
+			return s, nil
+		case err == nil:
+			last, lastErr = s, nil
+			waiting(s)
+		case ctx.Err() == nil || last == nil && lastErr == nil:
+			last, lastErr = nil, err
+			for _, fault := range []error{node.ErrRefused, node.ErrPortTaken, node.ErrLocked} {
+				if p := problem.Of(err); reportsError(p.Reason, fault) {
+					return nil, problem.New(api.ProblemOf(fault).Code, p.Next, "%s", p.Reason)
+				}
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return last, lastErr
+		}
+	}
 }
 
 // PackagedDaemon is the path of starlingd in the Debian package.

@@ -9,8 +9,8 @@
       ansible.builtin.copy: {src: "{{ deb }}", dest: /var/cache/apt/archives/starling.deb, mode: "0644"}
     - name: It is installed
       ansible.builtin.apt: {deb: /var/cache/apt/archives/starling.deb}
-    - name: The robot has joined
+    - name: The robot has joined, or joins when the operator's node is reachable
       ansible.builtin.command:
         argv: [starling, join, "-", --service, --adopt, "{{ unit | default('none') }}"]
         stdin: "{{ lookup('file', invite) | string }}"
-        creates: /etc/systemd/system/multi-user.target.wants/starling-freeze.service
+        creates: /var/lib/starling/membership

@@ -15,12 +15,18 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/network"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // FirstPull waits until this node has the trust metadata, the gossip key and a roster that lists
 // this node. A node that joined earlier already has all three, unless they were lost from its disk.
+//
+// FirstPull also removes the stored invite, which a member does not need and which may admit others.
 func (jn *Joiner) FirstPull(ctx context.Context) error {
+	if err := statedir.Remove(jn.Cluster.Dir.Path(join.PendingInviteFile)); err != nil {
+		jn.Log.Warn("cannot remove the used invite", "err", err)
+	}
 	for {
 		v := jn.Cluster.View()
 		if v.Trust != nil && v.Me() != nil && len(v.GossipKeys) > 0 {

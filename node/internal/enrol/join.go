@@ -63,8 +63,9 @@ func (jn *Joiner) Join(ctx context.Context) error {
 	if mine := jn.Cluster.Profile; i.Profile != "" && i.Profile != mine {
 		jn.Log.Warn("the swarm's timers are others than this node's; set the profile", "profile", mine, "swarm", i.Profile)
 	}
+	lastResponse := time.Now()
 	for search := false; ; {
-		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
+		pause := time.After(async.Jitter(retryDelay(jn.Cluster.Timing, time.Since(lastResponse)))) // start now, so that a timed-out attempt is retried at once
 		r, addr, err := jn.requestJoin(ctx, i, q, search)
 		if err == nil {
 			return jn.saveMembership(i, r, addr)
@@ -76,19 +77,50 @@ func (jn *Joiner) Join(ctx context.Context) error {
 			return ctx.Err()
 		}
 		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
+		if !search {
+			lastResponse = time.Now()
+		}
 		next := "on the operator's laptop: starling agent; and see that this machine reaches it"
 		if errors.Is(err, errWait) {
 			next = "switch on a deciding robot that is off"
 		}
 		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
-		jn.setWaitReason("the operator's node at " + strings.Join(i.Addrs, ", ") + " " + rpc.WhyUnreachable(err))
+		jn.setWaitReason(jn.describeWait(err))
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-pause:
 		}
 	}
+}
+
+// backoffShare is the divisor that turns the duration of an outage into the delay between attempts.
+const backoffShare = 10
+
+// retryDelay returns the delay before the next join request, when the operator's node has been
+// unreachable for the given time. A robot may wait for days, and each attempt sends multicast queries.
+func retryDelay(t cluster.Timing, unreachable time.Duration) time.Duration {
+	return min(max(unreachable/backoffShare, t.Retry), t.Pull)
+}
+
+// errOwnAddresses means that an invite has no address that leads to another node.
+var errOwnAddresses = errors.New("the invite has only addresses that lead to this machine itself")
+
+// describeWait returns the reason that status shows after a join request has failed with err.
+func (jn *Joiner) describeWait(err error) string {
+	i := jn.Invite
+	why := "the operator's node at " + strings.Join(i.Addrs, ", ") + " " + rpc.WhyUnreachable(err)
+	switch {
+	case errors.Is(err, errOwnAddresses):
+		why = fmt.Sprintf("%v (%s), and the operator's node was not found on the local network", err, strings.Join(i.Addrs, ", "))
+	case jn.Discovery.HasNoNetwork():
+		why = "this machine has no network; " + why
+	}
+	if time.Now().After(i.Expires) { // the attempts continue, because this machine's clock may be wrong
+		why += "; by this machine's clock, the invite expired on " + i.Expires.Local().Format("2006-01-02 15:04")
+	}
+	return why
 }
 
 // requestJoin sends the join request to each address in the invite, until it gets a response. A
@@ -123,6 +155,9 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 
 // requestJoinAt sends the join request to each address in turn, until one responds.
 func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
+	if addrs = slices.DeleteFunc(slices.Clone(addrs), jn.Discovery.IsOwnAddress); len(addrs) == 0 {
+		return nil, "", errOwnAddresses
+	}
 	var errs []error
 	for _, addr := range addrs {
 		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
@@ -155,8 +190,10 @@ func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) err
 	if err := saveRequestedName(jn.Cluster.Dir, jn.Name, r.ID); err != nil {
 		return err
 	}
+	// The address that has worked comes first. It may have been found on the local network.
+	addrs := append([]string{addr}, slices.DeleteFunc(slices.Clone(i.Addrs), func(a string) bool { return a == addr })...)
 	jn.Cluster.SetMembership(statedir.Membership{
-		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: i.Addrs,
+		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: addrs,
 	})
 	jn.Log.Info("joined", "swarm", i.Swarm, "member", r.ID, "by", addr)
 	return jn.Cluster.Dir.SaveMembership(jn.Cluster.Membership)

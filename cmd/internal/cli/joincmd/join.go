@@ -59,6 +59,9 @@ type JoinResult struct {
 	// Waits lists the services that may drive this robot. The node installs nothing until the user
 	// adopts one of them or passes "--adopt none".
 	Waits []string `json:"waits_for,omitempty"`
+	// Pending is the reason why the service has not joined yet, or empty if the robot is a member.
+	// While it is set, Node and Index have no meaning.
+	Pending string `json:"pending,omitempty"`
 }
 
 const joinedSchema = "starling.join/v1"
@@ -83,6 +86,11 @@ without a network: the configuration is /etc/starling/robot.yaml, the state is i
 /var/lib/starling, and the units are starlingd.service and starling-freeze.service. Typed
 again it mends what is missing, and changes nothing else. A third unit, starling-bbr.service,
 lets the node use BBR congestion control; the host's default stays as it is.
+
+The service is installed first, and joins when the operator's node is reachable, even
+after a reboot. The command waits for 30 seconds and then exits with 0, whether or not
+the robot has joined; starling status shows why it is waiting. With --timeout, the
+command waits for that time instead, and fails if the robot has not joined.
 
 Where a program drives the robot already, nothing is installed beside it: say which
 systemd unit runs it, by --adopt or afterwards by starling adopt.
@@ -302,13 +310,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 	}
 	select {
 	case out := <-in:
-		if wish, err := daemon.Config(&bare, nil); err == nil && wish.Name != out.Node { // the node did not get the requested name
-			why := "another robot is called " + wish.Name
-			if manifest.ValidName(wish.Name) && !strings.HasPrefix(out.Node, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
-				why = "the invite is for the new computer of a robot"
-			}
-			c.Note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, out.Node)
-		}
+		noteOtherName(c, cfg, out.Node)
 		return out, nil
 	default:
 		again := "run this again"
@@ -317,6 +319,21 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 		}
 		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
 	}
+}
+
+// noteOtherName prints a note if the new member did not get the name that it requested.
+func noteOtherName(c *cli.Env, cfg *config.Config, got string) {
+	bare := *cfg
+	bare.Base, bare.Join = true, ""
+	wish, err := daemon.Config(&bare, nil)
+	if err != nil || wish.Name == got {
+		return
+	}
+	why := "another robot is called " + wish.Name
+	if manifest.ValidName(wish.Name) && !strings.HasPrefix(got, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
+		why = "the invite is for the new computer of a robot"
+	}
+	c.Note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, got)
 }
 
 // notJoined returns the error for a join that timed out or was interrupted.

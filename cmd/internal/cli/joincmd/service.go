@@ -21,8 +21,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// joinAsService implements join --service. It joins the swarm and sets up systemd to run the node.
-// Each step is idempotent, and accepts work done by an earlier attempt or by hand.
+// joinAsService implements join --service. It sets up systemd to run the node, and then waits a
+// while for the node to join. Each step is idempotent, and accepts work done by an earlier attempt or
+// by hand.
 func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOptions) error {
 	m := c.Machine
 	if err := m.CheckCanChange(c.CommandLine); err != nil {
@@ -45,7 +46,8 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err != nil {
 		return err
 	}
-	if err := ensureJoined(ctx, c, cfg, i, o.asNew); err != nil {
+	joins, err := needsInvite(c, cfg, i, o.asNew)
+	if err != nil {
 		return err
 	}
 	confined := setup.Sandbox(cfg)
@@ -68,6 +70,11 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err := m.SetWatchdog(ctx, o.watchdog, c.Note); err != nil {
 		return err
 	}
+	if joins {
+		if cfg, err = storeInvite(ctx, c, cfg, i, o.asNew); err != nil {
+			return err
+		}
+	}
 	waits, err := m.EnsureSingleProgram(ctx, cfg, o.adopt)
 	if err != nil {
 		return err
@@ -78,12 +85,20 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if !m.AllowsBBR() {
 		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; for the reason: journalctl -u %s", setup.BBRUnit)
 	}
-	s, err := m.Status(ctx, cfg.API)
+	var s *node.Status
+	if joins {
+		s, err = awaitJoin(ctx, c, cfg, i)
+	} else {
+		s, err = m.Status(ctx, cfg.API)
+	}
 	if err != nil {
 		return err
 	}
 	out := &JoinResult{
 		Schema: joinedSchema, Swarm: s.Swarm, Node: string(s.Self.ID), Index: uint16(s.Self.Index), Dir: cfg.Dir, Config: m.Path(setup.ConfigFile), Service: setup.NodeUnit, Waits: waits,
+	}
+	if s.Self.ID == "" {
+		out.Pending = waitReason(s)
 	}
 	return c.Result(out, func() { printServiceSetup(c, out, o.adopt) })
 }
@@ -93,7 +108,14 @@ const firstShip = "starling begin (with fewer than four), then starling ship PAT
 
 // printServiceSetup prints the result of join --service and the next step.
 func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
-	c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)
+	if out.Pending == "" {
+		c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)
+	} else {
+		c.Print("%s is installed and enabled (%s)", setup.NodeUnit, out.Config)
+		c.Print("this robot %s", out.Pending)
+		c.Print("it keeps trying, also after a reboot, and joins by itself as long as the invite is valid")
+		c.Hint("start the operator's node with: starling agent; check this robot with: sudo starling status")
+	}
 	switch {
 	case unit != "" && unit != setup.NoUnit:
 		c.Print("%s goes on running, and is what this robot goes back to when a release fails", unit)
@@ -101,7 +123,7 @@ func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	case len(out.Waits) > 0:
 		c.Print("%s runs here: nothing is installed beside it before you say what drives this robot", strings.Join(out.Waits, ", "))
 		c.Hint("starling adopt %s; if no service drives this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.CommandLine, setup.NoUnit)
-	default:
+	case out.Pending == "":
 		c.Hint("what you ship on the operator's laptop runs here; how it fares: starling status")
 	}
 }
@@ -188,35 +210,4 @@ func earlierHomes(c *cli.Env, swarm string) []swarmdir.Dir {
 		out = append(out, swarmdir.Dir(filepath.Join(u.HomeDir, ".config", "starling", swarm)))
 	}
 	return out
-}
-
-// ensureJoined joins the invite's swarm. If the robot is already a member, it joins again only if
-// asNew is set.
-func ensureJoined(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (err error) {
-	swarm, err := node.SwarmOf(cfg.Dir)
-	switch {
-	case err == nil && (!asNew || swarm != i.Swarm):
-		c.Note("this robot is in swarm %s already, and the invite is not used", swarm)
-		return checkSameSwarm(swarm, cfg.Dir, i)
-	case err != nil && !errors.Is(err, node.ErrNotJoined):
-		return err
-	}
-	m := c.Machine
-	p, err := m.Properties(ctx, setup.NodeUnit, "ActiveState")
-	if err != nil {
-		return err
-	}
-	if p["ActiveState"] == "active" { // the service is still trying to join with an earlier invite
-		if _, err := m.Systemctl(ctx, "stop", setup.NodeUnit); err != nil {
-			return err
-		}
-		defer func() {
-			if err != nil { // let the service keep trying
-				_, again := m.Systemctl(context.WithoutCancel(ctx), "start", setup.NodeUnit)
-				err = errors.Join(err, again)
-			}
-		}()
-	}
-	_, err = Join(ctx, c, cfg, i, asNew)
-	return err
 }
