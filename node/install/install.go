@@ -192,6 +192,6 @@ const (
 	// ByHand is the prefix of the reason for every manual stop, so that remote readers of a report can
 	// recognize it.
 	ByHand = outcome.ByHand
-	// MaxSaid is the maximum length of Exit.Said, in bytes.
+	// MaxSaid is the length, in bytes, up to which Exit.Said is guaranteed to hold a whole line.
 	MaxSaid = outcome.MaxSaid
 )

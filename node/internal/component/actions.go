@@ -94,6 +94,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	case update.Report:
 		r.publish()
 		r.reportStatus(a.Status)
+		a.Status.Reason = Complete(a.Status.Reason, r.reasons.texts()...)
 		r.node.RecordStatus(r.cfg.Name, a.Status)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -114,7 +113,7 @@ func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	case s.Phase == member.Trial, s.Phase == member.Reverting:
 		return nil
 	}
-	return update.Unwanted{Reason: human.Clip(FrozenPrefix+v.HaltReason+v.Alarm, member.MaxReason)}
+	return update.Unwanted{Reason: FrozenPrefix + v.HaltReason + v.Alarm}
 }
 
 // awaitRollbackTurn waits for permission to roll back to the software that ran before the swarm's

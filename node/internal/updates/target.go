@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -37,7 +35,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		}
 	}
 	if p, ok := plans.Pinned(v, v.Me(), component, running.Digest); ok && t.Cause != rollout.GoingBack {
-		return update.Unwanted{Reason: human.Clip(p.String(), member.MaxReason)}, nil
+		return update.Unwanted{Reason: p.String()}, nil
 	}
 	if t.Cause == rollout.GoingBack && t.Release.IsZero() {
 		return update.Back{Reason: t.Reason}, nil
