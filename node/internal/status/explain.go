@@ -223,7 +223,11 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
 		explainAs(x, "deferred", missingComponentHint, "%s can never run %s: it %s", w.ID, to, rep.Reason)
 	case rep.Result == member.Deferred.String():
-		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
+		again := "within ten minutes"
+		if v.Order.Level >= rollout.RecoveryLevel {
+			again = "as soon as it is ready"
+		}
+		explainAs(x, "deferred", fmt.Sprintf("mend that on the robot, unless it passes by itself: it tries again %s; to go on without it: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
 		explainAs(x, "fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)

@@ -285,6 +285,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 		return nil, err
 	}
 	c.Note("asks %v to join swarm %s", i.Addrs, i.Swarm)
+	c.Note("waiting until the operator's node admits this machine; the invite expires at %s", i.Expires.Local().Format("2006-01-02 15:04"))
 	bare := *cfg
 	bare.Base = true
 	log := newJoinLog(c.Note)

@@ -279,7 +279,7 @@ func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(co
 	if s.Order != nil || s.Adopted == 0 {
 		return nil
 	}
-	c.Note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin", s.Quorum.Text)
+	c.Note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin; timeout in %s", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
 	short, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for now, err := range all(short) {
