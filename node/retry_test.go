@@ -54,7 +54,7 @@ func TestRetryRequestNeedsAnOperatorAndAFreshTicket(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newUpdatedRobot(t)
-	gate, err := install.NewGate(install.GateHold, "")
+	gate, err := install.NewGate(install.GateHold, filepath.Join(t.TempDir(), "gate"))
 	require.NoError(t, err)
 	robot := s.changeComponent(func(c *Component) { c.Gate = gate })
 	app := robot.programs.Components[0]

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/update"
@@ -26,8 +27,8 @@ const (
 	retryProtocol         = "/starling/retry/1"
 	retryFormat           = 1
 	maxRetryRequestBytes  = 256
-	maxRetryResponseBytes = 32 << 10
-	maxRetryText          = 512 // bytes of a reason or a hint
+	maxRetryResponseBytes = member.MaxComponents * (maxRetryText + 1<<10)
+	maxRetryText          = component.MaxCause + 256 // bytes of a cause and the words before it
 	// maxTickets bounds the valid tickets. The oldest is dropped.
 	maxTickets = 64
 

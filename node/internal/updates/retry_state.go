@@ -76,7 +76,7 @@ func (q *retryQuery) state() model.RetryComponent {
 	}
 	c := model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	if updating := s.Phase >= member.Fetching && s.Phase <= member.Trial; !updating && s.HasFailed(w.Release.Digest) {
-		c.State, c.Reason = model.RetryFailed, s.Reason
+		c.State, c.Reason = model.RetryFailed, s.FullReason()
 		c.Next = fmt.Sprintf("find the cause with: starling logs %[1]s; after repairing the robot: starling node retry %[1]s", q.v.ID)
 	} else if c.Reason = q.waitReason(&w); c.Reason != "" {
 		c.State, c.Next = model.RetryWaiting, "the robot continues by itself; to check: starling rollout explain "+string(q.v.ID)
@@ -128,15 +128,15 @@ func (q *retryQuery) withoutTarget() model.RetryComponent {
 func (q *retryQuery) waitReason(w *update.Wanted) string {
 	switch s := q.s; {
 	case s.Stopped != "":
-		return "the program is not running: " + s.Stopped
+		return "the program is not running: " + s.FullStopped()
 	case q.lock != "":
 		return "the update lock is closed: " + q.lock
 	case w.Waits != "":
 		return w.Waits
 	case !w.MayArm:
 		return "a rollback is in progress"
-	case s.Result == member.Deferred && !strings.Contains(s.Reason, voter.CatchUpsFull):
-		return s.Reason
+	case s.Result == member.Deferred && !strings.Contains(s.FullReason(), voter.CatchUpsFull):
+		return s.FullReason()
 	}
 	return ""
 }
