@@ -171,7 +171,8 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 	s, err := cl.Retry(ctx, member.ID(robot), component)
 	if err != nil {
 		p := problem.Of(problem.OlderAgent(err, "/v1/nodes/"+robot+"/retry"))
-		return []*retryResult{{Node: robot, Component: component, Code: p.Code, Text: "cannot retry: " + p.Reason, Next: p.Next}}
+		reason := strings.NewReplacer(node.ErrRequest.Error()+": ", "", node.ErrNotOperator.Error()+": ", "", "node: ", "").Replace(p.Reason)
+		return []*retryResult{{Node: robot, Component: component, Code: p.Code, Text: "cannot retry: " + reason, Next: p.Next}}
 	}
 	var concerned, others []*retryResult
 	for _, sc := range s.Components {
