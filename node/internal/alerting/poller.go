@@ -54,6 +54,9 @@ func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResu
 	out := pollResult{at: now, known: true, Metrics: status.Metrics{
 		Battery: fresh("battery_percent"), Disk: fresh("disk_percent"), Before: last.Breached, Complete: last.known && len(m.Breached) <= maxBreaches,
 	}}
+	if out.MissingBefore = last.Missing != ""; len(m.Failing) > 0 {
+		out.Missing = "metrics are missing from " + m.Failing[0].Name + ": " + m.Failing[0].Words
+	}
 	for _, b := range m.Breached[:min(len(m.Breached), maxBreaches)] {
 		out.Breached = append(out.Breached, status.Breach{Name: b.Name, Text: b.Words})
 	}

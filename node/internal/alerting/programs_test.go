@@ -218,3 +218,21 @@ func TestAlertsAreWarnings(t *testing.T) {
 		require.Equal(t, []node.Warning{{Code: "battery_low", Text: "the battery of r01 is at 5 %; likewise r02", Next: "charge it"}}, shown.Warnings)
 	})
 }
+
+func TestThresholdWithoutAValue(t *testing.T) {
+	const text = "r01: metrics are missing from motor: it has no value"
+	inSwarm(t, 1, func(s *swarm) {
+		s.metrics["r01"] = node.MetricsView{Failing: []node.MetricTrouble{{Name: "motor", Words: "it has no value"}}}
+		s.start(config.Alerts{})
+		s.within(4 * minute)
+		s.within(2*minute, "begun: "+text)
+		var shown node.Status
+		s.AddWarnings(&shown)
+		require.Equal(t, []node.Warning{{Code: "metrics_missing", Text: text, Next: "starling metrics r01"}}, shown.Warnings)
+		s.measure("r01", "motor", 20)
+		s.set("left", 1)
+		s.within(hour)
+		s.set("alive", 1)
+		s.within(hour, "over: the metrics of r01 have values again")
+	})
+}

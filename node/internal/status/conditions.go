@@ -201,8 +201,8 @@ var Conditions = []Condition{
 	},
 	{
 		Code:   "rollout_waits",
-		Cause:  "A robot in the open batch is offline or lacks the component.",
-		Remedy: "Switch it on, or skip it. `rollout_stands` raises the alert if the wait lasts.",
+		Cause:  "A robot in the open batch is offline or lacks the component, or a wave waits for deferred robots.",
+		Remedy: "`starling rollout explain` shows the reasons. `rollout_stands` raises the alert if the wait lasts.",
 	},
 	{
 		Code:   "watch_waits",
@@ -476,9 +476,10 @@ var Conditions = []Condition{
 		track:  trackThresholds,
 	},
 	{
-		Code: "metrics_missing", Rule: "node", Severity: Warning, For: linger,
-		Cause:  "A metric source of this machine returns no values.",
-		Remedy: "Check the source, and `measure` in `robot.yaml` or in the release.",
+		Code: "metrics_missing", Rule: "node", Severity: Warning, For: linger / 2,
+		Cause:  "A metric source returns no values, or a threshold's metric has no valid value.",
+		Remedy: "`starling metrics ROBOT` shows the cause. Check the source, and `measure` in `robot.yaml` or in the release.",
+		track:  trackMissingMetrics,
 	},
 	{
 		Code: "alerts_unsent", Rule: "node", Severity: Warning, For: time.Hour, Prometheus: "StarlingAlertsDoNotGetOut",

@@ -12,9 +12,12 @@ import (
 // eachReport calls f for each health report of the monitored robots that are online. The alerts of
 // all other robots keep their state, because missing data shows neither a problem nor a recovery.
 func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.ReportView)) {
+	if c.Order == nil {
+		return
+	}
 	for _, w := range c.members {
-		if c.Order == nil || !w.Online() || w.Leaving || len(w.Reports) == 0 {
-			if c.Monitor != nil && w.Role == member.Robot.String() {
+		if !w.Online() || w.Leaving || len(w.Reports) == 0 {
+			if c.Monitor != nil && !w.Self && w.Role == member.Robot.String() {
 				c.markUnknown(string(w.ID), anyName)
 			}
 			continue
@@ -152,7 +155,7 @@ func findRobotRollback(c *check) {
 		case active != (c.condition.Code == "failed_active"):
 			return
 		case active:
-			d.Text = fmt.Sprintf("%s failed with %s %s, which is active, and runs %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
+			d.Text = fmt.Sprintf("%s failed with %s %s, which is active, and %s: %s", robot, r.Component, r.Release, r.Describe(), r.Reason)
 		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
 			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
 		default: // the swarm has given up the release too

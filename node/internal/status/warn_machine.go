@@ -15,7 +15,7 @@ const freeInodesHint = "on that robot: df -i shows the file system; delete small
 func findNoInodes(c *check) {
 	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
 		if strings.HasPrefix(r.Reason, localfs.NoInodes) {
-			c.holds(robot, "", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes"})
+			c.holds(robot, "inodes", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes"})
 		}
 	})
 }

@@ -50,6 +50,10 @@ type Metrics struct {
 	// two consecutive responses, because a robot that has just started has not detected any breach
 	// yet.
 	Complete bool
+	// Missing describes the first failing source or threshold without a value, if there is one.
+	// MissingBefore is true if the previous response had one.
+	Missing       string
+	MissingBefore bool
 }
 
 // A Breach is a breached threshold.
@@ -238,6 +242,21 @@ func trackThresholds(c *check) {
 		}
 		for _, b := range m.Breached {
 			c.holds(id, b.Name, alert.Description{Text: id + ": " + b.Text, Next: "starling metrics " + id, Over: id + " does not breach this threshold any more: " + b.Name}).shown = w.Self
+		}
+	}
+}
+
+// trackMissingMetrics raises an alert for each member with a metric source or a threshold that does not
+// work.
+func trackMissingMetrics(c *check) {
+	trackWarning(c) // for this machine
+	for _, w := range c.members {
+		switch id, m := string(w.ID), c.metrics(w); {
+		case w.Self:
+		case m.Missing != "":
+			c.holds(id, c.condition.Code, alert.Description{Text: id + ": " + m.Missing, Next: "starling metrics " + id, Over: "the metrics of " + id + " have values again"})
+		case !m.Complete || m.MissingBefore:
+			c.markUnknown(id, c.condition.Code)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (c *check) lastRollout(component string) (*model.RolloutView, time.Time) {
 
 // findRolloutRollback finds the rollouts that a gate has rolled back.
 func findRolloutRollback(c *check) {
-	if c.Order == nil || c.Monitor != nil && !c.Monitor.Swarm {
+	if c.Order == nil || c.Status.Self.Role == member.Robot.String() { // a robot reports only its own rollback
 		return
 	}
 	for _, component := range c.Order.Components {
@@ -72,7 +72,7 @@ func findRolloutRollback(c *check) {
 		}
 		c.holds("", id, alert.Description{
 			Text: withCause(text, r.Reason), Robots: failed,
-			Next: "details: starling rollout show " + id + "; then ship a fix: starling ship PATH --version V",
+			Next: "read starling rollout show " + id + ", then ship a fix: starling ship PATH --version V",
 			Over: "the rollback of " + name + " is closed: a newer rollout has started, or 24 hours have passed",
 		})
 	}
