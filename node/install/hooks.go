@@ -98,6 +98,9 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 				"STARLING_VERSION=" + in.Version, "STARLING_SLOT=" + in.SlotDir,
 			},
 		}
+		if in.Point == Healthy {
+			c.Env = append(c.Env, probe.NoProxy...)
+		}
 		if _, err := c.Run(ctx); err != nil {
 			return err
 		}
