@@ -76,3 +76,13 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 	_, _, err = Check(file, nil)
 	require.NoError(t, err, "a computer without a program asks nothing of it")
 }
+
+func TestCheckWarnsAboutALauncherWithoutAProbe(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "robot.yaml")
+	for probes, warns := range map[string]bool{"": true, ", probes: [{name: a, file: beat}]": false} {
+		require.NoError(t, os.WriteFile(file, []byte("dir: state\ncomponents: {app: {run: [sh, -c, ros2 launch nav.py]"+probes+"}}\n"), 0o600))
+		_, notes, err := Check(file, nil)
+		require.NoError(t, err)
+		require.Equal(t, warns, strings.Contains(strings.Join(notes, "\n"), "ros2 launch keeps running"), notes)
+	}
+}

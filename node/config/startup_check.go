@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/node/internal/launchers"
 )
 
 // Check loads and validates a configuration file for "starlingd --check". It does everything that
@@ -56,6 +57,9 @@ func check(path string, env []string, strict bool) (c *Config, notes []string, e
 			if yet != "" {
 				notes = append(notes, fmt.Sprintf("warning: components.%s: probe %q: %s", name, p.Name, yet))
 			}
+		}
+		if l := launchers.Find(comp.Run, nil); l.Name != "" && len(comp.Probes) == 0 {
+			notes = append(notes, fmt.Sprintf("warning: components.%s: %s keeps running when a program that it started dies: add a probe, unless every release has one", name, l.Name))
 		}
 	}
 	for _, text := range c.ambiguous {
