@@ -2,6 +2,7 @@ package rolloutcmd
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,7 +50,10 @@ needs no key, no agreement and no network.`,
 				return problem.Usage("--to " + to + ": want VERSION or COMPONENT/VERSION")
 			}
 			q := operator.RollbackRequest{ID: id, Reason: reason}
-			q.Component, q.Version = cli.SplitRelease(to, "")
+			q.Component, q.Version = cli.SplitRelease(to, component)
+			if component != "" && q.Component != component {
+				return problem.Usage(fmt.Sprintf("--to %s is not a release of --component %s", to, component))
+			}
 			return Rollback(cmd.Context(), c, q, detach)
 		},
 	}
@@ -85,6 +89,17 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 		return err
 	}
 	defer v.Client.Close()
+	if q.Component != "" && q.Version == "" { // it must not be ignored in favour of another component
+		r, err := v.FindRollout(ctx, q.ID)
+		if err != nil {
+			return err
+		}
+		if r.Component != q.Component {
+			return problem.New(api.Usage, "starling rollback --to "+q.Component+"/VERSION",
+				"--component %s: rollout %d is of component %s; nothing was rolled back", q.Component, r.ID, r.Component)
+		}
+		q.Component = ""
+	}
 	q.Confirm = c.Confirm
 	back, err := v.Rollback(ctx, q)
 	switch {
