@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -155,8 +156,9 @@ func formatConcurrency(p *rollout.Preview) string {
 // deadline, which limits how long a robot may be unresponsive. With such a plan, a robot that stops
 // responding during its switch is deferred before it counts as failed. The rollout can then
 // continue without that robot.
-func deadlineWarning(p *rollout.Plan) string {
-	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
+// From rollout.RecoveryLevel on, the rollout waits for it.
+func deadlineWarning(p *rollout.Plan, o *node.OrderView) string {
+	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds || o == nil || o.Level >= rollout.RecoveryLevel {
 		return ""
 	}
 	return fmt.Sprintf("a robot that dies in its switch may be passed by after %s (--install-deadline), and counts as failed only after %s (--silence-deadline): to stop there, make the first no shorter",

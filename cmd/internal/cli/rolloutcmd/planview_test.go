@@ -1,0 +1,16 @@
+package rolloutcmd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+)
+
+func TestShortInstallDeadlineWarnsOnlyBelowRecoveryLevel(t *testing.T) {
+	p := &rollout.Plan{InstallDeadlineSeconds: 5, SilenceDeadlineSeconds: 60}
+	require.Contains(t, deadlineWarning(p, &node.OrderView{Level: rollout.RecoveryLevel - 1}), "dies in its switch may be passed by after 5")
+	require.Empty(t, deadlineWarning(p, &node.OrderView{Level: rollout.RecoveryLevel}))
+}
