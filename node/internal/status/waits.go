@@ -74,6 +74,8 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 		return model.Wait{}
 	case r.Open.Count() > 0:
 		return batchWait(v, r, p)
+	case r.Reason != "": // the order names the robots and the end of the wait
+		return model.Wait{Reason: "no robot of this stage has updated yet", Until: "a deferred robot is ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	case r.Opened.Count() == 0:
 		return model.Wait{Reason: "no batch is open yet", Until: "robots are available, and no other rollout has a batch open"}
 	}

@@ -51,6 +51,17 @@ func committedOn(d manifest.Digest) member.Health {
 	return member.Health{Release: d, Running: d, Phase: member.Committed, Result: member.Good}
 }
 
+// The soak time of an earlier stage's robots is not what a wave of deferred robots waits for.
+func TestWaveOfDeferredRobotsDoesNotWaitForSoakTime(t *testing.T) {
+	f := newFleet(order.Running, order.Wave)
+	r := f.View.Order.Rollout
+	r.Open, r.Reason = nil, "no robot of this stage has updated yet; waiting for robot 2 (deferred)"
+	f.Plans = map[manifest.Digest]*rollout.Plan{r.Plan: {WaveGate: rollout.Gate{SoakSeconds: 1800}}}
+	f.report(1, member.ProgramRunning, committedOn(release11))
+	f.report(2, member.ProgramRunning, committedOn(release10))
+	require.Contains(t, f.waits(f.View)[0].String(), "no robot of this stage has updated yet; until a deferred robot is ready")
+}
+
 func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
 	f := newFleet(order.Reverted, order.Done)
 	f.report(1, member.ProgramRunning, committedOn(release11))
