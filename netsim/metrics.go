@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -61,7 +62,9 @@ func (p *payload) measure() error {
 				delete(values, g.Name)
 				break
 			}
-			values[g.Name] *= c.Times
+			if values[g.Name] *= c.Times; c.Diverges {
+				values[g.Name] = math.Inf(1)
+			}
 		}
 	}
 	return l.node.Record(values)

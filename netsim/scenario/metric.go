@@ -29,9 +29,11 @@ type Metric struct {
 // A Change is the effect of a release on a metric.
 type Change struct {
 	Metric string `yaml:"metric"`
-	// Times multiplies the value. Gone makes robots stop measuring the metric.
-	Times float64 `yaml:"times" default:"1" min:"0" max:"1000"`
-	Gone  bool    `yaml:"gone"`
+	// Times multiplies the value. Gone makes robots stop measuring the metric. Diverges makes
+	// the value infinite.
+	Times    float64 `yaml:"times" default:"1" min:"0" max:"1000"`
+	Gone     bool    `yaml:"gone"`
+	Diverges bool    `yaml:"diverges"`
 	// Model, if set, restricts the change to robots of that model.
 	Model string `yaml:"model"`
 }

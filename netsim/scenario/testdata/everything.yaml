@@ -37,7 +37,7 @@ metrics: [{name: path_error_m, usual: 0.12, spread: 5%, noise: 20%, every: 30s},
 releases:
   - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
   - {version: "1.1", size: 2MiB, shared: 60.50%, behaviour: unhealthy-after 120s}
-  - {version: "1.2", behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}]}
+  - {version: "1.2", behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}, {metric: path_error_m, diverges: true}]}
   - {version: "9", component: nav}
   - {version: "10", component: nav, behaviour: fails-after-reboot}
 story:
