@@ -65,7 +65,7 @@ func TestVerify(t *testing.T) {
 	}{
 		{"nothing", func(string) error { return nil }, ""},
 		{"write bits", func(d string) error { return os.Chmod(filepath.Join(d, "bin/app"), 0o755) }, ""},
-		{"a private file", func(d string) error { return os.Chmod(filepath.Join(d, "bin/app"), 0o500) }, ""},
+		{"a private program", func(d string) error { return os.Chmod(filepath.Join(d, "bin/app"), 0o500) }, "mode"},
 		{"a mode", func(d string) error { return os.Chmod(filepath.Join(d, "etc/conf"), 0o555) }, "mode"},
 		{"a set-id bit", func(d string) error { return os.Chmod(filepath.Join(d, "bin/app"), 0o555|os.ModeSetuid) }, "mode"},
 		{"a stray", func(d string) error { return os.WriteFile(filepath.Join(d, "etc/more"), nil, 0o400) }, `"etc/more" is not in the manifest`},

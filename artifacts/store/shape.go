@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -261,14 +263,14 @@ func (b *contents) compareShape() error {
 	t, done := b.t.withDirCache()
 	defer done()
 	for e := range b.m.Entries {
-		if err := compareEntry(t, &b.m.Entries[e]); err != nil {
+		if err := b.compareEntry(t, &b.m.Entries[e]); err != nil {
 			return err
 		}
 	}
 	return b.strays(t, func(p string) error { return fmt.Errorf("%w: %q is not in the manifest", ErrDamaged, p) })
 }
 
-func compareEntry(t *tree, e *manifest.Entry) error {
+func (b *contents) compareEntry(t *tree, e *manifest.Entry) error {
 	s, err := t.stat(e.Path)
 	if err != nil {
 		if transient(err) {
@@ -291,11 +293,25 @@ func compareEntry(t *tree, e *manifest.Entry) error {
 		}
 	}
 	floor := sealedMode(&manifest.Entry{Kind: e.Kind})
-	private := e.Kind == manifest.File && s.mode&^writeBits == sealedMode(e)&0o700 // a driver has hidden it from other users
+	private := s.mode&^writeBits == sealedMode(e)&0o700 && b.mayBePrivate(e)
 	if got := s.mode&^writeBits | floor; got != sealedMode(e) && !private {
 		return fmt.Errorf("%w: %q has mode %#o, the manifest says %#o", ErrDamaged, e.Path, s.mode, e.Mode)
 	}
 	return nil
+}
+
+// mayBePrivate reports whether a driver may have hidden the entry from other users, because it has
+// environment values. The env files of a compose release can have any name.
+func (b *contents) mayBePrivate(e *manifest.Entry) bool {
+	switch {
+	case e.Kind != manifest.File:
+		return false
+	case e.Path == manifest.SettingsFile, e.Path == "starling-release.yaml", e.Path == "starling-release.yml":
+		return true
+	case b.find(manifest.ComposeImages) < 0:
+		return false
+	}
+	return e.Mode&0o100 == 0 || slices.Contains(manifest.ComposeFiles, e.Path) || strings.Contains(path.Base(e.Path), "env")
 }
 
 func kindName(k manifest.Kind) string {
