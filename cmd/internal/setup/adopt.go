@@ -223,7 +223,7 @@ func writeBaseline(state string, unit *install.Unit, component string, p *adopte
 	if err := errors.Join(os.MkdirAll(state, 0o700), os.RemoveAll(filepath.Join(state, "journal-a")), os.RemoveAll(filepath.Join(state, "journal-b"))); err != nil {
 		return err
 	}
-	if err := errors.Join(store.Remove(dir), os.MkdirAll(dir, 0o755)); err != nil {
+	if err := errors.Join(store.Remove(dir), os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // whatever the umask
 		return err
 	}
 	rec := robot.Baseline(component, robot.A, robot.SlotRecord{Release: robot.Adopted, Run: []string{"run"}})
