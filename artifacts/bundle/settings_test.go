@@ -13,6 +13,7 @@ func TestStopSignalNeedsANewerRobot(t *testing.T) {
 	dir := app(t)
 	s := spec(dir, dir)
 	s.Variants[0].Settings, s.Variants[1].Settings = []byte(`{"user":"robot"}`), []byte(`{"stop_signal":"SIGINT"}`)
+	s.Variants[0].Requires, s.Variants[1].Requires = nil, nil
 	_, r := build(t, s)
 	require.Equal(t, []string{manifest.SettingsRequirement}, r.Variants[0].Requires)
 	require.Equal(t, []string{manifest.SettingsRequirement, manifest.StopSignalRequirement}, r.Variants[1].Requires)
