@@ -2,6 +2,7 @@ package joincmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +72,7 @@ func storeInvite(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.In
 // awaitJoin waits for the service to join, and returns its status. After joinWait it returns the
 // status of a node that is still trying. Only --timeout or an interrupt turns that into an error.
 func awaitJoin(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite) (*node.Status, error) {
-	c.Note("asks %v to join swarm %s", i.Addrs, i.Swarm)
+	c.Note("waiting up to %s for the service to join swarm %s; the invite expires on %s", cmp.Or(c.Timeout, joinWait), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	wait := ctx
 	if c.Timeout == 0 {
 		var cancel context.CancelFunc
