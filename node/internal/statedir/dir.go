@@ -34,6 +34,7 @@ var (
 //	lock        held while a node is running
 //	key         the robot's private key; the public key is its identity
 //	membership  the swarm, and this member's place in it
+//	pending-invite   the invite of a node that has not joined yet
 //	*.copy      backups of key, membership and genesis; *.damaged: the files that they replaced
 //	trust, roster, genesis, orders   the latest verified documents
 //	trust-base  the last decided trust metadata, while the file trust is undecided
