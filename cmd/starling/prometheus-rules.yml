@@ -356,8 +356,8 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="metrics_missing"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A metric source of this machine returns no values."
-          next: "Check the source, and measure in robot.yaml or in the release."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A metric source returns no values, or a threshold's metric has no valid value."
+          next: "starling metrics ROBOT shows the cause. Check the source, and measure in robot.yaml or in the release."
       - alert: StarlingAlertsUnsaved
         expr: max by (swarm, member, name) (starling_condition{code="alerts_unsaved"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
