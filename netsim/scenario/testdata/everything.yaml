@@ -121,7 +121,7 @@ faults:
   - {at: 1m, for: 8192ms, pick: followers, pause: {}}
   - {at: 1m, for: 1m, pick: canaries, slow_cpu: {factor: 20}}
   - {at: 1m, for: 1m, pick: running=1.1, clock: {jump: -48h, drift_ppm: -50}}
-  - {at: 1m, for: 1m, pick: cohort, disk_full: {free: 1}}
+  - {at: 1m, for: 1m, pick: cohort, disk_full: {free: 1, inodes: 50}}
   - {at: 1m, for: 1m, pick: cart-1, bad_write: {kind: torn, rate: 2%}}
   - {at: 1m, pick: cart-1, behave: {as: crash-after 3s, release: "1.1"}}
   - {from: 1m, pick: cart-1, lie: {how: corrupt, rate: 2%}}
