@@ -33,8 +33,8 @@ type Config struct {
 	Join string `yaml:"join"`
 	// Listen holds the addresses to listen on.
 	Listen Listen `yaml:"listen"`
-	// Advertise is the host at which other members reach this robot. By default it is derived from
-	// the route to the first peer.
+	// Advertise is the host at which other members reach this robot. By default it is an address
+	// through which a member has connected.
 	Advertise string `yaml:"advertise"`
 	// Profile selects the timers for the kind of network: "lan" (default), "mesh", "narrow" or
 	// "local".
