@@ -259,8 +259,10 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	if named != "" {
 		text += "join: " + named + "\n"
 	}
-	if err := os.MkdirAll(h.Path(), 0o700); err != nil {
-		return fmt.Errorf("make the robot's directory: %w", err)
+	if safefile.Missing(h.Path()) { // a program with its own user must reach its slot, whatever the umask
+		if err := cmp.Or(os.MkdirAll(h.Path(), 0o711), os.Chmod(h.Path(), 0o711)); err != nil {
+			return fmt.Errorf("make the robot's directory: %w", err)
+		}
 	}
 	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
 }
