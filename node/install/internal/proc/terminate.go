@@ -46,7 +46,10 @@ func Terminate(ctx context.Context, sig syscall.Signal, grace time.Duration, lis
 	if signalAll(forced, syscall.SIGKILL, list) {
 		return nil
 	}
-	return errors.New("it does not die: " + Names(list()))
+	if left := list(); len(left) > 0 { // on a stalled machine, they may have exited since the last check
+		return errors.New("it does not die: " + Names(left))
+	}
+	return nil
 }
 
 // StopLaunchers sends sig, or SIGINT if sig is 0, to the outermost ROS launchers among the given
