@@ -69,7 +69,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 		require.NoError(t, err)
 		return x
 	}
-	s.wait("the operator hears why", func() bool { return explained(s.robots[0]).Text == "r01 "+why })
+	s.wait("the operator hears why", func() bool { return explained(s.robots[0]).Text == "app: r01 "+why })
 	const never = "r04 can never run 1.1.0: it has no maps, and app 1.1.0 needs maps 1.1.0"
 	s.wait("and who never can", func() bool { return explained(bare).Text == never })
 	s.wait("and of all four", func() bool { r := s.op.Status().Rollout; return r != nil && r.Counts.Deferred == 4 })

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,7 +39,9 @@ func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	}
 	x.Node = w.ID
 	sn.explainNode(v, w, x)
-	x.Until = sn.robotWaitEnd(v, w, x)
+	if x.Until == "" {
+		x.Until = sn.robotWaitEnd(v, w, x)
+	}
 	return x, nil
 }
 
@@ -102,35 +105,59 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 	case w.TooOld:
 		explainAs(x, "too_old", "update starling on "+string(w.ID), "%s cannot read feature level %d and keeps what it runs", w.ID, v.Order.Level)
 	default:
-		name := sn.componentOf(v, w)
-		sn.explainUpdate(v, w, name, x)
-		if x.Node != "" { // the explanation was requested for this robot
-			sn.explainOtherComponents(v, w, name, x)
+		if name := sn.componentOf(v, w); x.Node == "" {
+			sn.explainUpdate(v, w, name, x)
+		} else { // the explanation was requested for this robot
+			sn.explainComponents(v, w, name, x)
 		}
 	}
 }
 
-// explainOtherComponents adds a detail to x for each of the robot's components, except for the main
-// component, which the parameter main names. If the main component needs no update, x takes its
-// code and next step from the first component that does need an update.
-func (sn *Snapshot) explainOtherComponents(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
-	beside := sn.Concurrent
+// explainComponents explains all components of a robot. The most urgent one fills in x, and the others
+// become details. Among equally urgent components, main comes first.
+func (sn *Snapshot) explainComponents(v *verified.View, w *model.NodeView, main string, x *model.Explanation) {
+	names := []string{main}
 	for i := range w.Reports {
-		name, of := w.Reports[i].Component, v
-		if name == main {
-			continue
+		if name := w.Reports[i].Component; name != main {
+			names = append(names, name)
 		}
-		for _, b := range beside {
+	}
+	all := make([]model.Explanation, len(names))
+	for i, name := range names {
+		of, one := v, &all[i]
+		for _, b := range sn.Concurrent {
 			if b.Order.Rollout.Component == name {
 				of = b
 			}
 		}
-		other := model.Explanation{SeenBy: x.SeenBy}
-		sn.explainUpdate(of, w, name, &other)
-		if x.Details = append(x.Details, name+": "+other.Text); x.Code == "stays" && other.Code != "stays" {
-			x.Code, x.Next = other.Code, other.Next
+		one.SeenBy = x.SeenBy
+		sn.explainUpdate(of, w, name, one)
+		one.Until = sn.robotWaitEnd(of, w, one)
+		if len(names) > 1 && one.Code != "no_component" { // that text names the component
+			one.Text = name + ": " + one.Text
 		}
 	}
+	slices.SortStableFunc(all, func(a, b model.Explanation) int { return urgency(b.Code) - urgency(a.Code) })
+	x.Code, x.Text, x.Next, x.Until = all[0].Code, all[0].Text, all[0].Next, all[0].Until
+	for _, other := range all[1:] {
+		if other.Until != "" {
+			other.Text += "; until " + other.Until
+		}
+		x.Details = append(x.Details, other.Text)
+	}
+}
+
+// urgency ranks the code of a component's explanation: problems, then updates, then everything else.
+func urgency(code string) int {
+	switch code {
+	case "ill":
+		return 3
+	case "failed", "stopped":
+		return 2
+	case "stays":
+		return 0
+	}
+	return 1
 }
 
 func describeRole(role string) string {

@@ -93,9 +93,20 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 	}}
 	x := &model.Explanation{SeenBy: "op", Node: "r01"}
 	n.explainNode(v, w, x)
-	require.Equal(t, "r01 runs 1.0.0, which is active", x.Text)
-	require.Equal(t, []string{"maps: r01 has 2.1 at phase staged: its batch is not open"}, x.Details)
+	const waiting = "maps: r01 has 2.1 at phase staged: its batch is not open"
+	require.Equal(t, waiting, x.Text)
+	require.Contains(t, x.Until, "its batch opens")
+	require.Equal(t, []string{"app: r01 runs 1.0.0, which is active"}, x.Details)
 	require.Equal(t, "starling watch", x.Next)
+
+	// A problem comes before a wait, and each wait stays with its component.
+	w.Reports[0].Program = member.ProgramCrashLooping
+	until := x.Until
+	x = &model.Explanation{SeenBy: "op", Node: "r01"}
+	n.explainNode(v, w, x)
+	require.Equal(t, "app: r01 has 1.0.0 installed, but it is crash-looping", x.Text)
+	require.Empty(t, x.Until)
+	require.Equal(t, []string{waiting + "; until " + until}, x.Details)
 }
 
 func TestNextIsSaidForEveryStatus(t *testing.T) {

@@ -47,9 +47,12 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		if w.Role == member.Robot.String() && !w.Revoked && !w.Self {
 			runs = "unknown"
 		}
-		for _, r := range w.Reports {
-			runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
-			break
+		for j, r := range w.Reports {
+			if j == 0 {
+				runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
+			} else if r.Program.Failing() && !r.Stale && !w.Revoked {
+				phase += fmt.Sprintf(" (%s: %s)", r.Component, r.Program)
+			}
 		}
 		rows = append(rows, []string{string(w.ID), viewmodel.DescribeState(w), viewmodel.DescribeRole(w), runs, phase, said, human.FormatLabels(w.Labels)})
 		agents = append(agents, formatAgentRelease(w))

@@ -53,3 +53,13 @@ func TestListShowsAProgramThatDoesNotRun(t *testing.T) {
 	require.Regexp(t, `r1 .* 1\.0 +committed \(not running: down\) .*\nr2 .* 1\.0 +committed \(last known\) .*\nr3 .* unknown `, out.String())
 	require.Contains(t, out.String(), "! r1: app has 1.0 installed, but it is down: exit status 3\n")
 }
+
+func TestListShowsAFailingSecondComponent(t *testing.T) {
+	v1 := &node.ReleaseName{Version: "1.0"}
+	var out bytes.Buffer
+	printNodes(&cli.Env{Out: &out}, &node.Nodes{Nodes: []node.NodeView{{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{
+		{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramRunning},
+		{Component: "arm", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramCrashLooping},
+	}}}})
+	require.Regexp(t, `r1 .* 1\.0 +committed \(arm: crash-looping\) `, out.String())
+}
