@@ -194,7 +194,11 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	if rep == nil {
-		explainAs(x, "unknown", "ask a deciding robot or the operator's node: starling rollout explain "+string(w.ID), "%s hears no reports of %s; by the order it should: %s", x.SeenBy, w.ID, t.Reason)
+		next := "on a voter or the operator's laptop: starling rollout explain " + string(w.ID)
+		if sn.watchesSwarm() || v.IsVoter() {
+			next = fmt.Sprintf("try again in a minute; if no report arrives, on %s: sudo starling status", w.ID)
+		}
+		explainAs(x, "unknown", next, "the state of %s is unknown: %s has not received a report from it yet", w.ID, x.SeenBy)
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {

@@ -38,7 +38,7 @@ func TestExplainNode(t *testing.T) {
 		{"away", canary, func(w *model.NodeView) { w.State, w.SinceSeconds = "dead", 90 }, "out_of_reach", "r01 is out of reach from op since 1m30s"},
 		{"never heard", canary, func(w *model.NodeView) { w.State = "unheard" }, "out_of_reach", "r01 is out of reach from op"},
 		{"too old", canary, func(w *model.NodeView) { w.TooOld = true }, "too_old", "r01 cannot read feature level 1 and keeps what it runs"},
-		{"no reports here", canary, nil, "unknown", "op hears no reports of r01; by the order it should: is in the open batch"},
+		{"no reports here", canary, nil, "unknown", "the state of r01 is unknown: op has not received a report from it yet"},
 		{"it has other components", canary, func(w *model.NodeView) { w.Reports = []model.ReportView{{Component: "maps"}} }, "no_component", "r01 has no component app"},
 		{"failed", canary, func(w *model.NodeView) { w.Reports = runs("reverted", "failed", "probe nav: lost", 0) }, "failed", "r01 failed with 1.1.0 and runs 1.0.0: probe nav: lost"},
 		{"on trial", canary, func(w *model.NodeView) { w.Reports = runs("trial", "unknown", "", 1000) }, "trial", "r01 runs 1.1.0 on trial"},

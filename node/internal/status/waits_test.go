@@ -157,3 +157,9 @@ func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 	f.View.Order.Rollout.Reason = "canary failed: robot 1: " + short
 	require.Contains(t, f.explain(t, "").Text, "r01: "+short+" [shortened; ")
 }
+
+func TestMissingReportIsNotAFinding(t *testing.T) {
+	x := newFleet(order.Finished, order.Done).explain(t, "r01")
+	require.Equal(t, "the state of r01 is unknown: op has not received a report from it yet", x.Text)
+	require.Equal(t, "try again in a minute; if no report arrives, on r01: sudo starling status", x.Next)
+}
