@@ -209,6 +209,11 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "no_variant", "build the release with a variant for it", "%s", why)
 		return
 	}
+	if leftCrashLoop(rep) {
+		recovered := *rep
+		recovered.Result, recovered.Reason = member.Good.String(), ""
+		rep = &recovered
+	}
 	to := model.ReleaseByRef(name, t.Release).String()
 	gate := sn.describeGate(w, name)
 	wait := "starling watch"

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -162,4 +163,27 @@ func TestMissingReportIsNotAFinding(t *testing.T) {
 	x := newFleet(order.Finished, order.Done).explain(t, "r01")
 	require.Equal(t, "the state of r01 is unknown: op has not received a report from it yet", x.Text)
 	require.Equal(t, "try again in a minute; if no report arrives, on r01: sudo starling status", x.Next)
+}
+
+// warningsOf returns the status warnings with the given code.
+func (f *fleet) warningsOf(code string) []model.Warning {
+	return slices.DeleteFunc(f.Status(&Machine{}).Warnings, func(w model.Warning) bool { return w.Code != code })
+}
+
+func TestRepairedCrashLoopIsNoWarning(t *testing.T) {
+	f := newFleet(order.Finished, order.Done)
+	f.View.Order.Components[0].Active = clustertest.Ref("1.1.0", 2)
+	h := committedOn(release11)
+	h.Result, h.Reason = member.Failed, "crash loop, 5 exits: exit status 3"
+	f.report(1, member.ProgramRunning, h)
+	require.Empty(t, f.warningsOf("ill"))
+	require.Equal(t, "stays", f.explain(t, "r01").Code)
+
+	f.report(1, member.ProgramUnhealthy, h) // it runs again, but fails a probe or a threshold
+	require.Len(t, f.warningsOf("ill"), 1)
+	require.Equal(t, "ill", f.explain(t, "r01").Code)
+
+	h.Reason = "probe nav: no fix"
+	f.report(1, member.ProgramRunning, h) // as inferred for an older build
+	require.Len(t, f.warningsOf("ill"), 1)
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -43,7 +44,15 @@ func withCause(text, cause string) string {
 
 // unhealthy reports whether the robot's running release has failed and is not being rolled back.
 func unhealthy(r *model.ReportView) bool {
-	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String()
+	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String() && !leftCrashLoop(r)
+}
+
+// leftCrashLoop reports whether a program runs again after a crash loop. The robot keeps the failed
+// result for a while longer, so the program's state decides. Other failures are not covered, because
+// the state that is inferred for an older build can be "running" while its probes fail.
+func leftCrashLoop(r *model.ReportView) bool {
+	return r.Result == member.Failed.String() && r.Phase == member.Committed.String() && strings.HasPrefix(r.Reason, "crash loop") &&
+		(r.Program == member.ProgramRunning || r.Program == member.ProgramStarting)
 }
 
 // rolledBack reports whether a release has failed on the robot and is not installed any more.
