@@ -2,6 +2,8 @@ package status
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -62,16 +64,16 @@ func (sn *Snapshot) fullCauseHint(w *model.NodeView, fetchable bool) string {
 // reports and the replicated log shorten them.
 func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
 	const logEllipsis = "…"
-	if !strings.Contains(text, component.Ellipsis) && !strings.Contains(text, logEllipsis) {
+	if v.Roster == nil || !strings.Contains(text, component.Ellipsis) && !strings.Contains(text, logEllipsis) {
 		return text
 	}
 	var full []string
 	pending := false
-	for _, h := range sn.Health.All() {
-		if robot := v.NameOf(h.Robot) + ": "; h.Component == name && strings.Contains(text, robot) {
-			newest, earlier := sn.Causes.Reasons(h.Robot, name)
+	for _, m := range v.Roster.Robots() {
+		if robot := string(m.ID) + ": "; strings.Contains(text, robot) {
+			newest, earlier := sn.Causes.Reasons(m.Index, name)
 			full = append(full, robot+newest, robot+earlier)
-			_, fetching := sn.Causes.Lookup(h.Robot, name)
+			_, fetching := sn.Causes.Lookup(m.Index, name)
 			pending = pending || fetching
 		}
 	}
@@ -79,8 +81,17 @@ func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
 		return text
 	}
 	text = component.Complete(strings.ReplaceAll(text, logEllipsis, component.Ellipsis), full...)
-	if !pending && strings.HasSuffix(text, component.Ellipsis) {
-		text += " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]"
+	if pending {
+		return text
+	}
+	for _, cut := range cutPattern.FindAllStringSubmatchIndex(text, -1) {
+		before, after := text[:cut[2]], text[cut[2]:]
+		if !slices.ContainsFunc(full, func(f string) bool { return strings.HasSuffix(before, f) }) { // otherwise the dots are the program's own
+			return before + " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]" + after
+		}
 	}
 	return text
 }
+
+// cutPattern matches the end of a shortened reason within a longer text.
+var cutPattern = regexp.MustCompile(regexp.QuoteMeta(component.Ellipsis) + `($|[;,)])`)

@@ -58,6 +58,7 @@ type check struct {
 	Result
 	members   []*model.NodeView // the monitored members
 	condition *Condition        // the condition being evaluated
+	snapshot  *Snapshot         // set only while a status is computed
 }
 
 func newCheck(in Input, monitored func(*model.NodeView) bool) *check {
@@ -236,6 +237,7 @@ func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []mo
 		in.Nodes = local.nodes().Nodes
 	}
 	c := newCheck(in, func(*model.NodeView) bool { return true })
+	c.snapshot = sn
 	for i := range Conditions {
 		if c.condition = &Conditions[i]; c.condition.warn != nil {
 			c.condition.warn(local)

@@ -61,6 +61,9 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	out := &model.RolloutDetail{Schema: model.RolloutDetailSchema, RolloutView: all.Rollouts[i], Details: []string{}, Events: []model.Event{}}
 	for _, e := range sn.Events {
 		if e.Rollout == id {
+			if e.Kind == model.OrderEvent {
+				e.Text, e.Reason = sn.completeReason(sn.View, e.Component, e.Text), sn.completeReason(sn.View, e.Component, e.Reason)
+			}
 			out.Events = append(out.Events, e)
 		}
 	}

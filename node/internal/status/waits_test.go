@@ -187,3 +187,25 @@ func TestRepairedCrashLoopIsNoWarning(t *testing.T) {
 	f.report(1, member.ProgramRunning, h) // as inferred for an older build
 	require.Len(t, f.warningsOf("ill"), 1)
 }
+
+func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
+	const mark = " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]"
+	const rest = "; the release that it replaced is rolled back too"
+	cause := "canary failed: r01: " + component.Shorten(strings.Repeat("no lidar ", 20))
+	f := newFleet(order.Finished, order.Done)
+	f.View.Order.Components = append(f.View.Order.Components, order.Component{Name: "arm"})
+	f.Events = []model.Event{{
+		Time: f.Now, Kind: model.OrderEvent, Rollout: 3, Component: "arm", Release: "2.0", Status: order.Reverted.String(), Reason: cause + rest, Text: cause + rest,
+	}}
+	d, err := f.Rollout(3)
+	require.NoError(t, err)
+	require.Equal(t, cause+mark+rest, d.Reason)
+	require.Equal(t, cause+mark+rest, d.Events[0].Text)
+
+	const want = "rollout 3 of arm 2.0 was rolled back automatically: "
+	s := f.Status(&Machine{})
+	i := slices.IndexFunc(s.Warnings, func(w model.Warning) bool { return strings.HasPrefix(w.Text, want) })
+	require.Equal(t, want+cause+mark+rest, s.Warnings[i].Text)
+	alerts := Evaluate(Input{Now: f.Now, Status: s, Order: f.View.Order, Events: f.Events, Monitor: &Monitor{Rules: []string{ConditionOf(s.Warnings[i].Code).Rule}}})
+	require.Equal(t, s.Warnings[i].Text, alerts.Findings[0].Text)
+}

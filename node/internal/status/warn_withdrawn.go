@@ -71,11 +71,28 @@ func findRolloutRollback(c *check) {
 			text += " after it failed on " + robotList(failed)
 		}
 		c.holds("", id, alert.Description{
-			Text: withCause(text, r.Reason), Robots: failed,
+			Text: withCause(text, c.rollbackReason(r, name)), Robots: failed,
 			Next: "read starling rollout show " + id + ", then ship a fix: starling ship PATH --version V",
 			Over: "the rollback of " + name + " is closed: a newer rollout has started, or 24 hours have passed",
 		})
 	}
+}
+
+// rollbackReason returns the reason of the rollout with the given name, completed or marked as
+// shortened. The history has only shortened reasons. An alert takes the reason from the warning.
+func (c *check) rollbackReason(r *model.RolloutView, name string) string {
+	if r == c.Status.Rollout {
+		return r.Reason
+	}
+	if sn := c.snapshot; sn != nil {
+		return sn.completeReason(sn.View, r.Component, r.Reason)
+	}
+	for _, w := range c.Status.Warnings {
+		if _, reason, ok := strings.Cut(w.Text, ": "); ok && w.Code == c.condition.Code && strings.HasPrefix(w.Text, name+" ") {
+			return reason
+		}
+	}
+	return r.Reason
 }
 
 // leftRelease returns the message for the end of an alert of the rule "withdrawn".
