@@ -138,7 +138,7 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 // switchWait describes the online robots that switch outside a batch: to leave a release that was
 // rolled back, or to catch up.
 func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
-	var switching, voters, others, locked []string
+	var switching, voters, others, locked, stopped []string
 	for _, h := range sn.Health.All() {
 		m := v.Roster.At(h.Robot)
 		if h.Component != component || m == nil || m.Revoked || h.Leaving || !sn.isOnline(v, h.Robot) {
@@ -158,6 +158,8 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		case t.May != rollout.MayArm || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
 		case h.Result == member.Failed && h.Health.Release == t.Release.Digest: // it has a warning
 		case t.Cause != rollout.GoingBack && (v.Halted || isPinned(v, m, component, h.Running)):
+		case h.Program() == member.ProgramStopped:
+			stopped = append(stopped, name)
 		case h.Held:
 			locked = append(locked, name)
 		case h.Result == member.Deferred: // its explanation names the cause
@@ -174,10 +176,29 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
 	case len(switching)+len(others) > 0:
 		return model.Wait{Reason: "still switching: " + nameList(slices.Concat(switching, others)), Until: untilTurnEnds}
-	case len(locked) > 0:
-		return model.Wait{Reason: "the update lock is closed on " + nameList(locked), Until: "the robot's application opens it"}
 	}
-	return model.Wait{}
+	return sn.blockedWait(v, component, locked, stopped)
+}
+
+// blockedWait describes the robots that cannot switch, because their update lock is closed or their
+// program was stopped manually.
+func (sn *Snapshot) blockedWait(v *verified.View, component string, locked, stopped []string) model.Wait {
+	var reasons, ends []string
+	if len(locked) > 0 {
+		reasons, ends = append(reasons, "the update lock is closed on "+nameList(locked)), append(ends, "the robot's application opens it")
+	}
+	if len(stopped) > 0 {
+		reasons, ends = append(reasons, "the program was stopped manually on "+nameList(stopped)), append(ends, "the program is started")
+	}
+	w := model.Wait{Reason: strings.Join(reasons, ", and "), Until: strings.Join(ends, ", and ")}
+	if r := v.Order.Rollout; w.Reason != "" && r != nil && r.Component == component && r.Status == order.RollingOff {
+		limit := "the plan's --silence-deadline"
+		if p := sn.Plans[r.Plan]; p != nil {
+			limit = duration(uint64(p.SilenceDeadlineSeconds))
+		}
+		w.Until += ", or the rollback has lasted " + limit + "; such robots then roll back later"
+	}
+	return w
 }
 
 // describeTurns names the voter that is switching and those that come next. Their order is not fixed:

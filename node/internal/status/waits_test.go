@@ -209,3 +209,15 @@ func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
 	alerts := Evaluate(Input{Now: f.Now, Status: s, Order: f.View.Order, Events: f.Events, Monitor: &Monitor{Rules: []string{ConditionOf(s.Warnings[i].Code).Rule}}})
 	require.Equal(t, s.Warnings[i].Text, alerts.Findings[0].Text)
 }
+
+func TestRollbackNamesBlockedRobotsAndItsDeadline(t *testing.T) {
+	f := newFleet(order.RollingOff, order.Wave)
+	f.Plans[f.View.Order.Rollout.Plan] = &rollout.Plan{SilenceDeadlineSeconds: 1800}
+	locked, stopped := committedOn(release11), committedOn(release11)
+	locked.Held, stopped.Result = true, member.Deferred
+	f.report(1, member.ProgramRunning, locked)
+	f.report(2, member.ProgramStopped, stopped)
+	require.Equal(t, "the update lock is closed on r01, and the program was stopped manually on r02; "+
+		"until the robot's application opens it, and the program is started, or the rollback has lasted 30m; such robots then roll back later",
+		f.Status(&Machine{}).Waits[0].String())
+}
