@@ -216,6 +216,10 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 	to := model.ReleaseByRef(name, t.Release).String()
 	gate := sn.describeGate(w, name)
+	var open uint64
+	if r := plans.OpenRollout(v); r != nil && r.Status != order.RollingOff && rep.Release.Ref().Digest == r.Release.Digest {
+		open = r.ID
+	}
 	wait := "starling watch"
 	because := ""
 	if rep.Reason != "" {
@@ -226,7 +230,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
 		code, next := "ill", unhealthyHint(v.Order, name, running(rep))
 		if rep.Result == member.Failed.String() && !unhealthy(rep) { // both releases fail
-			code, next = "failed", repairHint(w.ID)
+			code, next = "failed", repairHint(w.ID, open)
 		}
 		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
@@ -234,7 +238,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s %s and is to go back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
-		explainAs(x, "failed", repairHint(w.ID), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", repairHint(w.ID, open), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
 		explainAs(x, "failed", logsHint(name), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand):

@@ -130,7 +130,10 @@ func logsHint(component string) string {
 }
 
 // repairHint returns the next step for a robot on which a release has failed for what may be a local
-// reason.
-func repairHint(robot member.ID) string {
+// reason. open is the ID of that release's rollout if it is running or held, and otherwise 0.
+func repairHint(robot member.ID, open uint64) string {
+	if open != 0 { // a retry is refused until then
+		return fmt.Sprintf("find the cause with: starling logs %s; after repairing the robot, and after rollout %d has completed: starling node retry %[1]s", robot, open)
+	}
 	return fmt.Sprintf("find the cause with: starling logs %s; after repairing the robot: starling node retry %[1]s", robot)
 }

@@ -221,3 +221,11 @@ func TestRollbackNamesBlockedRobotsAndItsDeadline(t *testing.T) {
 		"until the robot's application opens it, and the program is started, or the rollback has lasted 30m; such robots then roll back later",
 		f.Status(&Machine{}).Waits[0].String())
 }
+
+func TestRetryHintWaitsForAnOpenRollout(t *testing.T) {
+	const want = "after rollout 4 has completed: starling node retry r01"
+	f := newFleet(order.Held, order.Wave)
+	f.report(1, member.ProgramDown, member.Health{Release: release11, Running: release10, Phase: member.Reverted, Result: member.Failed})
+	require.Contains(t, f.warningsOf("both_fail")[0].Next, want)
+	require.Contains(t, f.explain(t, "r01").Next, want)
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -30,8 +31,14 @@ func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.Repo
 }
 
 // retryHint returns the next step for a robot on which a release has failed.
-func retryHint(robot string) string {
-	return repairHint(member.ID(robot)) + "; if the release is at fault: starling ship PATH --version V"
+func (c *check) retryHint(robot string, r *model.ReportView) string {
+	var open uint64
+	for _, o := range c.Status.Open() {
+		if o.Status != order.RollingOff.String() && o.Release.Digest == r.Release.Ref().Digest {
+			open = o.ID
+		}
+	}
+	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
 }
 
 // withCause appends a cause to a sentence, if it is known.
@@ -92,7 +99,7 @@ func findBothFail(c *check) {
 			c.holds(robot, name, alert.Description{
 				Text: fmt.Sprintf("both releases of %s fail on %s, so the cause is probably on the robot: %s failed (%s), and the previous release %s fails too (%s)",
 					r.Component, robot, r.Release, failed, r.Running, previous),
-				Next: retryHint(robot), Over: programRecovered(robot, r),
+				Next: c.retryHint(robot, r), Over: programRecovered(robot, r),
 			})
 		} else if !programKnownGood(r) {
 			c.markUnknown(robot, name)
@@ -159,7 +166,7 @@ func findRobotRollback(c *check) {
 		if both || component == nil || !rolledBack(r) {
 			return
 		}
-		d := alert.Description{Next: retryHint(robot), Over: fmt.Sprintf("the rollback of %s on %s is resolved", r.Component, robot)}
+		d := alert.Description{Next: c.retryHint(robot, r), Over: fmt.Sprintf("the rollback of %s on %s is resolved", r.Component, robot)}
 		switch active := r.Release.Digest == component.Active.Digest; {
 		case active != (c.condition.Code == "failed_active"):
 			return

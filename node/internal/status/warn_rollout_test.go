@@ -89,7 +89,8 @@ func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 	got := found("failed_active", o, all[:2])
 	require.Empty(t, got)
 	got = found("failed_active", o, all)
-	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " + retryHint("r03")}, got)
+	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " +
+		"find the cause with: starling logs r03; after repairing the robot: starling node retry r03; if the release is at fault: starling ship PATH --version V"}, got)
 }
 
 // Each failing component gets its own warning, because the causes are independent.

@@ -117,7 +117,7 @@ func findBlockedRelease(c *check) {
 		case component.Active.IsZero() || c.Order.Quarantined(component.Active.Digest):
 			next = "there is no release to roll back to; ship a fix: starling ship PATH --version V"
 		case rolledBack(r):
-			next = retryHint(robot)
+			next = c.retryHint(robot, r)
 		case w.Held:
 			next = "its update lock is closed; to roll back regardless, on " + robot + ": sudo starling rollback --local"
 		}

@@ -229,7 +229,7 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 		c.Print("%s", r.Text)
 		switch {
 		case r.Status == order.Held.String():
-			c.Hint("to go on: starling rollout resume; to take it back: starling rollback")
+			c.Hint("to go on: starling rollout resume %d; to take it back: starling rollout rollback %[1]d", r.ID)
 		case !r.Final:
 			c.Hint("starling rollout watch %d", r.ID)
 		}

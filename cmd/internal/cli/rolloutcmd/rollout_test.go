@@ -73,3 +73,10 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	require.Equal(t, "no robot runs 1.1 any more\n", errOut.String())
 	require.Greater(t, looks, 3)
 }
+
+// With several open rollouts, the suggested commands work only with the ID.
+func TestHintForAHeldRolloutHasItsID(t *testing.T) {
+	var out bytes.Buffer
+	require.NoError(t, printState(&cli.Env{Out: &out, Err: &out}, &node.RolloutView{ID: 4, Status: "held"}))
+	require.Contains(t, out.String(), "starling rollout resume 4; to take it back: starling rollout rollback 4")
+}
