@@ -82,7 +82,7 @@ func TestFailingProgram(t *testing.T) {
 			s.within(hour)
 
 			s.set("alive", 1)
-			s.within(2*minute, "over: app on r01 has recovered, or was stopped manually")
+			s.within(2*minute, "over: app on r01 is no longer failing")
 		})
 	}
 }
@@ -114,7 +114,7 @@ func TestRobotRollsBackAfterTheRollout(t *testing.T) {
 		s.report(1, retry)
 		s.within(hour)
 		s.report(1, committed(1, member.ProgramRunning, ""))
-		s.within(hour, "over: app on r01 has recovered, or was stopped manually", "over: the rollback of app on r01 is resolved")
+		s.within(hour, "over: app on r01 is no longer failing", "over: the rollback of app on r01 is resolved")
 
 		s.report(1, reverted(2, 1, member.ProgramRunning)) // 1.2 was shipped to this robot only
 		s.within(hour, "begun: r01 rolled back from app 1.2 to 1.1: exit status 42")

@@ -123,6 +123,9 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 		return model.Wait{}
 	}
 	w := model.Wait{Reason: "soak time of stage " + r.Stage.String(), Until: "each updated robot has been healthy for " + duration(uint64(g.SoakSeconds))}
+	if r.Stage == order.Soak {
+		w.Reason = "final soak time"
+	}
 	if g.ExposureSeconds > 0 {
 		w.Until += ", and all together for " + duration(g.ExposureSeconds)
 	}

@@ -229,3 +229,10 @@ func TestRetryHintWaitsForAnOpenRollout(t *testing.T) {
 	require.Contains(t, f.warningsOf("both_fail")[0].Next, want)
 	require.Contains(t, f.explain(t, "r01").Next, want)
 }
+
+func TestFinalSoakTimeHasItsOwnName(t *testing.T) {
+	f := newFleet(order.Running, order.Soak)
+	r := f.View.Order.Rollout
+	r.Open, f.Plans[r.Plan] = nil, new(rollout.DefaultPlan())
+	require.Equal(t, "final soak time", f.waits(f.View)[0].Reason)
+}

@@ -89,7 +89,7 @@ func programKnownGood(r *model.ReportView) bool {
 
 // programRecovered returns the message for the end of an alert of the rule "program".
 func programRecovered(robot string, r *model.ReportView) string {
-	return fmt.Sprintf("%s on %s has recovered, or was stopped manually", r.Component, robot)
+	return fmt.Sprintf("%s on %s is no longer failing", r.Component, robot)
 }
 
 func findBothFail(c *check) {
