@@ -221,9 +221,11 @@ func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
 }
 
 // cannotLeave reports whether a robot is stuck on release d, because the release that should
-// replace d has failed on that robot.
+// replace d has failed on that robot, or because its program was stopped manually.
 func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == component && rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d
+		failed := rep.Result == member.Failed.String() && rep.Release != nil && rep.Release.Digest != d
+		stopped := rep.Program == member.ProgramStopped && rep.Phase != member.Reverting.String()
+		return rep.Component == component && rep.Running != nil && rep.Running.Digest == d && (failed || stopped)
 	})
 }

@@ -80,3 +80,25 @@ func TestHintForAHeldRolloutHasItsID(t *testing.T) {
 	require.NoError(t, printState(&cli.Env{Out: &out, Err: &out}, &node.RolloutView{ID: 4, Status: "held"}))
 	require.Contains(t, out.String(), "starling rollout resume 4; to take it back: starling rollout rollback 4")
 }
+
+// A stopped robot keeps its release until a person starts its program.
+func TestRollbackDoesNotWaitForAStoppedRobot(t *testing.T) {
+	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	looks := 0
+	cl := api.Dial(cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
+		var out any = node.Status{Joined: true}
+		if q.URL.Path == "/v1/nodes" {
+			state := "alive"
+			if looks++; looks > 2 { // ends a wait that should not have begun
+				state = "dead"
+			}
+			out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: state, Reports: []node.ReportView{{Component: "app", Running: &bad, Program: "stopped"}}}}}
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(out))
+	}))
+	defer cl.Close()
+	left, err := operator.AwaitRollback(t.Context(), cl, "app", bad.Ref())
+	require.NoError(t, err)
+	require.Equal(t, []string{"r01"}, left)
+	require.Equal(t, 2, looks)
+}
