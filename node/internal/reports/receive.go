@@ -16,7 +16,8 @@ func (rs *Service) handleReport(ctx context.Context, peer envelope.Key, request 
 		return nil, err
 	}
 	firstHand := v.KeyOf(h.Robot) == peer
-	if !rs.accept(h, request, firstHand) && firstHand {
+	rs.accept(h, request, firstHand)
+	if firstHand {
 		rs.sendNewerReport(ctx, peer, h)
 	}
 	return nil, nil
@@ -44,12 +45,12 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	return true
 }
 
-// sendNewerReport responds to the outdated report h. It sends the member the newer report that this
-// node has stored for that member.
+// sendNewerReport responds to the report h if it is outdated. It sends the member the newer report
+// of another boot that this node has stored for that member.
 func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *member.Health) {
-	r, _, ok := rs.Health.Newest(h.Robot, h.Component)
+	r, ok := rs.Health.latest(h.Robot)
 	if !ok || r.Health.Boot == h.Boot || r.Health.Sequence < h.Sequence {
-		return // a duplicate, or two reports that arrived out of order
+		return // h is from the latest boot
 	}
 	if _, err := rs.RPC.Call(ctx, to, newerReportProtocol, r.Sealed, 0); err != nil {
 		rs.Log.Debug("member not told that others have a newer report", "member", h.Robot, "err", err)

@@ -188,9 +188,14 @@ func deferPinned(v *verified.View, h *member.Health) {
 
 // reportsLevel reports whether this node must send a separate report to announce the feature level
 // that it supports. That is the case if the node has no components and supports a higher level than
-// the swarm uses. A node with components includes its level in its regular reports.
+// the swarm uses. A node with components includes its level in its regular reports. A robot
+// without components always sends the report, which supersedes the reports of its earlier boots.
 func (rs *Service) reportsLevel(v *verified.View) bool {
-	return len(rs.Programs.Components) == 0 && v.Order != nil && v.Order.Level < rs.Cluster.Level()
+	if len(rs.Programs.Components) > 0 || v.Order == nil {
+		return false
+	}
+	me := v.Me()
+	return v.Order.Level < rs.Cluster.Level() || me != nil && me.Role == member.Robot
 }
 
 func levelReport() (*member.Health, component.Snapshot) {

@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -11,54 +12,111 @@ import (
 const (
 	DiskRefuses = "its disk takes nothing: "
 	NoRoom      = "store: no space" // not enough disk space for a release
-	// FormerComponent is followed by the name of a component that is not configured but still runs.
+	// FormerComponent is followed by the names of the components that are not configured but still
+	// run, separated by ", ".
 	FormerComponent = "a former component still runs: "
 )
 
-// A Table is a member.Table that is safe for concurrent use.
+// restartGrace is how long after a robot's first report of a new boot its reports on other components
+// may still arrive.
+const restartGrace = time.Minute
+
+// A Table is a member.Table that is safe for concurrent use. A report is current if it has the same
+// Boot as the robot's latest report on any component. Reports of earlier boots are hidden, because a
+// robot never replaces its last report on a component that it has dropped.
 type Table struct {
-	mu  sync.Mutex // guards the fields below; never held across I/O
-	t   *member.Table
-	at  map[member.Index]time.Time // when each member's last new report arrived
-	all []member.Report            // caches All until the next new report; one status query calls All many times
+	mu     sync.Mutex // guards the fields below; never held across I/O
+	t      *member.Table
+	robots map[member.Index]robotState
+	all    []member.Report // caches All until the next new report; one status query calls All many times
+}
+
+type robotState struct {
+	latest   member.Report // the report with the highest sequence number
+	at       time.Time     // when the last new report of latest.Boot arrived
+	bootedAt time.Time     // when the first report of latest.Boot arrived
 }
 
 // NewTable returns an empty Table.
 func NewTable() *Table {
-	return &Table{t: member.NewTable(), at: map[member.Index]time.Time{}}
+	return &Table{t: member.NewTable(), robots: map[member.Index]robotState{}}
 }
 
 // Merge adds a health report to the table and returns whether the report was new.
 func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	news := h.t.Merge(r, sealed)
-	if news {
-		h.at[r.Robot], h.all = time.Now(), nil
+	if !h.t.Merge(r, sealed) {
+		return false
 	}
-	return news
+	now := time.Now()
+	s, known := h.robots[r.Robot]
+	if !known || r.Sequence > s.latest.Sequence {
+		if !known || r.Boot != s.latest.Boot {
+			s.bootedAt = now
+		}
+		s.latest = member.Report{Health: *r, Sealed: sealed}
+	}
+	if r.Boot == s.latest.Boot {
+		s.at = now
+	}
+	h.robots[r.Robot], h.all = s, nil
+	return true
 }
 
-// All returns the newest reports. The slice is shared, so callers must not modify it.
+// isOutdated reports whether r is from an earlier boot. The caller holds h.mu.
+func (h *Table) isOutdated(r member.Report) bool { return r.Boot != h.robots[r.Robot].latest.Boot }
+
+// All returns the current reports. The slice is shared, so callers must not modify it.
 func (h *Table) All() []member.Report {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.all == nil {
-		h.all = h.t.All()
+		h.all = slices.DeleteFunc(h.t.All(), h.isOutdated)
 	}
 	return h.all
 }
 
-// Newest returns the newest report of a robot and component, and the time at which the robot's last
-// new report arrived.
-func (h *Table) Newest(i member.Index, component string) (member.Report, time.Time, bool) {
+// AllWithFailures is like All, but includes the hidden reports that show a failure. Voters refuse a
+// leader that omits a failure, even one from an earlier boot.
+func (h *Table) AllWithFailures() []member.Report {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r, ok := h.t.Newest(i, component)
-	return r, h.at[i], ok
+	return slices.DeleteFunc(h.t.All(), func(r member.Report) bool { return h.isOutdated(r) && r.Result != member.Failed })
 }
 
-// Failure returns the newest failure report of a robot and component.
+// Newest returns the current report of a robot and component, and the time at which the robot's last
+// new report arrived.
+func (h *Table) Newest(i member.Index, component string) (member.Report, time.Time, bool) {
+	return h.newest(i, component, 0)
+}
+
+// NewestOrAwaited is like Newest, but returns a report of an earlier boot while the report that
+// replaces it may still arrive. It is for decisions that are unsafe if a report is missing.
+func (h *Table) NewestOrAwaited(i member.Index, component string) (member.Report, time.Time, bool) {
+	return h.newest(i, component, restartGrace)
+}
+
+func (h *Table) newest(i member.Index, component string, grace time.Duration) (member.Report, time.Time, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.robots[i]
+	r, ok := h.t.Newest(i, component)
+	if !ok || h.isOutdated(r) && time.Since(s.bootedAt) >= grace {
+		return member.Report{}, s.at, false
+	}
+	return r, s.at, true
+}
+
+// latest returns a robot's report with the highest sequence number.
+func (h *Table) latest(i member.Index) (member.Report, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s, ok := h.robots[i]
+	return s.latest, ok
+}
+
+// Failure returns the newest failure report of a robot and component, from any boot.
 func (h *Table) Failure(i member.Index, component string) (member.Report, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -133,3 +133,17 @@ func TestAVoterWaitsForALeaderBeforeItLetsRobotsSwitch(t *testing.T) {
 		require.LessOrEqual(t, time.Since(n.Cluster.Started), electionHeartbeats*n.Cluster.Timing.Heartbeat+time.Second)
 	})
 }
+
+// After a restart, a voter's earlier trial blocks other voters only until its report is overdue.
+func TestATrialOfAnEarlierBootDoesNotBlockVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
+		request := &order.Armed{Robot: 2, Component: "maps"}
+		n.receiveReport(1, 1, "maps", member.Trial)
+		n.Health.Merge(&member.Health{Robot: 1, Boot: 2, Sequence: 2, Component: "app"}, nil)
+		require.NotEmpty(t, n.grantLock(v, request), "the report on maps may still arrive")
+		time.Sleep(2 * time.Minute)
+		n.Health.Merge(&member.Health{Robot: 1, Boot: 2, Sequence: 3, Component: "app"}, nil)
+		require.Empty(t, n.grantLock(v, request))
+	})
+}

@@ -57,7 +57,7 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 		}
 	}
 	do(rollout.StateChanged{State: r.State()})
-	for _, rep := range vt.Health.All() {
+	for _, rep := range vt.Health.AllWithFailures() {
 		do(rollout.Reported{Health: &rep.Health, Sealed: rep.Sealed})
 	}
 	timer := time.NewTimer(0)

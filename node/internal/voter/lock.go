@@ -121,7 +121,7 @@ func (ab *arbiter) grantLock(v *verified.View, a *order.Armed) string {
 // Reports older than maxAge are ignored.
 func (ab *arbiter) onTrial(v *verified.View, i member.Index, maxAge time.Duration) bool {
 	for _, c := range v.Order.Components {
-		h, at, ok := ab.Health.Newest(i, c.Name)
+		h, at, ok := ab.Health.NewestOrAwaited(i, c.Name)
 		if ok && isBetweenReleases(&h.Health) && !h.Leaving && time.Since(at) <= maxAge {
 			return true
 		}
