@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -32,11 +33,20 @@ func warnFormerComponents(c *localCheck) {
 }
 
 func findFormerComponents(c *check) {
+	seen := map[[2]string]bool{} // each report of a robot repeats the names
 	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
-		if name, ok := strings.CutPrefix(r.Reason, reports.FormerComponent); ok && !w.Self {
-			c.holds(robot, "", alert.Description{
+		names, ok := strings.CutPrefix(r.Reason, reports.FormerComponent)
+		if !ok || w.Self {
+			return
+		}
+		for name := range strings.SplitSeq(names, ", ") {
+			if strings.Contains(name, "...") || !manifest.ValidName(name) || seen[[2]string{robot, name}] { // a long list is shortened
+				continue
+			}
+			seen[[2]string{robot, name}] = true
+			c.holds(robot, "former "+name, alert.Description{
 				Text: robot + " still runs a program of the former component " + name, Next: "on that robot: " + formerHint(name),
-				Over: robot + " runs no program of a former component",
+				Over: robot + " runs no program of the former component " + name,
 			})
 		}
 	})

@@ -150,7 +150,7 @@ func (ho *Host) MachineProblem() string {
 		return localfs.NoInodes + ": almost none are free"
 	}
 	if names := ho.Programs.FormerRunning(); len(names) > 0 {
-		return reports.FormerComponent + names[0]
+		return reports.FormerComponent + strings.Join(names, ", ")
 	}
 	return ""
 }
