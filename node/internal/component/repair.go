@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -36,9 +38,15 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	r.verifiedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
+	files, err := os.ReadDir(r.cfg.Installer.SlotDir(slot))
+	isNew := len(files) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) // the component has another directory
 	damaged, err := r.restore(ctx, slot, c)
 	what := fmt.Sprintf("the disk had damaged the files of %s %s in slot %s", r.cfg.Name, c.Release.Version, slot)
 	switch {
+	case isNew && err != nil:
+		r.log.Error("the slot is empty, and its release could not be downloaded", "slot", slot, "err", err)
+	case isNew:
+		r.log.Info("downloaded the release into an empty slot", "slot", slot)
 	case err != nil && damaged:
 		r.log.Error("files of the payload are damaged, and not mended yet", "slot", slot, "err", err)
 		r.note("image-damaged", what+", and they could not be fetched: "+err.Error())
