@@ -215,7 +215,14 @@ func (m *machineCheck) checkProgram(at string, c *Component) {
 		m.checkCommand(at+"container/engine", []string{c.Container.Engine})
 	}
 	m.checkCommand(at+"reload", c.Reload)
-	if len(c.Run) > 0 && filepath.IsAbs(c.Run[0]) && !strings.HasPrefix(c.Run[0], c.Dir+"/") {
+	for i := range c.Probes {
+		if problem := c.Probes[i].expansionProblem(); problem != "" {
+			m.bad(fmt.Sprintf("%sprobes/%d/file", at, i), "%s", problem)
+		}
+	}
+	if len(c.Run) > 0 && isUnsplit(c.Run[0]) && !exists(c.Run[0]) {
+		m.bad(at+"run", "%s", unsplitCommandProblem(c.Run))
+	} else if len(c.Run) > 0 && filepath.IsAbs(c.Run[0]) && !strings.HasPrefix(c.Run[0], c.Dir+"/") {
 		if _, err := exec.LookPath(c.Run[0]); err != nil {
 			m.warn(at+"run", "cannot run %s on this machine, so only a container release can start", c.Run[0])
 		}

@@ -14,28 +14,32 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "robot.yaml")
 	for yaml, want := range map[string]string{
-		`listen: {gossip: ":70000"}`:                                `listen.gossip: "70000" is not a port`,
-		`listen: {bulk: "127.0.0.1:7946"}`:                          "port 7946 is also used by listen.gossip",
-		`prometheus: {listen: ":7948"}`:                             "port 7948 is also used by listen.control",
-		`listen: {control: "192.0.2.1:7948"}`:                       "cannot listen on 192.0.2.1",
-		`advertise: "10.0.0.7:7946"`:                                "without a port",
-		`transfer: {interfaces: [wlan99]}`:                          "no interface wlan99",
-		"api: " + strings.Repeat("x", 104):                          "set a shorter one",
-		`api: robot.yaml`:                                           "a file is in the way",
-		`api_group: no-such-group`:                                  "groupadd",
-		`reserve: 900TiB`:                                           "size of the disk",
-		`measure: {sources: [{name: a, exec: [no-such-program]}]}`:  "measure.sources.0.exec: cannot run",
-		`components: {app: {dir: robot.yaml/slots}}`:                "is a file",
-		`components: {app: {user: no-such-user}}`:                   "useradd",
-		`components: {app: {groups: [no-such-group]}}`:              "groupadd",
-		`components: {app: {unit: no-such.service}}`:                "components.app.unit: systemd",
-		`components: {app: {unit: a.service, run: [nav]}}`:          "components.app.run: this key has no effect",
-		`components: {app: {script: /bin/sh}}`:                      "components.app.script: this key has no effect",
-		`components: {app: {driver: exec, script: robot.yaml}}`:     "components.app.script: cannot run",
-		`components: {app: {driver: data, reload: [/no/such]}}`:     "components.app.reload: cannot run",
-		`components: {app: {driver: data, stop_signal: int}}`:       "components.app.stop_signal: this key has no effect",
-		`components: {app: {container: {engine: no-such-program}}}`: "components.app.container.engine: cannot run",
-		`components: {app: {service: {nice: "5"}}}`:                 "not a property of systemd",
+		`listen: {gossip: ":70000"}`:                                  `listen.gossip: "70000" is not a port`,
+		`listen: {bulk: "127.0.0.1:7946"}`:                            "port 7946 is also used by listen.gossip",
+		`prometheus: {listen: ":7948"}`:                               "port 7948 is also used by listen.control",
+		`listen: {control: "192.0.2.1:7948"}`:                         "cannot listen on 192.0.2.1",
+		`advertise: "10.0.0.7:7946"`:                                  "without a port",
+		`transfer: {interfaces: [wlan99]}`:                            "no interface wlan99",
+		"api: " + strings.Repeat("x", 104):                            "set a shorter one",
+		`api: robot.yaml`:                                             "a file is in the way",
+		`api_group: no-such-group`:                                    "groupadd",
+		`reserve: 900TiB`:                                             "size of the disk",
+		`measure: {sources: [{name: a, exec: [no-such-program]}]}`:    "measure.sources.0.exec: cannot run",
+		`components: {app: {dir: robot.yaml/slots}}`:                  "is a file",
+		`components: {app: {user: no-such-user}}`:                     "useradd",
+		`components: {app: {groups: [no-such-group]}}`:                "groupadd",
+		`components: {app: {unit: no-such.service}}`:                  "components.app.unit: systemd",
+		`components: {app: {unit: a.service, run: [nav]}}`:            "components.app.run: this key has no effect",
+		`components: {app: {script: /bin/sh}}`:                        "components.app.script: this key has no effect",
+		`components: {app: {driver: exec, script: robot.yaml}}`:       "components.app.script: cannot run",
+		`components: {app: {driver: data, reload: [/no/such]}}`:       "components.app.reload: cannot run",
+		`components: {app: {driver: data, stop_signal: int}}`:         "components.app.stop_signal: this key has no effect",
+		`components: {app: {container: {engine: no-such-program}}}`:   "components.app.container.engine: cannot run",
+		`components: {app: {probes: [{name: p, file: ~/ready}]}}`:     "~ is not expanded",
+		`components: {app: {probes: [{name: p, file: $HOME/ready}]}}`: "$HOME is not expanded",
+		`components: {app: {run: ["sh run"]}}`:                        "write [sh, run]",
+		`components: {app: {run: ["./run --fast"]}}`:                  "write [./run, --fast]",
+		`components: {app: {service: {nice: "5"}}}`:                   "not a property of systemd",
 		`components: {a: {driver: exec, script: /bin/sh, dir: x}, b: {driver: exec, script: /bin/sh, dir: x}}`: "component a uses this directory too",
 	} {
 		require.NoError(t, os.WriteFile(file, []byte("dir: state\n"+yaml+"\n"), 0o600))
@@ -45,6 +49,14 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 		require.ErrorIs(t, err, ErrConfig, yaml)
 		require.ErrorContains(t, err, want, yaml)
 	}
+}
+
+func TestCheckAcceptsSpacesAndVariablesThatWork(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "robot.yaml")
+	const yaml = `components: {app: {run: ["./my program"], probes: [{name: p, file: "${STARLING_DATA}/beat"}]}}`
+	require.NoError(t, os.WriteFile(file, []byte("dir: state\n"+yaml+"\n"), 0o600))
+	_, _, err := Check(file, nil)
+	require.NoError(t, err)
 }
 
 func TestStopSignalSpellings(t *testing.T) {

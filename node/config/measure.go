@@ -136,7 +136,7 @@ func (m *Measure) faults() (all faults) {
 			bad(at+"http", "source %q: %s", s.Name, strings.Replace(p.urlProblem(), "8080/healthz", "9100/metrics", 1))
 		}
 		if len(s.Exec) == 1 && strings.ContainsFunc(filepath.Base(s.Exec[0]), unicode.IsSpace) || len(s.Exec) == 1 && strings.Contains(s.Exec[0], " /") {
-			bad(at+"exec", "source %q: %s", s.Name, p.unsplitCommandProblem())
+			bad(at+"exec", "source %q: %s", s.Name, unsplitCommandProblem(p.Exec))
 		}
 		for _, metric := range slices.Sorted(maps.Keys(s.Pick)) {
 			if err := pick.Check(metric, s.Pick[metric]); err != nil {

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -56,8 +58,32 @@ func (p *Probe) diagnoseStatic() (key, never string) {
 	return "file", ""
 }
 
-func (p *Probe) unsplitCommandProblem() string {
-	return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", p.Exec[0], strings.Join(append(strings.Fields(p.Exec[0]), p.Exec[1:]...), ", "))
+// isUnsplit reports whether a command's first word is really a program and its arguments, and not a
+// path with a space.
+func isUnsplit(name string) bool {
+	words := strings.Fields(name)
+	if len(words) < 2 {
+		return false
+	}
+	_, err := exec.LookPath(words[0])
+	return err == nil || strings.Contains(name, " -")
+}
+
+func unsplitCommandProblem(argv []string) string {
+	return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", argv[0], strings.Join(append(strings.Fields(argv[0]), argv[1:]...), ", "))
+}
+
+// shellReference matches a leading tilde and references to variables.
+var shellReference = regexp.MustCompile(`^~|\$\{?([A-Z][A-Z0-9_]+)\}?`)
+
+// expansionProblem explains a reference in the probe's file that is not expanded, or returns "".
+func (p *Probe) expansionProblem() string {
+	for _, m := range shellReference.FindAllStringSubmatch(p.File, -1) {
+		if !slices.Contains([]string{"STARLING_DATA", "STARLING_CACHE", "STARLING_SLOT", "STARLING_COMPONENT"}, m[1]) {
+			return m[0] + " is not expanded: write an absolute path, or a path relative to $STARLING_DATA"
+		}
+	}
+	return ""
 }
 
 // urlProblem explains why the probe's URL is invalid, or returns "".
@@ -87,10 +113,8 @@ func (p *Probe) urlProblem() string {
 // or if a release provides the command.
 func (p *Probe) commandProblem(c *Component) string {
 	name := p.Exec[0]
-	if words := strings.Fields(name); len(words) > 1 {
-		if _, err := exec.LookPath(words[0]); err == nil || strings.Contains(name, " -") {
-			return p.unsplitCommandProblem()
-		}
+	if isUnsplit(name) {
+		return unsplitCommandProblem(p.Exec)
 	}
 	if !strings.Contains(name, "/") {
 		if _, err := exec.LookPath(name); err != nil {

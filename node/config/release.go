@@ -42,7 +42,7 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	for i, p := range f.Probes {
 		key, never := p.diagnoseStatic()
 		if len(p.Exec) == 1 && strings.Contains(p.Exec[0], " ") {
-			key, never = "exec", p.unsplitCommandProblem()
+			key, never = "exec", unsplitCommandProblem(p.Exec)
 		}
 		if never != "" {
 			all.bad(fmt.Sprintf("probes/%d/%s", i, key), "probe %q: %s", p.Name, never)

@@ -28,6 +28,7 @@ func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 		"STARLING_COMPONENT=" + at.Component, "STARLING_SLOT=" + at.Slot, "STARLING_DATA=" + at.Data, "STARLING_CACHE=" + at.Cache,
 	})
 	for _, p := range s.Probes {
+		p.File = expand(p.File, env)
 		w := Watch{Name: p.Name, Every: p.Every, Timeout: p.Timeout, FailAfter: p.FailAfter, StartAfter: p.StartAfter}
 		switch {
 		case len(p.Exec) > 0:

@@ -56,18 +56,23 @@ func Unexpanded(value string) string {
 // parameter facts holds as NAME=value pairs. References to Starling's variables in the values of s
 // are expanded.
 func variables(s manifest.Settings, facts []string) (env []string) {
-	fact := func(ref string) string {
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		env = append(env, name+"="+expand(s.Env[name], facts))
+	}
+	return append(env, facts...)
+}
+
+// expand replaces the references to Starling's variables in value. The parameter facts holds the
+// variables as NAME=value pairs.
+func expand(value string, facts []string) string {
+	return ownVariable.ReplaceAllStringFunc(value, func(ref string) string {
 		for _, kv := range facts {
 			if value, ok := strings.CutPrefix(kv, strings.Trim(ref, "${}")+"="); ok {
 				return value
 			}
 		}
 		return ref
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
-		env = append(env, name+"="+ownVariable.ReplaceAllStringFunc(s.Env[name], fact))
-	}
-	return append(env, facts...)
+	})
 }
 
 // devicesOf returns the devices in s that are currently present.
