@@ -49,6 +49,7 @@ type Config struct {
 	Components []Component
 	// Former lists components that are not configured any more, but whose programs may still run.
 	// Only Name and Installer are used. Status warns about such a program, and SetProgram stops it.
+	// It is also stopped before a component of the same name starts its program.
 	Former []Component
 	// UploadBytesPerSec and DownloadBytesPerSec limit bulk transfers. PeerBytesPerSec limits the
 	// upload to any one member. Zero means no limit.

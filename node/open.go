@@ -107,6 +107,7 @@ func (n *Node) openPrograms() (err error) {
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.cluster.Dir.Path("state", c.Name), Cache: n.images.Cache, Releases: n.cluster.Releases,
 			RetryDelay: n.cluster.Timing.Retry, RequestTimeout: n.cluster.Timing.Call, ProgressInterval: n.cluster.Timing.Report / 2, Log: n.cfg.Log, Measure: n.metrics.Board.Program,
+			BeforeStart: n.programs.ReplaceFormer,
 		}, n.host)
 		if err != nil {
 			return err

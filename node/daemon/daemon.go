@@ -57,6 +57,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	}
 	warnings := append(warnOfMistakes(c, opts.mistakes, log), opts.warnings...)
 	cfg, err := Config(c, log)
+	cfg.Former = formerComponents(c, log)
 	programs := len(cfg.Components)
 	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
 		cfg.Components = withAgent(cfg.Components, opts.agent, c, log)
@@ -73,7 +74,6 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		}
 		cfg.Invite = opts.Invite
 	}
-	cfg.Former = formerComponents(c, log)
 	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, warnings, true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)

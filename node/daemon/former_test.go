@@ -14,9 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // runNode runs the node of a configuration file as starlingd does, until the test ends.
@@ -90,6 +94,50 @@ func TestProgramOfAFormerComponentIsReportedAndCanBeStopped(t *testing.T) {
 			require.False(t, found.Running)
 		})
 	}
+}
+
+func TestAMovedComponentStopsItsFormerProgramBeforeItStarts(t *testing.T) {
+	dir := t.TempDir()
+	_, key := operator(t, dir)
+	file := filepath.Join(dir, "agent.yaml")
+	driverFor := func(components string) install.Driver {
+		cfg, err := Config(load(t, dir, localNode+"components: "+components+"}"), nil)
+		require.NoError(t, err)
+		d := cfg.Components[0].Installer
+		t.Cleanup(func() { require.NoError(t, d.Stop(context.Background())) })
+		return d
+	}
+	former := driverFor("{gripper: {}}")
+	require.NoError(t, former.Activate(t.Context(), install.Payload{Run: []string{"sleep", "600"}}, false))
+	path := filepath.Join(dir, "state", "state", "gripper", "record")
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	records := recordfile.New(path, "gripper")
+	record, err := records.Load()
+	require.NoError(t, err)
+	record.HasCommitted, record.Phase = true, member.Committed
+	record.Slots[update.A] = update.SlotRecord{State: update.Whole, Release: manifest.Ref{Version: "1.0", Counter: 1, Digest: manifest.Sum(nil)}, Run: []string{"sleep", "600"}}
+	require.NoError(t, records.Save(record))
+
+	moved := driverFor("{gripper: {dir: opt}}")
+	require.NoError(t, os.MkdirAll(moved.SlotDir(update.A), 0o755))
+	n := runNode(t, file, key)
+	for changed := n.Changed(); n.Status().Here[0].Program != member.ProgramRunning; changed = n.Changed() {
+		<-changed
+	}
+	found, err := former.Find(t.Context())
+	require.NoError(t, err)
+	require.False(t, found.Running)
+	require.Empty(t, warningText(n, "former_component"))
+}
+
+func TestProbeFileExpandsStarlingVariables(t *testing.T) {
+	dir := t.TempDir()
+	operator(t, dir)
+	cfg, err := Config(load(t, dir, localNode+`components: {app: {dir: opt, probes: [{name: p, file: $STARLING_DATA/beat}]}}}`), nil)
+	require.NoError(t, err)
+	data := filepath.Join(dir, "opt", "app", "data")
+	require.NoError(t, errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(filepath.Join(data, "beat"), nil, 0o644)))
+	require.NoError(t, cfg.Components[0].Watches[0].Prober.Probe(t.Context()))
 }
 
 func TestStatusShowsWhatCheckRejects(t *testing.T) {

@@ -75,7 +75,9 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	case update.Start:
 		r.stopProbes()
 		spawn(func() update.Event {
-			r.repair(ctx, a.Slot, a.Content)
+			if e := r.prepareStart(ctx, a.Op, a.Slot, a.Content); e != nil {
+				return e
+			}
 			p := r.payload(a.Slot, a.Content)
 			return r.activated(a.Op, r.cfg.Installer.Start(ctx, p))
 		})
@@ -293,8 +295,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	var e update.Event
 	if a.Still {
 		e = r.switchStopped(ctx, a)
-	} else {
-		r.repair(ctx, a.To, a.Content)
+	} else if e = r.prepareStart(ctx, a.Op, a.To, a.Content); e == nil {
 		e = r.activated(a.Op, r.cfg.Installer.Activate(ctx, r.payload(a.To, a.Content), a.Back))
 	}
 	if a.Back {
@@ -303,6 +304,19 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 		}
 	}
 	return e
+}
+
+// prepareStart returns nil if the program may start, and otherwise the event that defers the start.
+func (r *Runner) prepareStart(ctx context.Context, op uint32, slot update.Slot, c update.SlotRecord) update.Event {
+	r.repair(ctx, slot, c)
+	if r.env.BeforeStart == nil {
+		return nil
+	}
+	if err := r.env.BeforeStart(ctx, r.cfg.Name); err != nil {
+		r.log.Warn("payload not started", "err", err)
+		return update.ActivateFailed{Op: op, Err: err.Error(), Later: true}
+	}
+	return nil
 }
 
 // switchStopped switches to a slot without starting the slot's program. It is used when a user has

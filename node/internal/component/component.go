@@ -50,6 +50,8 @@ type Env struct {
 	// deferred switch. ctx ends when the probes stop. Measure returns additional probes and a
 	// function to run alongside them. It may be nil.
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
+	// BeforeStart is called before each start of the program. An error defers the start. It may be nil.
+	BeforeStart func(ctx context.Context, component string) error
 }
 
 // A Node hosts a component and connects it to the swarm.

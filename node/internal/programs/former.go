@@ -15,13 +15,15 @@ import (
 )
 
 // A Former is the driver of a component that the configuration has dropped, renamed or given
-// another driver or directory. Its program is not stopped automatically, because the change may be
-// a typing mistake. It is reported until it exits or a user stops it, and is never restarted.
+// another driver or directory. Its program is stopped automatically only before a component of the
+// same name starts, because any other change may be a typing mistake. It is reported until it exits
+// or is stopped, and is never restarted.
 type Former struct {
 	Name   string
 	Driver install.Driver
 
-	running atomic.Bool
+	running  atomic.Bool
+	searched chan struct{} // closed after the first search for the program; set by Set.Start
 }
 
 // formerSearches lists the delays before each search for a former program. There are several,
@@ -35,7 +37,6 @@ func (f *Former) watch(ctx context.Context, log *slog.Logger, changed func()) {
 		return
 	}
 	log.Warn("a program still runs although its component is not configured", "component", f.Name)
-	f.running.Store(true)
 	changed()
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -61,11 +62,15 @@ func (f *Former) watch(ctx context.Context, log *slog.Logger, changed func()) {
 }
 
 func (f *Former) find(ctx context.Context, log *slog.Logger) bool {
-	for _, delay := range formerSearches {
+	for i, delay := range formerSearches {
 		if delay > 0 && !async.Sleep(ctx, delay) {
 			return false
 		}
 		found, err := f.Driver.Find(ctx)
+		f.running.Store(found.Running)
+		if i == 0 {
+			close(f.searched)
+		}
 		if found.Running {
 			return true
 		}
@@ -86,17 +91,35 @@ func (ps *Set) FormerRunning() (names []string) {
 	return names
 }
 
+// ReplaceFormer stops the programs that run under a component's name with an earlier driver or
+// directory. The component must not start its program unless ReplaceFormer succeeds, because two
+// copies would control the same hardware.
+func (ps *Set) ReplaceFormer(ctx context.Context, name string) error {
+	for _, f := range ps.Former {
+		if f.Name != name {
+			continue
+		}
+		select {
+		case <-f.searched:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	_, err := ps.stopFormer(ctx, name)
+	return err
+}
+
 // stopFormer stops the running programs of the former components with the given name, and reports
 // whether there were any.
 func (ps *Set) stopFormer(ctx context.Context, name string) (found bool, err error) {
 	for _, f := range ps.Former {
-		if f.Name != name || !f.running.Swap(false) {
+		if f.Name != name || !f.running.Load() {
 			continue
 		}
 		if err := f.Driver.Stop(ctx); err != nil {
-			f.running.Store(true)
 			return true, fmt.Errorf("stop the former component %s: %w", name, err)
 		}
+		f.running.Store(false)
 		found = true
 		ps.History.Record(model.Event{Kind: "payload-stopped", Component: name, Text: "the program of the former component " + name + " was stopped"})
 	}

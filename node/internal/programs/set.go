@@ -116,14 +116,15 @@ func (ps *Set) Start() {
 	ctx, stop := context.WithCancel(context.Background()) // components may start before Run, and stop when Run's context ends
 	g, ctx := errgroup.WithContext(ctx)
 	ps.group, ps.stop = g, stop
-	for _, r := range ps.All() {
-		g.Go(func() error { return r.Run(ctx) })
-	}
 	for _, f := range ps.Former {
+		f.searched = make(chan struct{})
 		g.Go(func() error {
 			f.watch(ctx, ps.Log, ps.History.NotifyChange)
 			return nil
 		})
+	}
+	for _, r := range ps.All() {
+		g.Go(func() error { return r.Run(ctx) })
 	}
 }
 
