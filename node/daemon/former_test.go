@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
@@ -47,6 +48,14 @@ func runNode(t *testing.T, file string, key ed25519.PrivateKey, env ...string) *
 	}
 }
 
+// shortTempDir is like t.TempDir, whose path can be too long for the node's socket.
+func shortTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "node")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, store.Remove(dir)) })
+	return dir
+}
+
 func warningText(n *node.Node, code string) string {
 	for _, w := range n.Status().Warnings {
 		if w.Code == code {
@@ -66,7 +75,7 @@ func TestProgramOfAFormerComponentIsReportedAndCanBeStopped(t *testing.T) {
 		"directory changed": {"{gripper: {}}", "{gripper: {dir: opt}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
+			dir := shortTempDir(t)
 			_, key := operator(t, dir)
 			file := filepath.Join(dir, "agent.yaml")
 			before := load(t, dir, localNode+"components: "+cmp.Or(change.before, "{gripper: {}}")+"}")
@@ -97,7 +106,7 @@ func TestProgramOfAFormerComponentIsReportedAndCanBeStopped(t *testing.T) {
 }
 
 func TestAMovedComponentStopsItsFormerProgramBeforeItStarts(t *testing.T) {
-	dir := t.TempDir()
+	dir := shortTempDir(t)
 	_, key := operator(t, dir)
 	file := filepath.Join(dir, "agent.yaml")
 	driverFor := func(components string) install.Driver {
@@ -131,7 +140,7 @@ func TestAMovedComponentStopsItsFormerProgramBeforeItStarts(t *testing.T) {
 }
 
 func TestProbeFileExpandsStarlingVariables(t *testing.T) {
-	dir := t.TempDir()
+	dir := shortTempDir(t)
 	operator(t, dir)
 	cfg, err := Config(load(t, dir, localNode+`components: {app: {dir: opt, probes: [{name: p, file: $STARLING_DATA/beat}]}}}`), nil)
 	require.NoError(t, err)
@@ -141,14 +150,14 @@ func TestProbeFileExpandsStarlingVariables(t *testing.T) {
 }
 
 func TestStatusShowsWhatCheckRejects(t *testing.T) {
-	dir := t.TempDir()
+	dir := shortTempDir(t)
 	_, key := operator(t, dir)
 	load(t, dir, localNode+"components: {app: {user: no-such-user}}}")
 	require.Contains(t, warningText(runNode(t, filepath.Join(dir, "agent.yaml"), key), "bad_config"), "user no-such-user does not exist")
 }
 
 func TestPermissionsOfConfigurationAndStateDirectory(t *testing.T) {
-	dir := t.TempDir()
+	dir := shortTempDir(t)
 	_, key := operator(t, dir)
 	file, socket := filepath.Join(dir, "agent.yaml"), filepath.Join(dir, "notify")
 	const text = localNode + "components: {app: {env: {TOKEN: secret}}}}"
