@@ -1,6 +1,7 @@
 package main_test
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -24,13 +25,14 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	old := s.leader()
 	if !old.runsFirstRelease() {
 		s.usesEveryFeature()
+		s.upgrades(old, 4)
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(s.robots), func(r *machine) bool { return r == old })
 	s.keepsPinned(old, others[0], others[1])
 	s.refusesNewWishes(others[1])
 	s.takesBackFirst(others[1])
-	s.upgrades(old)
+	s.upgrades(old, 2)
 	s.choosesRobots()
 	s.rollsOutBeside()
 }
@@ -38,8 +40,7 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 // usesEveryFeature runs the commands that the first release rejects, while a robot of the released
 // version is the leader.
 func (s *terminal) usesEveryFeature() {
-	s.types(0, "starling swarm upgrade --yes")
-	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
+	s.operator.until("sees feature level 4", func(st *node.Status) bool { return st.Order.Level == 4 })
 	s.source("1.3")
 	s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --yes")
 	s.choosesRobots()
@@ -101,9 +102,10 @@ func (s *terminal) takesBackFirst(canary *machine) {
 	s.version = "1.3"
 }
 
-// upgrades raises the feature level as soon as the last robot runs the current version.
-func (s *terminal) upgrades(old *machine) {
-	s.refuses("starling swarm upgrade --yes", "waits for "+old.name+" (reads 2)", "→ update starling there")
+// upgrades raises the feature level as soon as the last robot runs the current version. The
+// released robot supports levels up to reads.
+func (s *terminal) upgrades(old *machine, reads int) {
+	s.refuses("starling swarm upgrade --yes", fmt.Sprintf("waits for %s (reads %d)", old.name, reads), "→ update starling there")
 	s.restart(s.todays, old)
 	s.types(0, "starling swarm upgrade --yes")
 	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })

@@ -56,6 +56,7 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 		{"a rollout is under way", "--yes", running, []node.Status{running, running, offered}, 0, 5, "at feature level 5", "waiting for the end of rollout 7, which is running\n"},
 		{"a rollout is under way for long", "--yes --timeout 300ms", running, []node.Status{running}, 5, 0, "", "error: feature level 5 was not asked for"},
 		{"a level that comes by itself", "--yes", byItself, []node.Status{byItself, newest}, 0, 0, "at feature level 5", ""},
+		{"only the first of two levels is supported", "--yes", byItself, []node.Status{byItself, waits}, 0, 0, "it waits for r03 (reads 4)", ""},
 		{"on a robot", "--yes", robot, []node.Status{robot}, 9, 0, "", "not an operator's node"},
 		{"this machine is older", "--yes", ahead, nil, 9, 0, "", "→ update starling on this machine"},
 		{"the agent is older than the command", "--yes", oldAgent, nil, 9, 0, "", "→ end the agent, and start it again: starling agent"},
@@ -92,8 +93,10 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 					asked.Store(q.Level)
 					close(done)
 					out = api.Outcome{Schema: api.DoneSchema}
-				case waited.Load():
+				case waited.Load() && tt.status.FeatureLevel.Asks:
 					out = newest
+				case waited.Load():
+					out = tt.then[len(tt.then)-1]
 				}
 				require.NoError(t, json.NewEncoder(w).Encode(out))
 			})

@@ -43,8 +43,8 @@ It waits for the end of a rollout, and until the swarm has decided it.`,
 	}
 }
 
-// upgrade raises the swarm's feature level step by step to the newest level that this machine's
-// node supports.
+// upgrade raises the swarm's feature level step by step to the newest level that all members
+// support.
 func upgrade(ctx context.Context, c *cli.Env) error {
 	cl, err := c.Client()
 	if err != nil {
@@ -52,7 +52,7 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 	}
 	defer cl.Close()
 	v := &operator.Operator{Client: cl}
-	for {
+	for raised := false; ; raised = true {
 		if v.Status, err = cl.Status(ctx); err != nil {
 			return err
 		}
@@ -73,6 +73,9 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 			return c.Result(out, func() { c.Print("%s", out.Text) })
 		case !v.Status.Self.Operator:
 			return node.ErrNotOperator
+		case raised && len(l.WaitsFor) > 0: // the swarm has reached the highest level that all members support
+			out := &api.Outcome{Schema: api.DoneSchema, Text: l.Text}
+			return c.Result(out, func() { c.Print("%s", out.Text) })
 		}
 		if err := checkLevelSupported(v.Status); err != nil {
 			return err
