@@ -136,4 +136,5 @@ func (s *terminal) rollsOutBeside() {
 	require.Equal(s.t, "r2", s.first())
 	all := s.robots[1].started()
 	require.Equal(s.t, []string{"2.0", "2.1", "2.2"}, all[len(all)-3:])
+	s.version = "2.2"
 }

@@ -221,7 +221,7 @@ test("a robot's daemon gives the same page, to look at", async () => {
   const there = JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.role === "robot" && !n.voter && n.state === "alive").id;
   const page = await open((await serve(["ui", "--dir", join(dir, there)])).url);
   await sees(page.getByRole("banner"), `as seen by ${there} just now`);
-  await sees(panel(page, "Members"), "runs 1.3");
+  await sees(panel(page, "Members"), /runs 1\.3|has 1\.3 installed/); // another robot's own view has no program state
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "sudo starling freeze --from FILE");
   await page.close();
