@@ -191,7 +191,7 @@ func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) err
 		return err
 	}
 	// The address that has worked comes first. It may have been found on the local network.
-	addrs := append([]string{addr}, slices.DeleteFunc(slices.Clone(i.Addrs), func(a string) bool { return a == addr })...)
+	addrs := append([]string{addr}, slices.DeleteFunc(slices.Clone(i.Addrs), func(a string) bool { return a == addr || jn.Discovery.IsOwnAddress(a) })...)
 	jn.Cluster.SetMembership(statedir.Membership{
 		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: addrs,
 	})
