@@ -76,7 +76,7 @@ func TestServerOfAnEarlierReleaseFailsTheProbe(t *testing.T) {
 	d := r.driver()
 	r.write(update.A, ready)
 	serve := func() *httptest.Server {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, 1) }))
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, 1) }))
 		t.Cleanup(s.Close)
 		return s
 	}
@@ -89,6 +89,9 @@ func TestServerOfAnEarlierReleaseFailsTheProbe(t *testing.T) {
 	require.NoError(t, daemon.Start())
 	defer func() { _, _ = daemon.Process.Kill(), daemon.Wait() }()
 	require.NoError(t, syscall.SetNonblock(int(socket.Fd()), true)) // Start has made the shared socket blocking
+	// Only now, because closing a server would not interrupt a blocking accept.
+	old.Start()
+	unrelated.Start()
 	require.NoError(t, d.Activate(bounded(t), r.write(update.B, ready), false))
 	d.began.at.Store(new(time.Now().Add(time.Second))) // start times have a resolution of 10 ms
 
