@@ -47,8 +47,9 @@ func TestROSLauncherGetsSIGINTFirstAndOnce(t *testing.T) {
 }
 
 func TestStopSignalSetting(t *testing.T) {
-	signal.Ignore(syscall.SIGINT) // as if a shell had started the node in the background
-	defer signal.Reset(syscall.SIGINT)
+	// As if a shell had started the node in the background. signal.Reset cannot undo this: it would
+	// leave SIGINT ignored without signal.Ignored reporting it, and break later tests.
+	signal.Ignore(syscall.SIGINT)
 	const traps = `for s in TERM INT USR1; do trap "echo $s >>$STARLING_DATA/signals; exit" $s; done; ` + ready
 	for _, c := range []struct{ release, robot, script, want string }{
 		{"", "", traps, "TERM\n"},
