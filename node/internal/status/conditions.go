@@ -73,7 +73,6 @@ type Condition struct {
 	find, track func(*check)
 
 	// scope applies to the alert of a plain warning.
-
 	scope scope
 }
 
