@@ -19,16 +19,19 @@ import (
 )
 
 // AliasFlags keeps the former names of flags working. The map gives the new name for each old name.
-// Help and messages show only the new name.
+// Help and messages show only the new name. It may be called several times for one command.
 func AliasFlags(cmd *cobra.Command, names map[string]string) {
 	f := cmd.Flags()
-	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(names[name], name))
+	earlier := f.GetNormalizeFunc()
+	f.SetNormalizeFunc(func(f *pflag.FlagSet, name string) pflag.NormalizedName {
+		return earlier(f, cmp.Or(names[name], name))
 	})
 	for _, old := range slices.Sorted(maps.Keys(names)) {
 		flag := f.Lookup(old)
-		flag.Usage += "; also --" + old
-		flag.Annotations = map[string][]string{"formerly": {old}}
+		if flag.Annotations == nil {
+			flag.Annotations = map[string][]string{}
+		}
+		flag.Annotations["formerly"] = append(flag.Annotations["formerly"], old)
 	}
 }
 

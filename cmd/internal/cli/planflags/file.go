@@ -134,7 +134,6 @@ func (k *Flags) planText() string {
 			return
 		}
 		_, usage := pflag.UnquoteUsage(f)
-		usage, _, _ = strings.Cut(usage, "; also --")
 		fmt.Fprintf(&out, "\n# %s\n", usage)
 		mark := "#"
 		if f.Changed {
