@@ -90,7 +90,7 @@ func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envel
 		}
 		if known = higher; known > halt.CounterAt(time.Now().Add(10*node.LongestRest)) {
 			v.notify("warning: somebody has signed with a date that is years ahead: a clock is wrong, or a key is stolen")
-			v.notify("→ after a theft, replace the key here as well: starling key rotate operator --stolen")
+			v.notify("hint: after a theft, replace the key here as well: starling key rotate operator --stolen")
 		}
 	}
 }

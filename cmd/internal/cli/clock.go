@@ -75,14 +75,14 @@ func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.T
 		if !c.clockWarned && set != nil && now.Sub(m.at) > usualSigningGap && !clockSynchronized() {
 			c.clockWarned = true
 			c.Note("warning: this machine's clock says %s, nothing keeps it right, and it was known last that %s on %s", FormatDay(now), m.source, FormatDay(m.at))
-			c.Note("→ if that is not today's date: Ctrl-C, set the clock with sudo timedatectl set-time DATE, and type it again")
+			c.Note("hint: if that is not today's date: Ctrl-C, set the clock with sudo timedatectl set-time DATE, and type it again")
 		}
 		return now, nil
 	}
 	if !c.clockWarned {
 		c.clockWarned = true
 		c.Note("warning: this machine's clock says %s, and %s on %s: signing with the later time", FormatDay(now), m.source, FormatDay(m.at))
-		c.Note("→ set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today %s", FormatDay(now))
+		c.Note("hint: set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today %s", FormatDay(now))
 	}
 	if s != nil && s.Order != nil && s.Order.Time.Equal(m.at) {
 		m.at = m.at.Add(time.Duration(s.Order.AgeSeconds) * time.Second)

@@ -43,7 +43,7 @@ func (c *Env) printExpiryWarnings(ctx context.Context) {
 	for _, w := range s.Warnings {
 		if slices.Contains(expiryWarnings, w.Code) || isRevoked(w) {
 			c.Note("%s %s", c.Color(Yellow, "!"), w.Text)
-			c.Note("→ %s", w.Next)
+			c.Note("hint: %s", w.Next)
 		}
 	}
 }

@@ -195,7 +195,7 @@ func (c *Env) finish(err error) int {
 	}
 	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(p.Reason))
 	if p.Next != "" {
-		fmt.Fprintf(c.Err, "→ %s\n", plain.Message(p.Next))
+		fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(p.Next))
 	}
 	return p.Code.Info().Exit
 }

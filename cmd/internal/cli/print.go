@@ -75,7 +75,7 @@ func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\
 // Hint prints the suggested next step, unless --quiet or --json is set.
 func (c *Env) Hint(format string, args ...any) {
 	if !c.Quiet && !c.JSON {
-		plain.Fprintf(c.Out, "→ "+format+"\n", args...)
+		plain.Fprintf(c.Out, "hint: "+format+"\n", args...)
 	}
 }
 

@@ -195,7 +195,7 @@ func Print(c *cli.Env, i *Invitation) {
 	say("%s lets %d robot(s) into %s until %s", what, i.Uses, i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("they ask %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
 	if i.Text != "" {
-		say("→ on the robot: sudo starling join %s --service", how)
+		say("hint: on the robot: sudo starling join %s --service", how)
 	} else {
 		c.Hint("carry it to the robot, and there: sudo starling join %s --service", how)
 	}

@@ -53,7 +53,7 @@ func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
 		j.printf("  %s", text)
 	}
 	if show && next != "" {
-		j.printf("  → %s", next)
+		j.printf("  hint: %s", next)
 	}
 	return nil
 }

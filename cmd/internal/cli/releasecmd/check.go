@@ -190,7 +190,7 @@ func printFindings(c *cli.Env, all []findingView) {
 			c.Print("To run %s, each robot must provide:", image)
 		}
 		c.Print("  %s: %s", f.Names[0], f.What)
-		c.Print("    → %s", f.Advice)
+		c.Print("    hint: %s", f.Advice)
 	}
 }
 
@@ -214,7 +214,7 @@ func printFinding(c *cli.Env, f *findingView) {
 		c.Print("%s  %s", weight, plain.Message(f.What))
 	}
 	if f.Advice != "" {
-		c.Print("         → %s", f.Advice)
+		c.Print("         hint: %s", f.Advice)
 	}
 }
 

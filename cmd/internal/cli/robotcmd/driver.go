@@ -118,7 +118,7 @@ func printClause(c *cli.Env, f *drivercheck.Finding) {
 		c.Print("%s  %s", c.Color(cli.Green, "holds"), f.Clause)
 	case drivercheck.Failed:
 		c.Print("%s  %s: %s", c.Color(cli.Red, "fails"), f.Clause, f.Problem)
-		c.Print("       → %s", f.Advice)
+		c.Print("       hint: %s", f.Advice)
 	case drivercheck.Skipped:
 		if f.Advice != "" {
 			c.Print("%s  %s: %s", c.Color(cli.Yellow, "skipped"), f.Clause, f.Advice)

@@ -265,7 +265,7 @@ func printRetries(c *cli.Env, results []*retryResult) {
 		}
 		fmt.Fprintf(c.Err, "error: %s\n", plain.Message(r.Text))
 		if r.Next != "" {
-			fmt.Fprintf(c.Err, "→ %s\n", plain.Message(r.Next))
+			fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(r.Next))
 		}
 	}
 }
