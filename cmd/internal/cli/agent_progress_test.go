@@ -40,7 +40,7 @@ func TestAnImportShowsHowFarItIs(t *testing.T) {
 			cl := api.Dial(path)
 			defer cl.Close()
 			var said bytes.Buffer
-			out, err := (&Env{Err: &said, verbose: true}).Import(t.Context(), cl, "/media/nav.star")
+			out, err := (&Env{Err: &said, Verbose: true}).Import(t.Context(), cl, "/media/nav.star")
 			require.NoError(t, err)
 			require.Equal(t, "it is here", out.Text)
 			if older {

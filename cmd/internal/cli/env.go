@@ -39,7 +39,7 @@ type Env struct {
 	Dir, Addr      string
 	JSON           bool
 	Quiet          bool
-	verbose        bool
+	Verbose        bool
 	NoColor        bool
 	Yes            bool
 	Timeout        time.Duration
@@ -168,7 +168,7 @@ func (c *Env) AddGlobalFlags(root *cobra.Command) {
 	f.StringVar(&c.Addr, "addr", "", "the agent's socket, unix:PATH (default node/api.sock in the directory)")
 	f.BoolVar(&c.JSON, "json", false, "print JSON, errors too; its schema is stable")
 	f.BoolVarP(&c.Quiet, "quiet", "q", false, "print no hints and no progress")
-	f.BoolVarP(&c.verbose, "verbose", "v", false, "print progress also where there is no terminal")
+	f.BoolVarP(&c.Verbose, "verbose", "v", false, "print more detail, and progress without a terminal")
 	f.Var((*human.Flag)(&c.Timeout), "timeout", "give up after this `time` (default 90s; waiting and watching: never)")
 	f.BoolVarP(&c.Yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&c.NoColor, "no-color", false, "no colours, also with NO_COLOR or without a terminal")

@@ -42,7 +42,7 @@ func (p *Progress) Update(done, total int64) {
 	case p.tty && (now.Sub(p.shown) >= progressInterval || done == total):
 		p.shown = now
 		fmt.Fprintf(p.c.Err, "\r%s  %s\x1b[K", human.Printable(p.what), formatProgress(done, total, now.Sub(p.began)))
-	case !p.tty && p.c.verbose && done*10/total > p.tenth:
+	case !p.tty && p.c.Verbose && done*10/total > p.tenth:
 		p.tenth = done * 10 / total
 		fmt.Fprintf(p.c.Err, "%s  %s\n", human.Printable(p.what), formatProgress(done, total, now.Sub(p.began)))
 	}

@@ -14,9 +14,9 @@ func TestProgressInAPipe(t *testing.T) {
 		want string
 	}{
 		"silent":            {Env{}, ""},
-		"verbose":           {Env{verbose: true}, "build   50 %  1.0 MiB of 2.0 MiB\nbuild  100 %  2.0 MiB of 2.0 MiB\n"},
-		"verbose and quiet": {Env{verbose: true, Quiet: true}, ""},
-		"verbose in JSON":   {Env{verbose: true, JSON: true}, ""},
+		"verbose":           {Env{Verbose: true}, "build   50 %  1.0 MiB of 2.0 MiB\nbuild  100 %  2.0 MiB of 2.0 MiB\n"},
+		"verbose and quiet": {Env{Verbose: true, Quiet: true}, ""},
+		"verbose in JSON":   {Env{Verbose: true, JSON: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
