@@ -29,13 +29,13 @@ type Rule struct {
 
 // Rules lists the alert rules. Package config repeats the names.
 var Rules = []Rule{
-	{"silent", false, "%d robots are silent", "%d robots are not silent any more"},
-	{"battery", true, "%d robots have a low battery", "%d robots have a charged battery again"},
-	{"disk", true, "%d machines have a full disk", "%d machines have room on their disks again"},
+	{"silent", false, "%d robots are offline", "%d robots are no longer unreachable"},
+	{"battery", true, "%d robots have a low battery", "%d robots no longer have a low battery"},
+	{"disk", true, "%d machines have a full disk", "%d machines have free disk space again"},
 	{"threshold", true, "%d robots breach a threshold", "%d robots are back within a threshold"},
 	{"held", false, "", ""},
 	{"quorum", false, "", ""},
-	{"lies", false, "%d members have sent what is not true", "%d members have sent nothing wrong for an hour"},
+	{"lies", false, "%d members have sent invalid data", "%d members have sent no invalid data for an hour"},
 	{"trust", false, "", ""},
 	{"program", true, "%d robots have a failing program", "%d robots have recovered from a failing program"},
 	{"rollback", true, "%d robots were rolled back automatically", "%d robots have recovered from an automatic rollback"},
@@ -116,17 +116,17 @@ var Conditions = []Condition{
 		Cause:  "Updates are frozen.",
 		Remedy: "When it is safe, run `starling freeze --clear`.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Halted, "halted", unfreezeHint, component.FrozenPrefix+"%s; what runs goes on, and starling rollback still takes a release back", c.View.HaltReason)
+			c.warn(c.View.Halted, "halted", unfreezeHint, component.FrozenPrefix+"%s (programs keep running, and starling rollback still works)", c.View.HaltReason)
 		},
 	},
 	{
 		Code: "alarm", Rule: "lies", Severity: Critical, Prometheus: "StarlingMemberAlert", scope: wholeSwarm,
-		Cause:  "The voters have certified conflicting orders, so updates are suspended.",
+		Cause:  "The voters have signed conflicting versions of the swarm state, so updates are suspended.",
 		Remedy: "Run `starling recover` on the operator's laptop.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Alarm != "", "alarm", recoverHint, "updates are suspended here, for this machine has seen conflicting certified orders: %s", c.View.Alarm)
+			c.warn(c.View.Alarm != "", "alarm", recoverHint, "updates are suspended on this node, because the voters have signed conflicting versions of the swarm state: %s", c.View.Alarm)
 		},
-		track: func(c *check) { c.fromWarning("", "alarm", 0, "updates are not suspended any more") },
+		track: func(c *check) { c.fromWarning("", "alarm", 0, "updates are no longer suspended") },
 	},
 	{
 		Code: "port_taken", Rule: "node", Severity: Warning,
@@ -139,8 +139,8 @@ var Conditions = []Condition{
 		Cause:  "The swarm does not accept this node's operator key.",
 		Remedy: "`starling key ls` shows the reason and the next command.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Me() != nil && c.machine.InvalidOperatorKey, "operator_key", "starling key ls says why, and what to type",
-				"this node's operator's key does not count in the swarm: it can let nobody in, and publish nothing")
+			c.warn(c.View.Me() != nil && c.machine.InvalidOperatorKey, "operator_key", "to see the reason and the next step, run: starling key ls",
+				"the swarm does not accept this node's operator key, so this node cannot admit robots or publish changes")
 		},
 	},
 	{
@@ -164,7 +164,7 @@ var Conditions = []Condition{
 	{
 		Code:   "no_voters",
 		Cause:  "The swarm is not bootstrapped yet.",
-		Remedy: "Add robots, or run `starling begin`. This is a normal step of the setup.",
+		Remedy: "Add robots, or run `starling bootstrap`. This is a normal step of the setup.",
 		warn: func(c *localCheck) {
 			c.warn(c.View.Order == nil, "no_voters", noVotersHint(c.status.Quorum.Text), "%s", c.status.Quorum.Text)
 		},
@@ -172,10 +172,10 @@ var Conditions = []Condition{
 	{
 		Code: "no_quorum", Rule: "quorum", Severity: Critical, Prometheus: "StarlingQuorumLost",
 		Cause:  "Too few voters are reachable for `quorum_for` (2 minutes), so no rollout can start or advance.",
-		Remedy: "Switch on a voter. If too many are lost for good, run `starling recover`.",
+		Remedy: "Switch on a voter. If too many voters are permanently lost, run `starling recover`.",
 		warn: func(c *localCheck) {
 			q := &c.status.Quorum
-			c.warn(c.View.Order != nil && !q.OK && !c.stillDiscovering(q), "no_quorum", noQuorumHint(c.status, c.status.Warnings), "nothing new can start: %s", q.Text)
+			c.warn(c.View.Order != nil && !q.OK && !c.stillDiscovering(q), "no_quorum", noQuorumHint(c.status, c.status.Warnings), "no rollout can start or advance: %s", q.Text)
 		},
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },
 	},
@@ -187,7 +187,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "rollout_held", Rule: "held", Severity: Warning, Prometheus: "StarlingRolloutHeld",
-		Cause:  "A gate or an operator has paused a rollout, for at least `held_for`.",
+		Cause:  "A rollout has been held by a failed check, or paused by an operator, for at least `held_for`.",
 		Remedy: "Run `starling rollout explain`, then resume the rollout or roll it back.",
 		warn:   func(c *localCheck) { c.warnRollout(c.View, c.nodes, c.warn) },
 		track:  trackHeld,
@@ -195,22 +195,22 @@ var Conditions = []Condition{
 	{
 		Code: "rollout_stands", Rule: "held", Severity: Warning,
 		Cause:  "A rollout has made no progress for 10 minutes beyond its soak time.",
-		Remedy: "`starling rollout explain` shows what it is waiting for.",
+		Remedy: "`starling rollout explain` shows what the rollout is waiting for.",
 		track:  trackStalled,
 	},
 	{
 		Code:   "rollout_waits",
-		Cause:  "A robot in the open batch is offline or lacks the component, or a wave waits for deferred robots.",
+		Cause:  "A robot in the current batch is offline or lacks the component, or a wave is waiting for deferred robots.",
 		Remedy: "`starling rollout explain` shows the reasons. `rollout_stands` raises the alert if the wait lasts.",
 	},
 	{
 		Code:   "watch_waits",
 		Cause:  "An updated robot became unreachable during its soak time.",
-		Remedy: "Switch it on. `rollout_stands` raises the alert if the wait lasts.",
+		Remedy: "Switch the robot on. `rollout_stands` raises the alert if the wait lasts.",
 	},
 	{
 		Code: "rollout_missing", Rule: "held", Severity: Warning, For: linger,
-		Cause:  "Online robots have not switched although the rollout has ended.",
+		Cause:  "Online robots have not updated although the rollout has completed.",
 		Remedy: "`starling rollout explain ROBOT` shows the reason.",
 		track:  trackPending,
 	},
@@ -252,14 +252,14 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "rollout_rolled_back", Rule: "rollback", Severity: Warning,
-		Cause:  "A gate rolled a rollout back. The condition ends with the component's next rollout, or after 24 hours.",
+		Cause:  "A rollout was rolled back automatically after a failed check. The condition ends with the component's next rollout, or after 24 hours.",
 		Remedy: "Read `starling rollout show ID` and the logs of the failed robots, then ship a fix.",
 		find:   findRolloutRollback,
 	},
 	{
 		Code: "release_blocked", Rule: "withdrawn", Severity: Warning, For: linger / 2,
 		Cause:  "A robot is still on a release that was rolled back and blocked.",
-		Remedy: "`starling rollout explain ROBOT` shows why it does not switch. If there is no earlier release, ship a fix.",
+		Remedy: "`starling rollout explain ROBOT` shows why the robot does not roll back. If there is no earlier release, ship a fix.",
 		find:   findBlockedRelease,
 	},
 	{
@@ -270,7 +270,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "former_component", Rule: "node", Severity: Warning, For: settle,
-		Cause:  "A program still runs although `robot.yaml` has dropped its component, or changed its driver or directory.",
+		Cause:  "A program is still running although its component was removed from `robot.yaml`, or its driver or directory was changed.",
 		Remedy: "Restore the component, or run `starling program stop NAME`.",
 		warn:   warnFormerComponents,
 	},
@@ -289,7 +289,7 @@ var Conditions = []Condition{
 	{
 		Code: "silent", Rule: "silent", Severity: Warning, Prometheus: "StarlingRobotSilent",
 		Cause:  "A robot or base station is unreachable for `silent_for` (10 minutes), and did not announce a shutdown.",
-		Remedy: "Find the machine. If it is lost for good, run `starling node revoke NAME`.",
+		Remedy: "Check the machine's power and network. If it is permanently lost, run `starling node revoke NAME`.",
 		track:  trackSilent,
 	},
 	{
@@ -297,22 +297,22 @@ var Conditions = []Condition{
 		Cause:  "This build does not support the swarm's feature level.",
 		Remedy: "Update Starling on this machine.",
 		warn: func(c *localCheck) {
-			c.warn(levelOf(c.View) > c.Level, "too_old", "update starling on this machine", "the swarm is at feature level %d, this build reads up to %d", levelOf(c.View), c.Level)
+			c.warn(levelOf(c.View) > c.Level, "too_old", "update Starling on this machine", "the swarm uses feature level %d, but this version of Starling supports only levels up to %d", levelOf(c.View), c.Level)
 		},
 	},
 	{
 		Code:   "level_waits",
 		Cause:  "Some members do not support the next feature level yet.",
-		Remedy: "Update Starling on them when you need its features. The swarm works meanwhile.",
+		Remedy: "Update Starling on those members when you need the new features. The swarm works meanwhile.",
 		warn: func(c *localCheck) {
 			if l := c.status.FeatureLevel; l != nil {
-				c.warn(len(l.WaitsFor) > 0, "level_waits", "update starling there, and switch on who is off; who is gone for good: starling node revoke NAME", "%s", l.Text)
+				c.warn(len(l.WaitsFor) > 0, "level_waits", "update Starling on these members, and switch on those that are offline; if a member is permanently lost, run: starling node revoke NAME", "%s", l.Text)
 			}
 		},
 	},
 	{
 		Code: "signed_twice", Rule: "lies", Severity: Critical, Prometheus: "StarlingMemberAlert",
-		Cause:  "A voter signed two different orders with the same index.",
+		Cause:  "A voter signed two conflicting versions of the swarm state.",
 		Remedy: "Inspect the machine, and run `starling node revoke NAME`.",
 		warn:   warnEquivocations,
 		track:  trackEquivocations,
@@ -320,9 +320,9 @@ var Conditions = []Condition{
 	{
 		Code: "clone", Rule: "lies", Severity: Warning, Prometheus: "StarlingMemberAlert",
 		Cause:  "Two machines have the same identity, usually because a disk was cloned.",
-		Remedy: "On one of them, run `sudo starling join INVITE --service --anew`.",
+		Remedy: "On one of the two machines, run `sudo starling join INVITE --service --rejoin`.",
 		warn:   warnClones,
-		track:  func(c *check) { c.fromWarning("", "clone", 0, "no two machines are heard under one name any more") },
+		track:  func(c *check) { c.fromWarning("", "clone", 0, "no two machines share an identity any more") },
 	},
 	{
 		Code: "trust_expired", Rule: "trust", Severity: Warning, Prometheus: "StarlingTrustAges",
@@ -337,7 +337,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "trust_expires", Rule: "trust", Severity: Warning, Prometheus: "StarlingTrustAges",
-		Cause:  "The trust metadata expires within 14 days, or the owner's part within 60 days.",
+		Cause:  "The trust metadata expires within 14 days, or the part that the owner key signs expires within 60 days.",
 		Remedy: "Run `starling key renew` on the operator's laptop.",
 		track:  func(c *check) { c.fromWarning("", "expires", 0, trustRenewed) },
 	},
@@ -349,9 +349,9 @@ var Conditions = []Condition{
 	{
 		Code: "renew", Rule: "trust", Severity: Warning, scope: wholeSwarm,
 		Cause:  "The swarm is close to a limit that only a re-bootstrap resets.",
-		Remedy: "Run `starling begin --renew` on the operator's laptop.",
+		Remedy: "Run `starling bootstrap --renew` on the operator's laptop.",
 		warn: func(c *localCheck) {
-			c.warn(c.machine.RenewalDue != "", "renew", "on the operator's laptop: starling begin --renew", "%s", c.machine.RenewalDue)
+			c.warn(c.machine.RenewalDue != "", "renew", "on the operator's laptop, run: starling bootstrap --renew", "%s", c.machine.RenewalDue)
 		},
 	},
 	{
@@ -398,26 +398,26 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "disk_usage", Rule: "disk", Severity: Warning, Prometheus: "StarlingDiskFull",
-		Cause:  "`disk_percent` is above `disk_above` (95 %). The condition ends 5 points below the limit.",
+		Cause:  "`disk_percent` is above `disk_above` (95%). The condition ends 5 points below the limit.",
 		Remedy: "Free disk space; `starling store gc` may help.",
 		track:  trackDiskUsage,
 	},
 	{
 		Code: "battery_low", Rule: "battery", Severity: Warning, Prometheus: "StarlingBatteryLow",
-		Cause:  "`battery_percent` is below `battery_below` (15 %). The condition ends 5 points above the limit.",
+		Cause:  "`battery_percent` is below `battery_below` (15%). The condition ends 5 points above the limit.",
 		Remedy: "Charge the robot.",
 		track:  trackBattery,
 	},
 	{
 		Code: "image_added", Rule: "node", Severity: Info, For: linger, scope: robotReports,
 		Cause:  "A program writes files into its release's directory, and the next release discards them.",
-		Remedy: "Make the program write to `$STARLING_DATA`.",
+		Remedy: "Change the program to write to `$STARLING_DATA`.",
 		warn:   func(c *localCheck) { c.warnImages(c.View, c.warn) },
 	},
 	{
 		Code: "image_changed", Rule: "node", Severity: Warning, For: linger, scope: robotReports,
 		Cause:  "A program has modified the files of its release, so other robots cannot download them from there.",
-		Remedy: "Make the program write to `$STARLING_DATA`.",
+		Remedy: "Change the program to write to `$STARLING_DATA`.",
 	},
 	{
 		Code: "peer_fault", Rule: "lies", Severity: Warning, Prometheus: "StarlingMemberAlert",
@@ -464,7 +464,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "not_published", Rule: "node", Severity: Warning, For: linger,
-		Cause:  "A release or a change of the members did not reach the voters, within the last hour.",
+		Cause:  "A release or a change to the member list did not reach the voters within the last hour.",
 		Remedy: "Repeat the command.",
 	},
 	{
@@ -483,7 +483,7 @@ var Conditions = []Condition{
 	{
 		Code: "alerts_unsent", Rule: "node", Severity: Warning, For: time.Hour, Prometheus: "StarlingAlertsDoNotGetOut",
 		Cause:  "The alert command or the webhook fails.",
-		Remedy: "Repair it, then run `starling alerts test`.",
+		Remedy: "Fix the command or the webhook, then run `starling alerts test`.",
 	},
 	{
 		Code: "alerts_unsaved", Rule: "node", Severity: Warning, For: linger,

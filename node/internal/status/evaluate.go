@@ -39,9 +39,6 @@ type Finding struct {
 	alert.Condition
 	// shown reports that the finding needs no warning of its own, because another warning covers it.
 	shown bool
-	// merged returns the text of a warning that covers the same finding on further robots. If it is
-	// nil, their names are appended to the text.
-	merged func(others string) string
 }
 
 // A Result holds the findings of an evaluation.
@@ -133,12 +130,8 @@ func merge(all []Finding) (out []model.Warning) {
 	}
 	for _, f := range first {
 		w := model.Warning{Code: f.Code, Text: f.Text, Next: f.Next}
-		switch names := robotList(others[kind{f.Code, f.Name}]); {
-		case names == "":
-		case f.merged != nil:
-			w.Text = f.merged(names)
-		default:
-			w.Text += "; likewise " + names
+		if names := robotList(others[kind{f.Code, f.Name}]); names != "" {
+			w.Text += "; also affected: " + names
 		}
 		out = append(out, w)
 	}
@@ -262,5 +255,5 @@ func (sn *Snapshot) anyUnusualReport() bool {
 
 // robotList formats the names of robots for a warning.
 func robotList(names []string) string {
-	return human.JoinFirst(names, 2*model.MaxNamed, " ")
+	return human.JoinFirst(names, 2*model.MaxNamed, ", ")
 }

@@ -15,33 +15,33 @@ import (
 
 const (
 	// unfreezeHint and quorumHint are the next steps for a freeze and for a missing quorum.
-	unfreezeHint = "when it is safe: starling freeze --clear"
-	quorumHint   = "switch on a deciding robot that is off, or bring it within reach"
+	unfreezeHint = "when updates are safe again, run: starling freeze --clear"
+	quorumHint   = "switch on an offline voter, or move it into network range"
 	// recoverHint is the next step when the voters cannot continue.
-	recoverHint = "on the operator's laptop: starling recover"
+	recoverHint = "on the operator's laptop, run: starling recover"
 )
 
 const (
 	// reduceReserveHint and freeSpaceHint are the next steps for a robot with too little disk
 	// space.
-	reduceReserveHint = "a smaller reserve: in its configuration, and then: sudo systemctl restart starlingd"
-	freeSpaceHint     = "make room on its disk, or keep less in reserve: " + reduceReserveHint + "; it fetches again by itself"
+	reduceReserveHint = "lower \"reserve\" in robot.yaml and run: sudo systemctl restart starlingd"
+	freeSpaceHint     = "free disk space on the robot (the download then resumes automatically), or " + reduceReserveHint
 )
 
 const (
 	// dependencyHint is the next step for a robot that waits for a newer release of another
 	// component. missingComponentHint is the next step for a robot that lacks a component.
-	dependencyHint       = "nothing if the swarm runs that already: the robot follows by itself; else roll it out: starling ship PATH --component NAME --version V"
-	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that leave such robots out"
+	dependencyHint       = "if the required release is already active, the robot updates automatically; otherwise roll it out: starling ship PATH --component NAME --version V"
+	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that exclude such robots"
 )
 
 // noVotersHint returns the next step for the user while the swarm is not bootstrapped yet. The
 // argument is the value of Quorum.Text.
 func noVotersHint(text string) string {
 	if strings.HasPrefix(text, model.EnoughRobots) {
-		return "keep the robots switched on and within range of the operator's laptop; to start without waiting: starling begin"
+		return "keep the robots switched on and within range of the operator's laptop; to bootstrap without waiting, run: starling bootstrap"
 	}
-	return "switch on robots that are off, or let more in: starling invite, then on each starling join FILE; for a smaller swarm: starling begin"
+	return "switch on offline robots, or add robots (starling invite, then starling join FILE on each); to start with fewer robots, run: starling bootstrap"
 }
 
 // noQuorumHint returns the next step for the user when too few voters are reachable. The parameter
@@ -49,20 +49,20 @@ func noVotersHint(text string) string {
 // cause.
 func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_network" }) {
-		return "connect this machine first: the others may be on"
+		return "connect this machine to the network first; the voters may be online"
 	}
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "turned_away" || w.Code == "revoked" }) {
-		return "they may well be on: this machine is turned away"
+		return "the voters may be online, but they reject this machine; follow the hint about its revocation"
 	}
 	if s.Members.Alive <= 1 && !s.Self.Operator {
-		return "bring this machine within reach of the others; if others see each other and not it, it was revoked: " + model.RejoinHint(false)
+		return "move this machine into network range of the other members; if they reach each other but not this machine, it was revoked; " + model.RejoinHint(false)
 	}
 	next := quorumHint
 	if s.Members.Alive <= 1 {
-		next = "bring this laptop within reach of the robots; if a restored one has its place, this one was revoked: go on with that"
+		next = "move this laptop into network range of the robots; if the swarm was restored on another laptop, this laptop was revoked, so use the other laptop"
 	}
 	if s.Order != nil {
-		next += "; if too many are gone for good, " + recoverHint
+		next += "; if too many voters are permanently lost, " + recoverHint
 	}
 	return next
 }
@@ -74,19 +74,19 @@ func rolloutHint(r *order.Rollout) string {
 	case order.Running:
 		switch r.Stage {
 		case order.Sim:
-			return "netsim rehearse -o sim.report, and starling report submit sim.report; or with another simulator: starling report sign --stage sim --by TOOL " + r.Release.Version
+			return "run netsim rehearse -o sim.report, then starling report submit sim.report; if you use another simulator, run: starling report sign --stage sim --by TOOL " + r.Release.Version
 		case order.HIL:
-			return "starling bench run " + r.Component + "/" + r.Release.Version + "; or with another bench: starling report sign --stage bench --by BENCH " + r.Release.Version
+			return "starling bench run " + r.Component + "/" + r.Release.Version + "; if you use another bench test, run: starling report sign --stage bench --by BENCH " + r.Release.Version
 		}
 		return "starling watch"
 	case order.Held:
-		return "to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id
+		return "to continue: starling rollout resume " + id + "; to roll back: starling rollout rollback " + id
 	case order.RollingOff:
-		return "wait: robots go back one after the other; starling watch"
+		return "the robots roll back one after another; to follow the progress, run: starling watch"
 	case order.Finished:
-		return "nothing; to take it back: starling rollout rollback " + id
+		return "no action is needed; to roll back: starling rollout rollback " + id
 	}
-	return "build a better one under a new version: starling ship PATH --version V"
+	return "ship a fix with a new version number: starling ship PATH --version V"
 }
 
 // catchUpHint explains how pending robots get the release of a completed rollout. Normally they
@@ -94,9 +94,9 @@ func rolloutHint(r *order.Rollout) string {
 // robots, because such a rollout does not change the active release.
 func catchUpHint(v *verified.View, r *order.Rollout, missing, only member.Set) string {
 	if len(only) == 0 {
-		return "they follow by themselves when they can"
+		return "pending robots update automatically as soon as they can"
 	}
-	return fmt.Sprintf("they keep what they run, for it was for some robots only; to bring it to them: starling rollout start %s/%s --only %s",
+	return fmt.Sprintf("pending robots do not update automatically, because the rollout was for selected robots; to update them: starling rollout start %s/%s --only %s",
 		r.Component, r.Release.Version, strings.Join(model.MemberNames(v, missing), ","))
 }
 
@@ -107,7 +107,7 @@ func furtherRollbackHint(o *order.Order) string {
 	if o.Rollout.Status != order.Reverted || c == nil || c.Previous.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("; to take back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
+	return fmt.Sprintf("; to roll back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
 }
 
 // unhealthyHint returns the next step for a release that is unhealthy on a robot.
@@ -115,18 +115,18 @@ func unhealthyHint(o *order.Order, component string, d manifest.Digest) string {
 	r, c := o.Rollout, o.Component(component)
 	switch {
 	case r != nil && r.Release.Digest == d && r.Status == order.Running:
-		return fmt.Sprintf("to take it back: starling rollout rollback %d", r.ID)
+		return fmt.Sprintf("to roll back: starling rollout rollback %d", r.ID)
 	case r != nil && r.Release.Digest == d && !r.Status.Final():
 		return rolloutHint(r)
 	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
-		return "to take it back: starling rollback --to " + c.Previous.Version
+		return "to roll back: starling rollback --to " + c.Previous.Version
 	}
 	return logsHint(component)
 }
 
 // logsHint describes where to find the output of a component that has failed on a robot.
 func logsHint(component string) string {
-	return "what it printed is in slots/" + component + "/log of its node's directory, or in its journal; then build a better one: starling ship PATH --version V"
+	return "read the program's output (starling logs ROBOT, or slots/" + component + "/log in the node's directory, or the journal), then ship a fix: starling ship PATH --version V"
 }
 
 // repairHint returns the next step for a robot on which a release has failed for what may be a local

@@ -49,5 +49,5 @@ func TestEachFormerComponentOfARobotIsOneWarning(t *testing.T) {
 			texts = append(texts, w.Text)
 		}
 	}
-	require.Equal(t, []string{"r01 still runs a program of the former component arm", "r01 still runs a program of the former component lidar"}, texts)
+	require.Equal(t, []string{"r01 still runs the program of the removed or reconfigured component arm", "r01 still runs the program of the removed or reconfigured component lidar"}, texts)
 }

@@ -119,10 +119,9 @@ func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.
 	return c
 }
 
-// summary returns the status in one line, such as "orchard-3: 12 members, 11 alive; 5 of 5 voters
-// …".
+// summary returns the status in one line, such as "orchard-3: 11 of 12 members online; …".
 func summary(v *verified.View, s *model.Status) string {
-	line := fmt.Sprintf("%s: %d members, %d alive; %s", v.Swarm, s.Members.Total, s.Members.Alive, s.Quorum.Text)
+	line := fmt.Sprintf("%s: %d of %d members online; %s", v.Swarm, s.Members.Alive, s.Members.Total, s.Quorum.Text)
 	if s.Rollout != nil {
 		line += "; " + s.Rollout.Text
 	}
@@ -155,7 +154,8 @@ func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []mod
 	return out[:min(len(out), model.MaxNamed)]
 }
 
-// describe fills in the status of a node that has not joined yet, including the reason.
+// describe fills in the status of a node that has not joined yet, including the reason. The texts
+// about a known swarm have no subject: "starling join" supplies it, and matches "has not joined swarm".
 func (j *Joining) describe(s *model.Status) {
 	warn := func(code, text, next string) {
 		s.Warnings = append(s.Warnings, model.Warning{Code: code, Text: text, Next: next})
@@ -163,21 +163,21 @@ func (j *Joining) describe(s *model.Status) {
 	switch m := j.Membership; {
 	case j.Err == nil:
 		s.Swarm, s.TrustRoot, s.Self.ID, s.Self.Index = m.Swarm, m.Root, m.ID, m.Index
-		s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + ", and is starting"
+		s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + " and is starting"
 		if j.WaitReason != "" {
-			s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + ", and waits: " + j.WaitReason
-			warn("not_ready", s.Text, "switch on another member, the operator's node at best, and bring it within reach; what is installed here runs meanwhile")
+			s.Text = "belongs to swarm " + m.Swarm + " as " + string(m.ID) + " but is not ready: " + j.WaitReason
+			warn("not_ready", s.Text, "switch on another member within network range, preferably the operator's laptop; installed programs keep running meanwhile")
 		}
 	case errors.Is(j.Err, statedir.ErrNotJoined) && j.Invite != nil:
 		s.Swarm, s.TrustRoot = j.Invite.Swarm, j.Invite.Root
-		s.Text = "asks to join swarm " + j.Invite.Swarm
+		s.Text = "is requesting to join swarm " + j.Invite.Swarm
 		if j.Queued {
 			s.Text += ": " + join.Wait.Text()
-			warn("not_joined", s.Text, "switch on a deciding robot that is off, or bring it within reach of the operator's node")
+			warn("not_joined", s.Text, "switch on an offline voter, or move it into network range of the operator's laptop")
 			break
 		}
 		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "),
-			"on the operator's laptop: starling agent; see that this machine is in the same network; if that has another address since, ask for a new invite: starling invite")
+			"check that starling agent runs on the operator's laptop and that this machine is on the same network; if the laptop's address has changed, create a new invite there: starling invite")
 	default:
 		s.Text = j.Err.Error()
 		warn("not_joined", s.Text, "starling join FILE")

@@ -134,22 +134,16 @@ func findFailingProgram(c *check) {
 		}
 		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), cmp.Or(r.ProgramCause, r.Reason)
 		d := alert.Description{Next: unhealthyHint(c.Order, r.Component, running(r)), Over: programRecovered(robot, r)}
-		var merged func(others string) string
 		switch c.condition.Code {
 		case "program_down":
 			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause with: starling logs "+robot
-			merged = func(others string) string { return d.Text + "; also on " + others }
 		case "keeps_ending":
-			text := func(robots string) string {
-				return withCause("a program ends again and again on "+robots, cause) + " (" + program + ")"
-			}
-			d.Text, d.Next = text(robot), fmt.Sprintf("find the cause with: starling logs %s; what to do next: starling rollout explain %[1]s", robot)
-			merged = func(others string) string { return text(robot + " " + others) }
+			d.Text = withCause(program+" is crash-looping on "+robot, cause)
+			d.Next = fmt.Sprintf("find the cause with: starling logs %s; for the next step, run: starling rollout explain %[1]s", robot)
 		default:
-			d.Text = withCause(robot+" runs "+program+" and is not well", cause)
-			merged = func(others string) string { return d.Text + "; nor are " + others }
+			d.Text = withCause(program+" is unhealthy on "+robot, cause)
 		}
-		c.holds(robot, r.Component, d).merged = merged
+		c.holds(robot, r.Component, d)
 	})
 }
 
@@ -171,12 +165,12 @@ func findRobotRollback(c *check) {
 		case active != (c.condition.Code == "failed_active"):
 			return
 		case active:
-			d.Text = fmt.Sprintf("%s failed with %s %s, which is active, and %s: %s", robot, r.Component, r.Release, r.Describe(), r.Reason)
+			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), r.Reason)
 		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
 			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
 		default: // the swarm has given up the release too
 			return
 		}
-		c.holds(robot, r.Component, d).merged = func(others string) string { return d.Text + "; so did " + others }
+		c.holds(robot, r.Component, d)
 	})
 }

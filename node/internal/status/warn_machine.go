@@ -11,12 +11,12 @@ import (
 )
 
 // freeInodesHint is the next step for a robot whose disk cannot hold more files.
-const freeInodesHint = "on that robot: df -i shows the file system; delete small files there, or ship fewer files; the update then continues automatically"
+const freeInodesHint = "on the robot, find the full file system with df -i and delete small files there (the update then resumes automatically), or ship a release with fewer files"
 
 func findNoInodes(c *check) {
 	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
 		if strings.HasPrefix(r.Reason, localfs.NoInodes) {
-			c.holds(robot, "inodes", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes"})
+			c.holds(robot, "inodes", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes again"})
 		}
 	})
 }
@@ -28,7 +28,7 @@ func formerHint(name string) string {
 
 func warnFormerComponents(c *localCheck) {
 	for _, name := range c.machine.FormerComponents {
-		c.warn(true, "former_component", formerHint(name), "a program of %s still runs unsupervised: robot.yaml has dropped the component, or changed its driver or directory", name)
+		c.warn(true, "former_component", formerHint(name), "the program of component %s is still running unsupervised: the component was removed from robot.yaml, or its driver or directory was changed", name)
 	}
 }
 
@@ -45,8 +45,8 @@ func findFormerComponents(c *check) {
 			}
 			seen[[2]string{robot, name}] = true
 			c.holds(robot, "former "+name, alert.Description{
-				Text: robot + " still runs a program of the former component " + name, Next: "on that robot: " + formerHint(name),
-				Over: robot + " runs no program of the former component " + name,
+				Text: robot + " still runs the program of the removed or reconfigured component " + name, Next: "on " + robot + ", " + formerHint(name),
+				Over: robot + " no longer runs the program of the removed or reconfigured component " + name,
 			})
 		}
 	})

@@ -22,7 +22,7 @@ const (
 	hysteresis = 5
 
 	trustRenewed = "the trust metadata was renewed"
-	diskHint     = "make room there; starling store gc on that machine may help"
+	diskHint     = "free disk space on that machine, for example with: starling store gc"
 	// quorumAtRisk and quorumLost are the names of the alerts of the rule "quorum".
 	quorumAtRisk, quorumLost = "danger", "lost"
 )
@@ -69,14 +69,14 @@ func (c *check) metrics(w *model.NodeView) Metrics {
 }
 
 func trackSilent(c *check) {
-	next := "look for it; if it is gone for good: starling node revoke NAME"
+	next := "check the machine's power and network; if it is permanently lost, run: starling node revoke NAME"
 	if c.isolated() {
-		next = "this machine hears nobody, and may be the one that is out of reach: starling status"
+		next = "this node reaches no other member, so check its own network first: starling status"
 	}
 	for _, w := range c.members {
 		if id := string(w.ID); !w.Online() && w.Role != member.Operator.String() && !c.Monitor.Goodbyes[id] {
 			c.holds(id, "", alert.Description{
-				Text: id + " has been silent for " + human.FormatDuration(c.Monitor.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
+				Text: id + " has been unreachable for " + human.FormatDuration(c.Monitor.SilentFor) + " or more, and did not announce a shutdown", Next: next, Over: id + " is no longer unreachable",
 			}).For = c.Monitor.SilentFor
 		}
 	}
@@ -85,15 +85,15 @@ func trackSilent(c *check) {
 // rolloutName returns the ID of a rollout, and its name for messages.
 func rolloutName(r *model.RolloutView) (id, name string) {
 	id = strconv.FormatUint(r.ID, 10)
-	return id, fmt.Sprintf("rollout %s of %s %s", id, r.Component, r.Release.Version)
+	return id, fmt.Sprintf("rollout %s (%s %s)", id, r.Component, r.Release.Version)
 }
 
 func trackHeld(c *check) {
 	for _, r := range c.Status.Open() {
 		if id, name := rolloutName(r); r.Status == order.Held.String() {
 			f := c.holds("", id, alert.Description{
-				Text: name + " is held: " + r.Reason, Over: name + " is not held any more",
-				Next: "starling rollout explain; to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id,
+				Text: name + " is held: " + r.Reason, Over: name + " is no longer held",
+				Next: "for details: starling rollout explain; to continue: starling rollout resume " + id + "; to roll back: starling rollout rollback " + id,
 			})
 			f.For, f.shown = c.Monitor.HeldFor, r == c.Status.Rollout // Status warns only about that rollout
 		}
@@ -103,7 +103,7 @@ func trackHeld(c *check) {
 func trackStalled(c *check) {
 	if r := c.Status.Rollout; r != nil && !r.Final {
 		id, name := rolloutName(r)
-		c.fromWarning("", id, c.Monitor.HeldFor, name+" does not stand still any more")
+		c.fromWarning("", id, c.Monitor.HeldFor, name+" is no longer stalled")
 	}
 }
 
@@ -130,7 +130,7 @@ func trackLostQuorum(c *check, after time.Duration) {
 	switch {
 	case c.isolated() && len(c.offlineVoters()) > 0: // either all robots are off, or the rule "silent" reports it
 		c.markUnknown("", anyName)
-	case c.fromWarning("", quorumLost, after, "the swarm can decide again"):
+	case c.fromWarning("", quorumLost, after, "the quorum is restored"):
 		c.markUnknown("", quorumAtRisk)
 	case !c.Status.Quorum.OK: // this node has just started
 		c.markUnknown("", anyName)
@@ -140,14 +140,14 @@ func trackLostQuorum(c *check, after time.Duration) {
 func trackQuorumAtRisk(c *check) {
 	if q, off := &c.Status.Quorum, c.offlineVoters(); c.Classify(c.key("", quorumAtRisk)) == alert.Healthy && len(off) > 0 && q.Alive <= q.Need {
 		c.holds("", quorumAtRisk, alert.Description{
-			Text: fmt.Sprintf("%d of %d deciding robots are on: with one less nothing new can start; off: %s", q.Alive, len(q.Voters), strings.Join(off, ", ")),
-			Next: quorumHint, Over: "the swarm can spare a deciding robot again",
+			Text: fmt.Sprintf("the quorum is at risk: %d of %d voters are online, and one more failure would stop all rollouts (offline: %s)", q.Alive, len(q.Voters), strings.Join(off, ", ")),
+			Next: quorumHint, Over: "the quorum is no longer at risk",
 		}).For = c.Monitor.QuorumFor
 	}
 }
 
 func revokeHint(name string) string {
-	return "look at that machine, or take it out: starling node revoke " + name
+	return "inspect the machine, or revoke it: starling node revoke " + name
 }
 
 func trackEquivocations(c *check) {
@@ -165,7 +165,7 @@ func trackEquivocations(c *check) {
 func trackPeerFaults(c *check, kind string) {
 	for _, e := range slices.Backward(c.Events) {
 		if e.Kind == kind && c.watched[e.Member] && c.Now.Sub(e.Time).Abs() < model.RecentEvents {
-			c.holds(e.Member, "", alert.Description{Text: e.Text, Next: revokeHint(e.Member), Over: e.Member + " has sent nothing wrong for an hour"}).shown = true
+			c.holds(e.Member, "", alert.Description{Text: e.Text, Next: revokeHint(e.Member), Over: e.Member + " has sent no invalid data for an hour"}).shown = true
 		}
 	}
 }
@@ -176,7 +176,7 @@ func trackBattery(c *check) {
 		switch id, left := string(w.ID), c.metrics(w).Battery; {
 		case w.Role == member.Operator.String(): // a laptop warns about its own battery
 		case left < low:
-			c.holds(id, "", alert.Description{Text: fmt.Sprintf("the battery of %s is at %.0f %%", id, math.Floor(left)), Next: "charge it", Over: "the battery of " + id + " is charged again"})
+			c.holds(id, "", alert.Description{Text: fmt.Sprintf("the battery of %s is at %.0f%%", id, math.Floor(left)), Next: "charge the robot", Over: "the battery of " + id + " is no longer low"})
 		case !(left >= min(low+hysteresis, (low+100)/2)): // also true for NaN
 			c.markUnknown(id, "")
 		}
@@ -188,7 +188,7 @@ func trackDiskUsage(c *check) {
 	for _, w := range c.members {
 		switch id, used := string(w.ID), c.metrics(w).Disk; {
 		case used > full:
-			c.holds(id, "", alert.Description{Text: fmt.Sprintf("the disk of %s is %.0f %% full", id, math.Ceil(used)), Next: diskHint, Over: "the disk of " + id + " has room again"})
+			c.holds(id, "", alert.Description{Text: fmt.Sprintf("the disk of %s is %.0f%% full", id, math.Ceil(used)), Next: diskHint, Over: "the disk of " + id + " has free space again"})
 		case !(used <= max(full-hysteresis, full/2)):
 			c.markUnknown(id, "")
 		}
@@ -202,7 +202,7 @@ func trackDiskError(c *check) {
 		switch code, why := c.diskError(w); {
 		case code == c.condition.Code:
 			id := string(w.ID)
-			c.holds(id, name, alert.Description{Text: id + ": " + why, Next: diskHint, Over: "the disk of " + id + " takes what it must again"}).shown = c.warning(code) != nil
+			c.holds(id, name, alert.Description{Text: id + ": " + why, Next: diskHint, Over: "the disk of " + id + " can store releases again"}).shown = c.warning(code) != nil
 		case !w.Self && (!w.Online() || len(w.Reports) == 0):
 			c.markUnknown(string(w.ID), name)
 		}
@@ -214,7 +214,7 @@ func trackDiskError(c *check) {
 func (c *check) diskError(w *model.NodeView) (code, text string) {
 	if w.Self {
 		for _, x := range c.Status.Warnings {
-			if x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses" && !strings.Contains(x.Text, reports.DiskRefuses) {
+			if x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses" && strings.HasPrefix(x.Text, localWriteError) {
 				return x.Code, x.Text
 			}
 		}
@@ -223,9 +223,9 @@ func (c *check) diskError(w *model.NodeView) (code, text string) {
 		switch r := &w.Reports[i]; {
 		case !w.Online():
 		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
-			return "disk_refuses", r.Reason
+			return "disk_refuses", "the disk is not writable: " + strings.TrimPrefix(r.Reason, reports.DiskRefuses)
 		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == member.Deferred.String():
-			return "robot_full", "no room for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
+			return "robot_full", "not enough disk space for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
 		}
 	}
 	return "", ""
@@ -241,7 +241,7 @@ func trackThresholds(c *check) {
 			c.markUnknown(id, b.Name)
 		}
 		for _, b := range m.Breached {
-			c.holds(id, b.Name, alert.Description{Text: id + ": " + b.Text, Next: "starling metrics " + id, Over: id + " does not breach this threshold any more: " + b.Name}).shown = w.Self
+			c.holds(id, b.Name, alert.Description{Text: id + ": " + b.Text, Next: "starling metrics " + id, Over: id + " no longer breaches the threshold " + b.Name}).shown = w.Self
 		}
 	}
 }

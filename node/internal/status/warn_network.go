@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -52,14 +51,14 @@ func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 		}
 	}
 	self := m.Address
-	warn(true, "no_leader", "have the access point pass packets between its clients (client isolation off), and firewalls port "+strconv.Itoa(int(self.Control))+" (TCP)",
-		"nothing new can start: %s are on and none of them leads, so they do not reach each other", strings.Join(on, ", "))
+	warn(true, "no_leader", "turn off client isolation on the Wi-Fi access point, and open TCP port "+strconv.Itoa(int(self.Control))+" in the voters' firewalls",
+		"no rollout can start or advance: the voters %s are online but have elected no leader, so they probably cannot connect to each other", strings.Join(on, ", "))
 }
 
 // warnNetwork warns when the node has no network or cannot reach any other member.
 func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if m.NoNetwork {
-		warn(true, "no_network", "connect it: a cable, or Wi-Fi; what is installed here goes on running", "this machine has no network: no interface has a link and an address")
+		warn(true, "no_network", "connect this machine by cable or Wi-Fi; installed programs keep running meanwhile", "this machine has no network connection: no interface has both a link and an address")
 		return
 	}
 	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {
@@ -78,8 +77,8 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 			tried[why] = 0
 		}
 	}
-	warn(true, "alone", fmt.Sprintf("see that others are on and in the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open between them; then, with the address of one: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
-		"none of the %d other members is heard from here (%s)%s", s.Members.Total-1, self.Host, text)
+	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open; then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
+		"this node (%s) cannot reach any other member (0 of %d)%s", self.Host, s.Members.Total-1, text)
 }
 
 // warnRevoked warns that this machine is revoked. There are two signs of that: this node's roster
@@ -88,13 +87,13 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 // it. The node must have signed that roster itself, or received it from a member that had not
 // applied it yet.
 func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
-	const lost = "; the others hear nothing that is done here, and what it shows of the swarm is old"
-	what := "this machine was revoked"
+	const lost = "; commands run here do not affect the swarm, and the status shown here is out of date"
+	subject := "this machine"
 	if sn.OperatorNode {
-		what = "this laptop was revoked, or its operator taken out"
+		subject = "this laptop or its operator"
 	}
 	if v.Me() == nil {
-		warn(true, "revoked", model.RejoinHint(sn.OperatorNode), "%s, as it has heard: it is no member of the swarm any more"+lost, what)
+		warn(true, "revoked", model.RejoinHint(sn.OperatorNode), "%s was revoked and is no longer a member of the swarm"+lost, subject)
 		return
 	}
 	var names []string
@@ -102,5 +101,5 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 		names = append(names, v.NameOf(i))
 	}
 	slices.Sort(names)
-	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s, as it seems: the members within reach (%s) take it for a stranger"+lost, what, human.Clip(strings.Join(names, " "), 100))
+	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
 }

@@ -40,7 +40,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open
 	if still < expectedWait(r, p)+stallAfter {
 		warn(r.Status == order.Running && r.Stage >= order.Canary && r.Reason != "", "rollout_waits", // for deferred robots
-			"the reasons: starling rollout explain; to continue without a robot: starling rollout skip ROBOT", "%s", text)
+			"to see the reasons: starling rollout explain; to continue without a robot: starling rollout skip ROBOT", "%s", text)
 		sn.warnBatchBlocked(v, r, p, all, warn)
 		warnSoakStalled(r, p, all, warn)
 		return
@@ -53,7 +53,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		return // the soak time restarts after a power cut
 	}
 	next, why := stallReason(r, way, soak)
-	warn(next != "", "rollout_stands", next, "%s; nothing has moved for %s%s", text, still.Round(time.Minute), why)
+	warn(next != "", "rollout_stands", next, "%s; no progress for %s%s", text, human.FormatDuration(still.Round(time.Minute)), why)
 }
 
 // warnPending warns about online robots that are still pending long after the last rollout has
@@ -79,7 +79,7 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 			}
 		}
 	}
-	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
+	warn(len(why) > 0, "rollout_missing", next, "%s; %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
 }
 
 // warnBatchBlocked warns about robots in the current batch that are offline or lack the component,
@@ -95,7 +95,7 @@ func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *roll
 			why, next = append(why, x.Text), x.Next
 		}
 	}
-	warn(len(why) > 0, "rollout_waits", next, "rollout %d of %s %s waits: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
+	warn(len(why) > 0, "rollout_waits", next, "rollout %d (%s %s) is waiting: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
 }
 
 // warnSoakStalled warns about robots that became unreachable before their soak time was over. The
@@ -107,18 +107,18 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 		return
 	}
 	g := plans.GateOf(p, r.Stage)
-	var away []string
+	var offline []string
 	for _, w := range all().Nodes {
 		rep := model.ReportOf(&w, r.Component)
 		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.State != gossip.Dead.String() || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
 			continue
 		}
 		if rep.HealthySeconds < g.SoakSeconds || r.Opened.Count() == 1 && uint64(rep.HealthySeconds) < g.ExposureSeconds {
-			away = append(away, string(w.ID))
+			offline = append(offline, string(w.ID))
 		}
 	}
-	warn(len(away) > 0, "watch_waits", fmt.Sprintf("switch it on, or bring it within reach; to take the release back: starling rollout rollback %d", r.ID),
-		"the watch time stands still for %s: out of reach, without a goodbye", human.Clip(strings.Join(away, " "), 100))
+	warn(len(offline) > 0, "watch_waits", fmt.Sprintf("switch the robot on, or move it into network range; to roll back: starling rollout rollback %d", r.ID),
+		"the soak time is not advancing, because %s became unreachable without announcing a shutdown", robotList(offline))
 }
 
 // stallReason returns the next step for a stalled rollout and the cause of the stall. Both are
@@ -143,9 +143,9 @@ func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, 
 		return next, why
 	}
 	if r.Open.Count() == 0 { // resuming would only restart an open batch's timeout
-		next += fmt.Sprintf("; to go on without: starling rollout resume %d", r.ID)
+		next += fmt.Sprintf("; to continue without waiting: starling rollout resume %d", r.ID)
 	}
-	return next + fmt.Sprintf("; to take it back: starling rollout rollback %d", r.ID), why
+	return next + fmt.Sprintf("; to roll back: starling rollout rollback %d", r.ID), why
 }
 
 // lastProgress returns when the rollout last changed. It uses the earlier of the order's time and

@@ -51,22 +51,22 @@ func TestWhoIsNotWellIsAWarning(t *testing.T) {
 		{ID: "r05", State: "alive", Revoked: true, Reports: ill},
 		{ID: "r06", State: "alive", Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")},
 	}
-	const text = "ill: r01 runs app 1.1.0 and is not well: probe nav: no fix, since Jan 1 00:02 UTC"
+	const text = "ill: app 1.1.0 is unhealthy on r01: probe nav: no fix, since Jan 1 00:02 UTC"
 	for name, tt := range map[string]struct {
 		change func(*order.Order)
 		next   string
 	}{
-		"on its way":         {clustertest.InStage(order.Running, order.Wave, "", 1), "to take it back: starling rollout rollback 4"},
-		"held":               {clustertest.InStage(order.Held, order.Wave, "", 1), "to go on: starling rollout resume 4; to take it back: starling rollout rollback 4"},
-		"going back already": {clustertest.InStage(order.RollingOff, order.Wave, "", 1), "wait: robots go back one after the other; starling watch"},
+		"on its way":         {clustertest.InStage(order.Running, order.Wave, "", 1), "to roll back: starling rollout rollback 4"},
+		"held":               {clustertest.InStage(order.Held, order.Wave, "", 1), "to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
+		"going back already": {clustertest.InStage(order.RollingOff, order.Wave, "", 1), "the robots roll back one after another; to follow the progress, run: starling watch"},
 		"active": {func(o *order.Order) {
 			o.Components[0].Active, o.Components[0].Previous = clustertest.Ref("1.1.0", 1), clustertest.Ref("1.0.0", 1)
-		}, "to take it back: starling rollback --to 1.0.0"},
+		}, "to roll back: starling rollback --to 1.0.0"},
 		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, logsHint("app")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := found("ill", clustertest.View(1, tt.change).Order, all)
-			require.Equal(t, warned{text + "; nor are r03 r04 → " + tt.next}, got)
+			require.Equal(t, warned{text + "; also affected: r03, r04 → " + tt.next}, got)
 			got = found("ill", clustertest.View(1, tt.change).Order, all[:3])
 			require.Equal(t, warned{text + " → " + tt.next}, got)
 			got = found("ill", clustertest.View(1, tt.change).Order, all[5:])
@@ -89,7 +89,7 @@ func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 	got := found("failed_active", o, all[:2])
 	require.Empty(t, got)
 	got = found("failed_active", o, all)
-	require.Equal(t, warned{"failed_active: r03 failed with app 1.0.0, which is active, and runs 1.1.0: probe nav: no fix; so did r04 → " +
+	require.Equal(t, warned{"failed_active: the active release app 1.0.0 failed on r03, which now runs 1.1.0: probe nav: no fix; also affected: r04 → " +
 		"find the cause with: starling logs r03; after repairing the robot: starling node retry r03; if the release is at fault: starling ship PATH --version V"}, got)
 }
 
@@ -104,8 +104,8 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }).Order
 	got := found("ill", o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}})
 	require.Equal(t, warned{
-		"ill: r01 runs app 1.1.0 and is not well: no fix; nor are r02 → " + logsHint("app"),
-		"ill: r01 runs maps 1.1.0 and is not well: no map; nor are r02 → " + logsHint("maps"),
+		"ill: app 1.1.0 is unhealthy on r01: no fix; also affected: r02 → " + logsHint("app"),
+		"ill: maps 1.1.0 is unhealthy on r01: no map; also affected: r02 → " + logsHint("maps"),
 	}, got)
 }
 
@@ -113,10 +113,10 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 	const (
 		stands = "rollout_stands: rollout 4 of app 1.1.0 is in wave 0"
-		batch  = stands + ": batch 1, 2 robots, may switch; nothing has moved for "
-		soaks  = stands + " and watches the robots that switched; nothing has moved for "
-		back   = "; to take it back: starling rollout rollback 4"
-		verbs  = "; to go on without: starling rollout resume 4" + back
+		batch  = stands + ": batch 1, 2 robots, may switch; no progress for "
+		soaks  = stands + " and watches the robots that switched; no progress for "
+		back   = "; to roll back: starling rollout rollback 4"
+		verbs  = "; to continue without waiting: starling rollout resume 4" + back
 	)
 	r02 := model.NodeView{ID: "r02", Index: 2, Role: "robot", State: "alive", Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")}
 	fetching := reportsOf("1.0.0", "1.1.0", "fetching", "unknown", "")
@@ -130,19 +130,19 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		want   string
 	}{
 		{"a batch has its time", order.Running, order.Wave, false, 9 * time.Minute, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, ""},
-		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 is out of reach from op since 40s; its batch waits up to 2h0m0s for it, and then goes on without → switch it on, or bring it within reach; it catches up by itself"},
-		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 of app 1.1.0 waits: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + missingComponentHint},
-		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m0s; r01 was switched off 15m0s ago; its batch waits up to 2h0m0s for it, and then goes on without → switch it on; it catches up by itself" + back},
-		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h0m0s; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
-		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h0m0s; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
-		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h0m0s; r01 is deferred: store: no space: free 9 MiB more → " + freeSpaceHint + back},
+		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 is out of reach from op since 40s; its batch waits up to 2h0m0s for it, and then goes on without → switch it on, or bring it within reach; it catches up by itself"},
+		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + missingComponentHint},
+		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m; r01 was switched off 15m0s ago; its batch waits up to 2h0m0s for it, and then goes on without → switch it on; it catches up by itself" + back},
+		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
+		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
+		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h; r01 is deferred: store: no space: free 9 MiB more → " + freeSpaceHint + back},
 		{"it fetches", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: fetching}, ""},
 		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, model.NodeView{State: "dead"}, ""},
-		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the watch time stands still for r01: out of reach, without a goodbye → switch it on, or bring it within reach; to take the release back: starling rollout rollback 4"},
+		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the soak time is not advancing, because r01 became unreachable without announcing a shutdown → switch the robot on, or move it into network range; to roll back: starling rollout rollback 4"},
 		{"switched off while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "left", Reports: r02.Reports}, ""},
-		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m0s; r01 is out of reach from op since 1m0s → switch it on, or bring it within reach; it catches up by itself" + verbs},
-		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: rollout 4 of app 1.1.0 waits for the signed result of a bench test; nothing has moved for 1h0m0s → starling bench run app/1.1.0; or with another bench: starling report sign --stage bench --by BENCH 1.1.0"},
-		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: rollout 4 of app 1.1.0 is held in wave 0: r02 failed → to go on: starling rollout resume 4; to take it back: starling rollout rollback 4"},
+		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m; r01 is out of reach from op since 1m0s → switch it on, or bring it within reach; it catches up by itself" + verbs},
+		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: rollout 4 of app 1.1.0 waits for the signed result of a bench test; no progress for 1h → starling bench run app/1.1.0; if you use another bench test, run: starling report sign --stage bench --by BENCH 1.1.0"},
+		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: rollout 4 of app 1.1.0 is held in wave 0: r02 failed → to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
 		{"over", order.Finished, order.Done, true, time.Hour, model.NodeView{State: "dead"}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -191,7 +191,7 @@ func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 		return got
 	}
 	require.Empty(t, warns(39*time.Minute))
-	require.Contains(t, fmt.Sprint(warns(41*time.Minute)), "nothing has moved for 5h0m0s; watched in wave: 0 of 2 robots that run it are well for 30m0s (r01 for 16s, r02 for 16s)")
+	require.Contains(t, fmt.Sprint(warns(41*time.Minute)), "no progress for 5h; watched in wave: 0 of 2 robots that run it are well for 30m0s (r01 for 16s, r02 for 16s)")
 	all.Nodes[0].State = "dead"
 	require.Contains(t, fmt.Sprint(warns(time.Minute)), "r01 is out of reach")
 }

@@ -73,7 +73,7 @@ func findRolloutRollback(c *check) {
 		c.holds("", id, alert.Description{
 			Text: withCause(text, c.rollbackReason(r, name)), Robots: failed,
 			Next: "read starling rollout show " + id + ", then ship a fix: starling ship PATH --version V",
-			Over: "the rollback of " + name + " is closed: a newer rollout has started, or 24 hours have passed",
+			Over: "the rollback of " + name + " is no longer reported: a newer rollout has started, or 24 hours have passed",
 		})
 	}
 }
@@ -97,7 +97,7 @@ func (c *check) rollbackReason(r *model.RolloutView, name string) string {
 
 // leftRelease returns the message for the end of an alert of the rule "withdrawn".
 func leftRelease(robot string, r *model.ReportView) string {
-	return fmt.Sprintf("%s is not on a withdrawn release of %s any more", robot, r.Component)
+	return fmt.Sprintf("%s is no longer on a withdrawn release of %s", robot, r.Component)
 }
 
 // findBlockedRelease finds the robots that have not left a blocked release.
@@ -112,14 +112,14 @@ func findBlockedRelease(c *check) {
 			c.markUnknown(robot, r.Component)
 			return
 		}
-		next := "the reason: starling rollout explain " + robot
+		next := "to see the reason, run: starling rollout explain " + robot
 		switch {
 		case component.Active.IsZero() || c.Order.Quarantined(component.Active.Digest):
 			next = "there is no release to roll back to; ship a fix: starling ship PATH --version V"
 		case rolledBack(r):
 			next = c.retryHint(robot, r)
 		case w.Held:
-			next = "its update lock is closed; to roll back regardless, on " + robot + ": sudo starling rollback --local"
+			next = "the robot's update lock is locked; to roll back anyway, run on " + robot + ": sudo starling rollback --local"
 		}
 		c.holds(robot, r.Component, alert.Description{
 			Text: fmt.Sprintf("%s is still on %s %s, which was rolled back and is blocked", robot, r.Component, r.Running), Next: next, Over: leftRelease(robot, r),
@@ -156,12 +156,12 @@ func findAbandonedRelease(c *check) {
 		next := "ship a newer release: starling ship PATH --version V"
 		switch {
 		case of == c.Status.Rollout:
-			next = "to roll it back: starling rollout rollback " + strconv.FormatUint(of.ID, 10) + "; or " + next
+			next = "to roll back: starling rollout rollback " + strconv.FormatUint(of.ID, 10) + "; or " + next
 		case !component.Active.IsZero():
-			next = "to roll it back: starling rollback --to " + component.Name + "/" + component.Active.Version + "; or " + next
+			next = "to roll back: starling rollback --to " + component.Name + "/" + component.Active.Version + "; or " + next
 		}
 		c.holds(robot, r.Component, alert.Description{
-			Text: fmt.Sprintf("%s is still on %s %s, whose rollout %d was abandoned; the active release is %s", robot, r.Component, r.Running, of.ID, model.ReleaseByRef(r.Component, component.Active)),
+			Text: fmt.Sprintf("%s is still on %s %s from rollout %d, which did not complete; the active release is %s", robot, r.Component, r.Running, of.ID, model.ReleaseByRef(r.Component, component.Active)),
 			Next: next, Over: leftRelease(robot, r),
 		})
 	})

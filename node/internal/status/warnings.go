@@ -4,10 +4,10 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -30,24 +30,27 @@ const (
 	maxClockSkew = 10 * time.Minute
 	// firstReportGrace is how long an online robot may take to send its first report.
 	firstReportGrace = time.Minute
+	// localWriteError is the prefix that tells the warning about this machine's disk from those about
+	// robots, which have the same code.
+	localWriteError = "cannot write to "
 )
 
 func warnPorts(c *localCheck) {
 	taken := c.machine.DisplacedPorts
-	c.warn(len(taken) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
-		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(taken, " and "))
+	c.warn(len(taken) > 0, "port_taken", "find the program with sudo ss -tulpn and stop it, then run: sudo systemctl restart starlingd",
+		"another program is using port %s, so this node listens on different ports, which a firewall may block", strings.Join(taken, " and "))
 }
 
 func warnEquivocations(c *localCheck) {
 	for _, e := range c.equivocations(c.View) {
-		c.warn(true, "signed_twice", "look at that machine, and take it out: starling node revoke "+e.Member, "%s; one such machine decides nothing, a second one could", e.Text)
+		c.warn(true, "signed_twice", "inspect the machine, and revoke it: starling node revoke "+e.Member, "%s; one faulty voter cannot change the swarm state, but two could", e.Text)
 	}
 }
 
 func warnClones(c *localCheck) {
 	for _, x := range c.machine.Clones {
-		c.warn(true, "clone", "make a new member of one of them. Here: starling invite --text; there, with the line that it prints: sudo starling join LINE --service --anew",
-			"two machines run as %s, at %s and %s: a cloned card?", c.View.NameOf(x.Index), x.HostA, x.HostB)
+		c.warn(true, "clone", "give one of the two machines a new identity: create an invite with starling invite --text, then run on that machine: sudo starling join INVITE --service --rejoin",
+			"two machines use the identity of %s (at %s and %s), probably because a disk or SD card was cloned", c.View.NameOf(x.Index), x.HostA, x.HostB)
 	}
 }
 
@@ -62,19 +65,28 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	if v.Trust == nil {
 		return
 	}
-	const renew = "on the operator's laptop: starling key renew"
+	const renew = "on the operator's laptop, run: starling key renew"
 	left, owners := v.Trust.Expires().Sub(v.Now()), v.Trust.OwnerExpires().Sub(v.Now())
-	warn(left <= 0, "trust_expired", renew, "the trust metadata has expired: releases go out as ever, but robots cannot tell whether it is the newest")
-	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %d days, the owner's part in %d", int(left/(24*time.Hour)), int(owners/(24*time.Hour)))
+	warn(left <= 0, "trust_expired", renew, "the trust metadata has expired: rollouts still work, but robots cannot verify that their metadata is the newest")
+	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %s (the part signed by the owner key in %s)", wholeDays(left), wholeDays(owners))
 	if err := v.CheckClock(); sn.OperatorNode && err != nil {
-		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+sn.Now.Format(time.DateOnly),
-			"%s: it writes no invite, and does not start the swarm", strings.TrimPrefix(err.Error(), "node: "))
+		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if the clock is correct, run: starling key renew --today "+sn.Now.Format(time.DateOnly),
+			"%s, so this node cannot create invites or bootstrap the swarm", strings.TrimPrefix(err.Error(), "node: "))
 	}
 	if now := sn.Now; sn.OperatorNode && v.TimeFloor().Sub(now) > maxClockSkew {
 		today := now.Format(time.DateOnly)
-		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+today,
-			"this machine's clock says %s, and the swarm goes by %s", today, v.TimeFloor().Format(time.DateOnly))
+		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if the clock is correct, run: starling key renew --today "+today,
+			"this machine's clock shows %s, but the swarm's signed metadata is already dated %s", today, v.TimeFloor().Format(time.DateOnly))
 	}
+}
+
+// wholeDays formats a duration as a number of days, rounded down.
+func wholeDays(d time.Duration) string {
+	days := int(d / (24 * time.Hour))
+	if days == 1 {
+		return "1 day"
+	}
+	return strconv.Itoa(days) + " days"
 }
 
 func levelOf(v *verified.View) uint {
@@ -91,64 +103,65 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	if me == nil || v.Roster == nil {
 		return
 	}
-	warn(me.Role == member.Robot && !sn.HasComponents, "installs_nothing", "if a service drives this robot: starling adopt UNIT; else write base: false in its configuration, /etc/starling/robot.yaml, and: sudo systemctl restart starlingd",
-		"no release is installed on this robot: its configuration says base: true")
+	warn(me.Role == member.Robot && !sn.HasComponents, "installs_nothing", "if a systemd service runs the robot's software, run: starling adopt UNIT; otherwise set \"base: false\" in /etc/starling/robot.yaml and run: sudo systemctl restart starlingd",
+		"this robot installs no releases, because its configuration has \"base: true\"")
 	if !sn.watchesSwarm() {
 		return
 	}
-	says := map[member.Index]bool{}
+	reported := map[member.Index]bool{}
 	for _, r := range sn.Health.All() {
-		says[r.Robot] = says[r.Robot] || r.Component != model.LevelComponent
+		reported[r.Robot] = reported[r.Robot] || r.Component != model.LevelComponent
 	}
 	var silent []string
 	for _, g := range sn.Members {
-		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > firstReportGrace && !says[g.Index] {
+		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > firstReportGrace && !reported[g.Index] {
 			silent = append(silent, string(m.ID))
 		}
 	}
 	slices.Sort(silent)
-	warn(len(silent) > 0, "runs_nothing", "on that robot: sudo starling status says why", "these robots are on and do not say what they run: %s", human.Clip(strings.Join(silent, " "), 100))
+	warn(len(silent) > 0, "runs_nothing", "to see the reason, run on the robot: sudo starling status", "these robots are online but send no health reports: %s", robotList(silent))
 }
 
 // warnDisk warns about write errors and low disk space on this machine. If it watches the swarm, it
 // also warns about write errors on robots.
 func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	why := m.WriteError
-	warn(why != "", "disk_refuses", "make room there, or if it is read-only: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd, and replace a card that turns so again",
-		"the disk of %s takes nothing: %s; what is installed runs, and nothing new can be", m.Dir, why)
+	warn(why != "", "disk_refuses", "free disk space; if the disk is read-only, run: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd (replace a disk that turns read-only again)",
+		localWriteError+"%s: %s (installed programs keep running, but no release can be installed)", m.Dir, why)
 	if sn.watchesSwarm() {
 		for _, r := range sn.Health.All() {
-			warn(strings.HasPrefix(r.Health.Reason, reports.DiskRefuses), "disk_refuses", "look at the disk of that robot; what is installed there runs, and nothing new can be",
-				"%s says that %s", sn.View.NameOf(r.Robot), r.Health.Reason)
+			cause, refuses := strings.CutPrefix(r.Health.Reason, reports.DiskRefuses)
+			warn(refuses, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
+				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), cause)
 		}
 	}
 	if m.ReserveUsed {
-		warn(true, "disk_full", "make room on the disk of "+m.Dir, "the disk was full: %d KiB are left for the node's own records", m.ReserveLeft>>10)
+		warn(true, "disk_full", "free space on the disk that holds "+m.Dir, "the disk is full or was full recently: %d KiB of the emergency reserve remain for the node's own files", m.ReserveLeft>>10)
 	}
 	err := m.SpaceError
 	var full *store.SpaceError
 	if errors.As(err, &full) {
-		warn(true, "disk_reserve", "make room on the disk of "+m.Dir+", or keep less in reserve: "+reduceReserveHint, "%d MiB are free and %d are kept in reserve: no release can be fetched", full.Free>>20, full.Reserve>>20)
+		warn(true, "disk_reserve", "free space on the disk that holds "+m.Dir+", or "+reduceReserveHint, "not enough disk space to download a release: %d MiB are free, and %d MiB are reserved", full.Free>>20, full.Reserve>>20)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
-		warn(true, "disk", "look at the disk of "+m.Dir, "the free space is not known: %v", err)
+		warn(true, "disk", "check the disk that holds "+m.Dir, "cannot determine the free disk space: %v", err)
 	}
 }
 
 // warnNoSpace warns about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
 	full, why := sn.robotsReporting(v, reports.NoRoom, func(h *member.Health) bool { return h.Result == member.Deferred })
-	warn(full != "", "robot_full", freeSpaceHint, "no room for a release on %s%s", full, why)
+	warn(full != "", "robot_full", freeSpaceHint, "not enough disk space for a release on %s%s", full, why)
 }
 
 // warnImages warns about programs that add or modify files in their
 // release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 	keeps, which := sn.robotsReporting(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
-	warn(keeps != "", "image_added", "have the program write to $STARLING_DATA, which all releases share",
-		"a program keeps files in its release's folder on %s (%s): they are lost with another release", keeps, which)
+	warn(keeps != "", "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
+		"a program on %s writes files into its release directory (%s); the next release discards these files", keeps, which)
 	changed, what := sn.robotsReporting(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
-	warn(changed != "", "image_changed", "have the program write to $STARLING_DATA; until another release runs keep a machine on that has this one whole, such as this laptop",
-		"a program has changed files of its own release on %s (%s): others cannot fetch them from there", changed, what)
+	warn(changed != "", "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
+		"a program on %s has modified files of its release (%s), so other robots cannot download these files from there", changed, what)
 }
 
 // robotsReporting finds the health reports that meet two conditions: the reason starts with the
@@ -170,20 +183,20 @@ func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(
 		}
 	}
 	slices.Sort(names)
-	return human.Clip(strings.Join(names, " "), 100), rest
+	return robotList(names), rest
 }
 
 // eventHints maps the kinds of events that cause a warning to the next step.
 var eventHints = map[string]string{
-	"peer-fault":     "look at that machine's node and its log, or: starling node revoke NAME",
-	"chunk-rejected": "look at that machine's disk and memory, or: starling node revoke NAME",
-	"record-damaged": "look at this machine's disk; what runs was decided from the slots",
-	"voting-ended":   "look at the log of this node",
-	"image-damaged":  "give it the release as a file: starling release import FILE.star; and look at this machine's disk",
-	"image-mended":   "look at this machine's disk: it may damage more",
-	"not-let-in":     "starling invite, and on that robot: sudo starling join FILE --service",
-	"name-taken":     "to call it otherwise, on that robot: write name: in /etc/starling/robot.yaml, and sudo systemctl restart starlingd",
-	"not-published":  "do it again: starling ship or starling release sign FILE for a release, starling node for a robot; if it was done already, this passes",
+	"peer-fault":     "read the node's log on that member, or revoke the member: starling node revoke NAME",
+	"chunk-rejected": "check that member's disk and memory, or revoke the member: starling node revoke NAME",
+	"record-damaged": "check this machine's disk; the node has determined the installed release from the contents of the slots",
+	"voting-ended":   "to see the cause, run: starling logs --daemon",
+	"image-damaged":  "check this machine's disk, and import the release from a file: starling release import FILE.star",
+	"image-mended":   "check this machine's disk, which may be failing",
+	"not-let-in":     "create a new invite with starling invite, then run on the robot: sudo starling join FILE --service",
+	"name-taken":     "to choose another name, set \"name\" in /etc/starling/robot.yaml on the robot and run: sudo systemctl restart starlingd",
+	"not-published":  "run the command again (starling ship, starling release sign or starling node); if you already have, this warning clears within an hour",
 }
 
 // eventCode returns the code of the warning for a kind of event.
@@ -248,10 +261,10 @@ func stillAccused(r *member.Roster, e model.Event) bool {
 func warnMetrics(m *Machine, warn warnFunc) {
 	age := func(t measure.Problem) time.Duration { return time.Duration(t.Age) * time.Second }
 	for _, t := range m.Breaches {
-		warn(true, "threshold", "see how it came: starling metrics", "%s (it began %s ago)", t.Text, age(t))
+		warn(true, "threshold", "to see the metric's history, run: starling metrics", "%s (for %s)", t.Text, age(t))
 	}
 	for _, t := range m.FailingSources {
-		warn(true, "metrics_missing", "look at what gives them, and at measure in robot.yaml or in the release's starling-release.yaml",
+		warn(true, "metrics_missing", "check the metric source, and \"measure\" in robot.yaml or in the release's starling-release.yaml",
 			"metrics are missing from %s: %s (for %s)", t.Name, t.Text, age(t))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
 )
 
 // A disk that was read-only only briefly does not cause a warning for a whole hour.
@@ -49,7 +50,7 @@ func TestAUsedReserveIsAWarning(t *testing.T) {
 	snapshotOf(nil).warnDisk(&Machine{}, got.warn)
 	require.Empty(t, got)
 	snapshotOf(nil).warnDisk(&Machine{Dir: "/data", ReserveUsed: true, ReserveLeft: 5 << 10}, got.warn)
-	require.Equal(t, warned{"disk_full: the disk was full: 5 KiB are left for the node's own records → make room on the disk of /data"}, got)
+	require.Equal(t, warned{"disk_full: the disk is full or was full recently: 5 KiB of the emergency reserve remain for the node's own files → free space on the disk that holds /data"}, got)
 }
 
 // The operator's node names robots that lack the disk space for a release, and gives the next step.
@@ -68,7 +69,7 @@ func TestARobotWithoutRoomIsAWarning(t *testing.T) {
 	require.Empty(t, warns())
 	says(1, 2, member.Deferred, full)
 	says(2, 1, member.Deferred, full)
-	require.Equal(t, warned{"robot_full: no room for a release on r01 r02: free 340 MiB more; 64 MiB stay in reserve → " + freeSpaceHint}, warns())
+	require.Equal(t, warned{"robot_full: not enough disk space for a release on r01, r02" + strings.TrimPrefix(full, reports.NoRoom) + " → " + freeSpaceHint}, warns())
 	says(1, 3, member.Good, "")
 	says(2, 2, member.Good, "")
 	require.Empty(t, warns())
