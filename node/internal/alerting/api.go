@@ -42,7 +42,7 @@ func (s *Service) Test(ctx context.Context) (*api.AlertTest, error) {
 		return nil, ctx.Err()
 	}
 	m := newMessage(time.Now(), self, "test", "test")
-	m.Text = "a test of the alerts of " + m.Swarm + ", from " + m.From + ": nothing is wrong"
+	m.Text = "test alert from " + m.From + " in swarm " + m.Swarm + ": no action is needed"
 	logMessage(s.cfg.Log, &m)
 	out := &api.AlertTest{Schema: api.AlertTestSchema, Ways: make([]api.AlertWay, 1+len(s.out.channels))}
 	out.Ways[0] = api.AlertWay{Way: "log", Sent: 1}

@@ -77,7 +77,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Webhook, bytes.NewReader(body))
 	if err != nil {
-		return false, errors.New("alerts.webhook is no URL")
+		return false, errors.New("alerts.webhook is not a valid URL")
 	}
 	req.Header = header
 	req.Header.Set("User-Agent", "starling")
@@ -97,7 +97,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	if code/100 == 2 {
 		return false, nil
 	}
-	why := "write into alerts.webhook the URL that it leads to"
+	why := "redirects are not followed, so set alerts.webhook to the final URL"
 	if code/100 != 3 {
 		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorRead))                     // on a read error, the status code is enough
 		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // the start of an HTML page is not informative
@@ -110,7 +110,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	// These statuses reject this particular message. Retrying would block the messages behind it.
 	never := code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity
-	return !never, errors.New(strings.TrimSuffix(fmt.Sprintf("it answers %d %s: %s", code, http.StatusText(code), strings.TrimSpace(why)), ": "))
+	return !never, errors.New(strings.TrimSuffix(fmt.Sprintf("the webhook returned %d %s: %s", code, http.StatusText(code), strings.TrimSpace(why)), ": "))
 }
 
 // redact removes the segments of u's path and the values of its query from text. Services put their

@@ -81,7 +81,7 @@ func TestMessagesWaitForAWebhookOverARestart(t *testing.T) {
 			s.within(hour, "over: the trust metadata was renewed")
 			var status node.Status
 			s.AddWarnings(&status)
-			require.Contains(t, status.Warnings[0].Text, "alerts do not get out by the webhook, 2 wait")
+			require.Contains(t, status.Warnings[0].Text, "cannot deliver alerts through the webhook (2 queued")
 			require.NotContains(t, fmt.Sprint(status, s.Alerts()), "secret")
 			s.stop()
 			require.Less(t, h.tries, 35)
@@ -123,7 +123,7 @@ func TestMessagesAreGivenUp(t *testing.T) {
 			s.warn(expired)
 			s.start(hooked)
 			s.within(after, "begun: expired")
-			require.Equal(t, api.AlertWay{Way: "webhook", To: "hook.test", Lost: 1, Error: fmt.Sprintf("it answers %d %s", code, http.StatusText(code))}, s.Alerts().Ways[1])
+			require.Equal(t, api.AlertWay{Way: "webhook", To: "hook.test", Lost: 1, Error: fmt.Sprintf("the webhook returned %d %s", code, http.StatusText(code))}, s.Alerts().Ways[1])
 		})
 	}
 }
@@ -148,7 +148,7 @@ func TestARobotWatchesItself(t *testing.T) {
 		s.within(hour)
 		require.Equal(t, "nothing", s.Alerts().Watches)
 		s.start(hooked, robot)
-		s.within(hour, "begun: the battery of r01 is at 5 %")
+		s.within(hour, "begun: the battery of r01 is at 5%")
 		require.Equal(t, []string{"battery begun"}, h.states())
 		require.Empty(t, s.asked)
 	})
@@ -171,8 +171,8 @@ func TestWebhook(t *testing.T) {
 	}))
 	defer server.Close()
 	for path, want := range map[string]string{
-		"/hooks/t0ken-in-path?sig=t0ken-in-query": "it answers 403 Forbidden: bad token …, signature …",
-		"/": "", "/moved": "it answers 302 Found: write into alerts.webhook the URL that it leads to", "/secret": "it answers 404 Not Found: no /… \\x1b[2Jhere",
+		"/hooks/t0ken-in-path?sig=t0ken-in-query": "the webhook returned 403 Forbidden: bad token …, signature …",
+		"/": "", "/moved": "the webhook returned 302 Found: redirects are not followed, so set alerts.webhook to the final URL", "/secret": "the webhook returned 404 Not Found: no /… \\x1b[2Jhere",
 	} {
 		c := Config{Alerts: config.Alerts{Webhook: server.URL + path, WebhookHeaders: config.Variables{"Authorization": "Bearer b"}}}
 		_, err := c.post(t.Context(), &api.AlertMessage{Text: "low"}, 1)

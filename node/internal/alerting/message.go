@@ -58,7 +58,7 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 			if n.State == alert.Over {
 				format = r.ManyOver
 			}
-			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + human.JoinFirst(m.Members, maxNamed, " ")
+			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + human.JoinFirst(m.Members, maxNamed, ", ")
 		}
 	}
 	switch n.State {
@@ -71,7 +71,7 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 			}
 		}
 	case alert.Dropped:
-		m.Text = "not watched any more: " + m.Text
+		m.Text = "no longer monitored: " + m.Text
 	}
 	return m
 }
@@ -81,7 +81,7 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 // only after a quiet period.
 func textOf(a alert.Alert) string {
 	if a.Passed {
-		return a.Text + " (no longer)"
+		return a.Text + " (already resolved)"
 	}
 	return a.Text
 }

@@ -98,7 +98,7 @@ func (o *outbox) add(letters []queuedMessage) {
 	}
 	o.mu.Unlock()
 	for i := range lost {
-		o.log.Error("alert given up", "err", "too many messages wait", "id", lost[i].Message.ID)
+		o.log.Error("alert given up", "err", "the alert queue is full", "id", lost[i].Message.ID)
 	}
 	for _, c := range o.wake {
 		async.Signal(c)

@@ -55,8 +55,8 @@ func reverted(from, to uint64, state member.ProgramState) node.ReportView {
 func TestFailingProgram(t *testing.T) {
 	for state, text := range map[member.ProgramState]string{
 		member.ProgramDown:         "app 1.0 is down on r01: no lidar",
-		member.ProgramCrashLooping: "a program ends again and again on r01: no lidar (app 1.0)",
-		member.ProgramUnhealthy:    "r01 runs app 1.0 and is not well: no lidar",
+		member.ProgramCrashLooping: "app 1.0 is crash-looping on r01: no lidar",
+		member.ProgramUnhealthy:    "app 1.0 is unhealthy on r01: no lidar",
 	} {
 		inSwarm(t, 2, func(s *swarm) {
 			s.activate(0)
@@ -95,7 +95,7 @@ func TestManyFailingProgramsAreOneMessage(t *testing.T) {
 			s.report(i+1, committed(0, member.ProgramDown, ""))
 		}
 		s.start(hooked)
-		s.within(hour, "begun: 4 robots have a failing program: r01 r02 r03 r04")
+		s.within(hour, "begun: 4 robots have a failing program: r01, r02, r03, r04")
 		require.Equal(t, []string{"r01", "r02", "r03", "r04"}, h.got[0].Members)
 		require.Equal(t, "program_down", h.got[0].Alerts[0].Code)
 	})
@@ -106,7 +106,7 @@ func TestRobotRollsBackAfterTheRollout(t *testing.T) {
 		s.activate(1)
 		s.report(1, reverted(1, 0, member.ProgramRunning))
 		s.start(config.Alerts{})
-		s.within(hour, "begun: r01 failed with app 1.1, which is active, and runs 1.0: exit status 42")
+		s.within(hour, "begun: the active release app 1.1 failed on r01, which now runs 1.0: exit status 42")
 		s.report(1, reverted(1, 0, member.ProgramCrashLooping))
 		s.within(hour, "begun: both releases of app fail on r01, so the cause is probably on the robot: 1.1 failed (exit status 42), and the previous release 1.0 fails too (crash-looping)")
 		retry := committed(1, member.ProgramRunning, "")
@@ -124,7 +124,7 @@ func TestRobotRollsBackAfterTheRollout(t *testing.T) {
 }
 
 func TestGateRollsBackARollout(t *testing.T) {
-	const over = " is closed: a newer rollout has started, or 24 hours have passed"
+	const over = " is no longer reported: a newer rollout has started, or 24 hours have passed"
 	inSwarm(t, 1, func(s *swarm) {
 		h := newHook(s, 200)
 		s.activate(0, 1, 2, 3)
@@ -134,18 +134,18 @@ func TestGateRollsBackARollout(t *testing.T) {
 
 		s.report(1, reverted(2, 0, member.ProgramRunning))
 		s.rollout(2, 2, order.RollingOff, "canary failed")
-		s.within(minute, "begun: rollout 2 of app 1.2 was rolled back automatically after it failed on r01: canary failed")
+		s.within(minute, "begun: rollout 2 (app 1.2) was rolled back automatically after it failed on r01: canary failed")
 		require.Equal(t, []string{"r01"}, h.got[0].Members)
 		s.rollout(2, 2, order.Reverted, "canary failed")
 		s.within(hour)
 		s.report(1, committed(0, member.ProgramRunning, ""))
 		s.rollout(3, 3, order.Running, "")
-		s.within(hour, "over: the rollback of rollout 2 of app 1.2"+over)
+		s.within(hour, "over: the rollback of rollout 2 (app 1.2)"+over)
 
 		s.rollout(3, 3, order.Reverted, "wave 1 failed")
 		s.change(func() { s.status.Rollout = &node.RolloutView{ID: 4, Component: "maps"} })
-		s.within(23*hour, "begun: rollout 3 of app 1.3 was rolled back automatically: wave 1 failed")
-		s.within(2*hour, "over: the rollback of rollout 3 of app 1.3"+over)
+		s.within(23*hour, "begun: rollout 3 (app 1.3) was rolled back automatically: wave 1 failed")
+		s.within(2*hour, "over: the rollback of rollout 3 (app 1.3)"+over)
 	})
 }
 
@@ -159,7 +159,7 @@ func TestRobotOnABlockedRelease(t *testing.T) {
 		s.within(2*minute, "begun: r01 is still on app 1.1, which was rolled back and is blocked")
 		require.Contains(t, s.Alerts().On[0].Next, "starling rollback --local")
 		s.report(1, committed(0, member.ProgramRunning, ""))
-		s.within(hour, "over: r01 is not on a withdrawn release of app any more")
+		s.within(hour, "over: r01 is no longer on a withdrawn release of app")
 	})
 }
 
@@ -176,12 +176,12 @@ func TestRobotOnAnAbandonedRelease(t *testing.T) {
 		s.start(config.Alerts{})
 		s.within(hour)
 		s.rollout(3, 3, order.Reverted, "rolled back by the operator")
-		s.within(hour, "begun: r02 is still on app 1.2, whose rollout 2 was abandoned; the active release is 1.0")
+		s.within(hour, "begun: r02 is still on app 1.2 from rollout 2, which did not complete; the active release is 1.0")
 		require.Contains(t, s.Alerts().On[0].Next, "starling rollback --to app/1.0")
 		s.change(func() { s.events = nil })
 		s.within(hour)
 		s.report(2, committed(0, member.ProgramRunning, ""))
-		s.within(hour, "over: r02 is not on a withdrawn release of app any more")
+		s.within(hour, "over: r02 is no longer on a withdrawn release of app")
 	})
 }
 
@@ -212,10 +212,10 @@ func TestAlertsAreWarnings(t *testing.T) {
 		s.set("dead", 3)
 		s.warn(expired)
 		s.start(config.Alerts{})
-		s.within(minute, "begun: expired", "begun: the battery of r01 is at 5 %; the battery of r02 is at 5 %")
+		s.within(minute, "begun: expired", "begun: the battery of r01 is at 5%; the battery of r02 is at 5%")
 		var shown node.Status
 		s.AddWarnings(&shown)
-		require.Equal(t, []node.Warning{{Code: "battery_low", Text: "the battery of r01 is at 5 %; likewise r02", Next: "charge it"}}, shown.Warnings)
+		require.Equal(t, []node.Warning{{Code: "battery_low", Text: "the battery of r01 is at 5%; also affected: r02", Next: "charge the robot"}}, shown.Warnings)
 	})
 }
 

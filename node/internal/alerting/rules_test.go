@@ -27,19 +27,19 @@ func TestSilence(t *testing.T) {
 		s.set("left", 2)
 		s.within(9 * minute)
 		s.set("alive", 4)
-		s.within(2*minute, "begun: r01 has been silent for 10m or more, and said no goodbye")
+		s.within(2*minute, "begun: r01 has been unreachable for 10m or more, and did not announce a shutdown")
 
 		s.set("unheard", 1, 2) // after a restart, neither has been seen
 		s.start(config.Alerts{})
 		s.within(hour)
 		require.Len(t, s.Alerts().On, 1)
 		s.set("alive", 1, 2)
-		s.within(2*minute, "over: r01 is not silent any more")
+		s.within(2*minute, "over: r01 is no longer unreachable")
 
 		s.set("dead", 2) // its clean shutdown applied only to the previous outage
-		s.within(11*minute, "begun: r02 has been silent for 10m or more, and said no goodbye")
+		s.within(11*minute, "begun: r02 has been unreachable for 10m or more, and did not announce a shutdown")
 		s.change(func() { s.nodes[2].Revoked = true })
-		s.within(minute, "dropped: not watched any more: r02 has been silent for 10m or more, and said no goodbye")
+		s.within(minute, "dropped: no longer monitored: r02 has been unreachable for 10m or more, and did not announce a shutdown")
 	})
 }
 
@@ -49,8 +49,8 @@ func TestAHundredSilentRobotsAreOneMessage(t *testing.T) {
 		for i := range 100 {
 			s.set("dead", i+1)
 		}
-		s.within(hour, "begun: 100 robots are silent: r01 r02 r03 r04 r05 r06 r07 r08 r09 r10 and 90 more")
-		require.Contains(t, s.Alerts().On[0].Next, "this machine hears nobody")
+		s.within(hour, "begun: 100 robots are offline: r01, r02, r03, r04, r05, r06, r07, r08, r09, r10 and 90 more")
+		require.Contains(t, s.Alerts().On[0].Next, "this node reaches no other member")
 	})
 }
 
@@ -61,7 +61,7 @@ func TestBattery(t *testing.T) {
 		s.start(config.Alerts{})
 		s.within(hour)
 		s.measure("r01", "battery_percent", 14.6)
-		s.within(6*minute, "begun: the battery of r01 is at 14 %")
+		s.within(6*minute, "begun: the battery of r01 is at 14%")
 		s.measure("r01", "battery_percent", 19)
 		s.within(hour)
 
@@ -80,7 +80,7 @@ func TestBattery(t *testing.T) {
 		require.True(t, s.Alerts().On[0].Unknown)
 
 		s.measure("r01", "battery_percent", 20)
-		s.within(7*minute, "over: the battery of r01 is charged again")
+		s.within(7*minute, "over: the battery of r01 is no longer low")
 	})
 }
 
@@ -91,18 +91,18 @@ func TestDisk(t *testing.T) {
 			s.fails["r02"] = node.ErrNoMetrics
 			s.nodes[2].Reports = []node.ReportView{{Reason: reports.DiskRefuses + "read-only \x1b[2Jfile system"}}
 		})
-		s.warn(node.Warning{Code: "disk_refuses", Text: "r02 says that " + reports.DiskRefuses})
+		s.warn(node.Warning{Code: "disk_refuses", Text: "the disk of r02 is not writable"})
 		s.start(config.Alerts{})
-		s.within(minute, "begun: the disk of r01 is 96 % full; r02: its disk takes nothing: read-only \\x1b[2Jfile system")
+		s.within(minute, "begun: the disk of r01 is 96% full; r02: the disk is not writable: read-only \\x1b[2Jfile system")
 		require.Equal(t, []string{"r02"}, s.Alerts().Older)
 		s.measure("r01", "disk_percent", 91)
 		s.change(func() { s.nodes[2].Reports = nil }) // as after a restart
 		s.warn(node.Warning{Code: "disk_full", Text: "the disk was full"})
 		s.within(hour, "begun: op: the disk was full")
 		s.measure("r01", "disk_percent", 90)
-		s.within(hour, "over: the disk of r01 has room again")
+		s.within(hour, "over: the disk of r01 has free space again")
 		s.change(func() { s.nodes[2].Reports = []node.ReportView{{}} })
-		s.within(hour, "over: the disk of r02 takes what it must again")
+		s.within(hour, "over: the disk of r02 can store releases again")
 	})
 }
 
@@ -123,7 +123,7 @@ func TestThreshold(t *testing.T) {
 		s.within(hour)
 		s.set("alive", 1)
 		s.within(4 * minute)
-		s.within(3*minute, "over: r01 does not breach this threshold any more: motor")
+		s.within(3*minute, "over: r01 no longer breaches the threshold motor")
 	})
 }
 
@@ -138,11 +138,11 @@ func TestHeld(t *testing.T) {
 		s.start(config.Alerts{})
 		s.within(hour)
 		stands("held")
-		s.within(minute, "begun: rollout 3 of nav 1.5 is held: r01 is worse")
+		s.within(minute, "begun: rollout 3 (nav 1.5) is held: r01 is worse")
 		stands("running")
-		s.within(hour, "over: rollout 3 of nav 1.5 is not held any more")
-		s.warn(node.Warning{Code: "rollout_stands", Text: "nothing has moved"})
-		s.within(minute, "begun: nothing has moved")
+		s.within(hour, "over: rollout 3 (nav 1.5) is no longer held")
+		s.warn(node.Warning{Code: "rollout_stands", Text: "no progress"})
+		s.within(minute, "begun: no progress")
 	})
 }
 
@@ -156,7 +156,7 @@ func TestQuorum(t *testing.T) {
 			}
 			s.change(func() { s.status.Quorum = q })
 			if s.warn(); !q.OK {
-				s.warn(node.Warning{Code: "no_quorum", Text: "nothing new can start"})
+				s.warn(node.Warning{Code: "no_quorum", Text: "no rollout can start"})
 			}
 		}
 		on(4)
@@ -168,15 +168,15 @@ func TestQuorum(t *testing.T) {
 		on(4)
 		s.within(hour)
 		on(3)
-		s.within(hour, "begun: 3 of 4 deciding robots are on: with one less nothing new can start; off: r04")
+		s.within(hour, "begun: the quorum is at risk: 3 of 4 voters are online, and one more failure would stop all rollouts (offline: r04)")
 		on(2)
-		s.within(hour, "begun: nothing new can start")
+		s.within(hour, "begun: no rollout can start")
 		on(0)
 		s.within(hour)
 		on(3)
-		s.within(hour, "over: the swarm can decide again")
+		s.within(hour, "over: the quorum is restored")
 		on(4)
-		s.within(hour, "over: the swarm can spare a deciding robot again")
+		s.within(hour, "over: the quorum is no longer at risk")
 	})
 }
 
@@ -190,11 +190,11 @@ func TestLies(t *testing.T) {
 		}
 		s.start(config.Alerts{})
 		s.within(59*minute, "begun: r01 sent wrong bytes; r02 signed twice")
-		s.within(3*minute, "over: r01 has sent nothing wrong for an hour")
+		s.within(3*minute, "over: r01 has sent no invalid data for an hour")
 		s.change(func() { s.events = nil })
 		s.within(hour)
 		s.change(func() { s.nodes[2].Revoked = true })
-		s.within(minute, "dropped: not watched any more: r02 signed twice")
+		s.within(minute, "dropped: no longer monitored: r02 signed twice")
 	})
 }
 
@@ -217,11 +217,11 @@ func TestTuning(t *testing.T) {
 		s.set("dead", 1, 2)
 		s.measure("r03", "battery_percent", 25)
 		s.start(config.Alerts{SilentFor: 2 * hour, Ignore: []string{"r01"}, BatteryBelow: 30})
-		s.within(hour, "begun: the battery of r03 is at 25 %")
-		s.within(2*hour, "begun: r02 has been silent for 2h or more, and said no goodbye")
+		s.within(hour, "begun: the battery of r03 is at 25%")
+		s.within(2*hour, "begun: r02 has been unreachable for 2h or more, and did not announce a shutdown")
 		s.start(config.Alerts{SilentFor: 2 * hour, Ignore: []string{"r01"}, Disable: []string{"battery", "disk", "threshold"}})
 		s.change(func() { clear(s.asked) })
-		s.within(hour, "dropped: not watched any more: the battery of r03 is at 25 %")
+		s.within(hour, "dropped: no longer monitored: the battery of r03 is at 25%")
 		require.Empty(t, s.asked)
 	})
 }
@@ -286,10 +286,10 @@ func TestWhatHasPassedIsToldAsSuch(t *testing.T) {
 		s.measure("r01", "battery_percent", 10)
 		s.measure("r02", "battery_percent", 90)
 		s.start(config.Alerts{AskEvery: 20 * time.Second})
-		s.within(minute, "begun: the battery of r01 is at 10 %")
+		s.within(minute, "begun: the battery of r01 is at 10%")
 		s.measure("r02", "battery_percent", 12)
 		s.within(minute)
 		s.measure("r02", "battery_percent", 90)
-		s.within(4*minute, "begun: the battery of r02 is at 12 % (no longer)")
+		s.within(4*minute, "begun: the battery of r02 is at 12% (already resolved)")
 	})
 }

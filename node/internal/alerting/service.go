@@ -252,12 +252,12 @@ func (s *Service) AddWarnings(to *node.Status) {
 	for _, w := range s.out.channelStatus() {
 		if w.Error != "" {
 			to.Warnings = append(to.Warnings, node.Warning{
-				Code: "alerts_unsent", Text: fmt.Sprintf("alerts do not get out by the %s, %d wait and %d are lost: %s", w.Way, w.Waiting, w.Lost, w.Error),
-				Next: "mend it, or alerts." + w.Way + " in this node's configuration, and then: starling alerts test",
+				Code: "alerts_unsent", Text: fmt.Sprintf("cannot deliver alerts through the %s (%d queued, %d dropped): %s", w.Way, w.Waiting, w.Lost, w.Error),
+				Next: "fix the " + w.Way + ", or alerts." + w.Way + " in this node's configuration, then run: starling alerts test",
 			})
 		}
 	}
 	if why := s.saveErr.Load(); why != nil {
-		to.Warnings = append(to.Warnings, node.Warning{Code: "alerts_unsaved", Text: "alerts are not written down, and a restart may tell them again: " + *why, Next: "look at the disk of " + s.cfg.Dir})
+		to.Warnings = append(to.Warnings, node.Warning{Code: "alerts_unsaved", Text: "cannot save the alert state, so a restart may send alerts again: " + *why, Next: "check the disk that holds " + s.cfg.Dir})
 	}
 }

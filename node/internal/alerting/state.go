@@ -31,7 +31,7 @@ type savedState struct {
 func loadState(path, swarm string) (savedState, error) {
 	m, found, err := statedir.Load[savedState](path)
 	if found && m.Format != stateFormat {
-		err = fmt.Errorf("%s has format %d, and this build reads %d", path, m.Format, stateFormat)
+		err = fmt.Errorf("%s has format %d, but this version of Starling supports only format %d", path, m.Format, stateFormat)
 	}
 	if err != nil || m.Swarm != swarm {
 		return savedState{}, err

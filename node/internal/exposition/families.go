@@ -24,9 +24,9 @@ type view struct {
 
 func (v *view) page() []byte {
 	p, s := &page{}, v.status
-	p.one("node_info", "Which member of which swarm this node is.", 1, "swarm", s.Swarm, "member", string(s.Self.ID), "role", s.Self.Role, "platform", s.Self.Platform)
-	p.one("node_joined", "Whether this node takes part in its swarm.", boolValue(s.Joined))
-	p.family("warning", "A warning that starling status shows here.")
+	p.one("node_info", "The swarm, member name, role and platform of this node.", 1, "swarm", s.Swarm, "member", string(s.Self.ID), "role", s.Self.Role, "platform", s.Self.Platform)
+	p.one("node_joined", "Whether this node has joined its swarm.", boolValue(s.Joined))
+	p.family("warning", "A warning that starling status shows on this node.")
 	for _, w := range s.Warnings {
 		p.add(1, "code", w.Code)
 	}
@@ -43,24 +43,24 @@ func (v *view) page() []byte {
 
 func (p *page) swarm(s *node.Status) {
 	p.one("updates_frozen", "Whether updates are frozen.", boolValue(s.Halted))
-	p.one("node_deciding", "Whether this node is one of those that decide.", boolValue(s.Self.Voter))
-	p.one("node_leading", "Whether this node leads them.", boolValue(s.Self.Leader))
+	p.one("node_deciding", "Whether this node is a voter.", boolValue(s.Self.Voter))
+	p.one("node_leading", "Whether this node is the leader.", boolValue(s.Self.Leader))
 	if o, q := s.Order, &s.Quorum; o != nil {
-		p.one("order_index", "Number of the newest order that this node has verified.", float64(o.Index))
+		p.one("order_index", "Index of the newest swarm state that this node has verified.", float64(o.Index))
 		p.one("feature_level", "Feature level of the swarm.", float64(o.Level))
-		p.one("deciding_seats", "How many robots decide.", float64(len(q.Voters)))
-		p.one("deciding_needed", "How many of them must be on.", float64(q.Need))
-		p.one("deciding_on", "How many of them are on, as seen from here.", float64(q.Alive))
-		p.one("leader_known", "Whether one of them leads, as seen from here.", boolValue(q.Leader != ""))
+		p.one("deciding_seats", "Number of voters.", float64(len(q.Voters)))
+		p.one("deciding_needed", "Number of voters needed for a quorum.", float64(q.Need))
+		p.one("deciding_on", "Number of voters that are online, as seen by this node.", float64(q.Alive))
+		p.one("leader_known", "Whether this node knows the current leader.", boolValue(q.Leader != ""))
 	}
-	p.family("release_active_info", "The release that the swarm has made active.")
+	p.family("release_active_info", "The active release of a component.")
 	for _, c := range s.Components {
 		if c.Active != nil {
 			p.add(1, "component", c.Name, "version", c.Active.Version)
 		}
 	}
-	p.one("releases_blocked", "How many releases are blocked.", float64(len(s.Quarantine)))
-	p.family("peer_faults_total", "What others did wrong to this node.")
+	p.one("releases_blocked", "Number of blocked releases.", float64(len(s.Quarantine)))
+	p.family("peer_faults_total", "Number of faults by peers that this node has detected, by kind.")
 	faults := map[string]uint64{}
 	for _, f := range s.Transfer.Faults {
 		faults[f.Kind] += f.Count
@@ -72,7 +72,7 @@ func (p *page) swarm(s *node.Status) {
 
 func (p *page) members(s *node.Status, all []node.NodeView) {
 	m := &s.Members
-	p.family("members", "Members by how this node hears them.")
+	p.family("members", "Number of members by gossip state, as seen by this node.")
 	p.add(float64(m.Alive), "state", "alive")
 	p.add(float64(m.Suspect), "state", "suspect")
 	p.add(float64(m.Dead), "state", "dead")
@@ -85,9 +85,9 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 			}
 		}
 	}
-	p.family("member_up", "Whether this node hears the member.")
+	p.family("member_up", "Whether the member is online, as seen by this node.")
 	each(func(_ *node.NodeView, on bool) bool { return on })
-	p.family("member_silent", "Whether the member is not heard, and no goodbye of it is known.")
+	p.family("member_silent", "Whether the member is unreachable and did not announce a shutdown.")
 	each(func(w *node.NodeView, on bool) bool { return !on && !w.Goodbye })
 }
 
@@ -96,16 +96,16 @@ func (p *page) rollouts(s *node.Status) {
 		return
 	}
 	all := append([]node.RolloutView{*s.Rollout}, s.Beside...)
-	p.family("rollout_info", "The last rollout of a component, and where it stands.")
+	p.family("rollout_info", "The latest rollout of a component, with its stage and status.")
 	for i := range all {
 		r := &all[i]
 		p.add(1, "component", r.Component, "rollout", strconv.FormatUint(r.ID, 10), "version", r.Release.Version, "stage", r.Stage, "status", r.Status)
 	}
-	p.family("rollout_held", "Whether that rollout is held.")
+	p.family("rollout_held", "Whether the latest rollout of a component is held or paused.")
 	for i := range all {
 		p.add(boolValue(all[i].Status == order.Held.String()), "component", all[i].Component)
 	}
-	p.family("rollout_robots", "Robots by how far they are with that rollout, as far as this node hears them.")
+	p.family("rollout_robots", "Number of robots by their state in the latest rollout, as reported to this node.")
 	for i := range all {
 		c := all[i].Counts
 		if c == nil {
@@ -122,7 +122,7 @@ func (p *page) rollouts(s *node.Status) {
 }
 
 func (p *page) components(here []node.ComponentView) {
-	p.family("component_info", "What a component of this robot runs, and its phase.")
+	p.family("component_info", "The installed version and the update phase of a component on this robot.")
 	for i := range here {
 		c, version := &here[i], ""
 		if c.Running != nil {
@@ -140,32 +140,32 @@ func (p *page) components(here []node.ComponentView) {
 			p.add(value(&here[i]), "component", here[i].Name)
 		}
 	}
-	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
-	each("component_stopped", "Whether its program does not run though it may.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
-	each("component_locked", "Whether its update lock keeps it from switching.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
-	each("component_healthy_seconds", "How long its program has been well.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
-	each("component_crashes", "How often its program has ended by itself with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
-	each("component_probe_failures", "How often its probes have failed with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
-	each("component_progress_ratio", "How much of the release on its way is here.", func(c *node.ComponentView) float64 { return float64(c.Progress) / 1000 })
+	each("component_failed", "Whether the component's newest release has failed on this robot.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
+	each("component_stopped", "Whether the component's program was stopped manually or cannot be started.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
+	each("component_locked", "Whether the component's update lock is locked.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
+	each("component_healthy_seconds", "How long the component's program has been healthy.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
+	each("component_crashes", "Number of unexpected exits of the component's program with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
+	each("component_probe_failures", "Number of failed health probes of the component with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
+	each("component_progress_ratio", "Downloaded fraction of the component's next release.", func(c *node.ComponentView) float64 { return float64(c.Progress) / 1000 })
 }
 
 func (p *page) alerts(a *api.Alerts) {
 	if a.Watches == "nothing" {
 		return
 	}
-	p.family("alert", "An alert that is on here.")
+	p.family("alert", "An alert that is firing on this node.")
 	count := map[string]int{}
 	for _, x := range a.On {
 		count[x.Rule]++
 		p.add(1, "rule", x.Rule, "member", x.Member, "name", x.Name)
 	}
-	p.family("condition", "The condition of an active alert, by the code of its warning.")
+	p.family("condition", "The condition of a firing alert, by the code of its warning.")
 	for _, x := range a.On {
 		if x.Code != "" {
 			p.add(1, "code", x.Code, "member", x.Member, "name", x.Name)
 		}
 	}
-	p.family("alerts", "How many alerts of a rule are on here.")
+	p.family("alerts", "Number of firing alerts on this node, by rule.")
 	for _, rule := range a.Rules {
 		p.add(float64(count[rule]), "rule", rule)
 	}
@@ -175,9 +175,9 @@ func (p *page) alerts(a *api.Alerts) {
 			p.add(float64(value(w)), "way", w.Way)
 		}
 	}
-	each("alert_messages_sent_total", "Messages that have left.", func(w api.AlertWay) uint64 { return w.Sent })
-	each("alert_messages_lost_total", "Messages that were given up.", func(w api.AlertWay) uint64 { return w.Lost })
-	each("alert_messages_waiting", "Messages that have not left yet.", func(w api.AlertWay) uint64 { return uint64(w.Waiting) })
+	each("alert_messages_sent_total", "Number of alert messages delivered, by channel.", func(w api.AlertWay) uint64 { return w.Sent })
+	each("alert_messages_lost_total", "Number of alert messages dropped, by channel.", func(w api.AlertWay) uint64 { return w.Lost })
+	each("alert_messages_waiting", "Number of alert messages queued, by channel.", func(w api.AlertWay) uint64 { return uint64(w.Waiting) })
 }
 
 func (p *page) measured(m *node.MetricsView) {
@@ -187,7 +187,7 @@ func (p *page) measured(m *node.MetricsView) {
 			p.add(x.Value, "metric", x.Name)
 		}
 	}
-	p.family("measured_age_seconds", "How old that value is.")
+	p.family("measured_age_seconds", "Age of the newest value of a metric.")
 	for _, x := range m.Metrics {
 		p.add(float64(x.AgeSeconds), "metric", x.Name)
 	}
@@ -195,7 +195,7 @@ func (p *page) measured(m *node.MetricsView) {
 	for _, x := range m.Breached {
 		p.add(1, "threshold", x.Name)
 	}
-	p.family("source_failing", "A source of metrics that gives no values.")
+	p.family("source_failing", "A metric source that returns no values.")
 	for _, x := range m.Failing {
 		p.add(1, "source", x.Name)
 	}

@@ -70,7 +70,7 @@ func (s *Server) Amend(to *node.Status) {
 	if to.Prometheus = now.url; now.fault != "" {
 		to.Warnings = append(to.Warnings, node.Warning{
 			Code: "prometheus_port", Text: "Prometheus cannot scrape this node: " + now.fault,
-			Next: "end what has the port (sudo ss -tlpn shows it), and the node takes it by itself; or write another prometheus.listen in its configuration, and start it again",
+			Next: "find the program that uses the port (sudo ss -tlpn) and stop it, or change prometheus.listen in the node's configuration and restart the node",
 		})
 	}
 }
@@ -130,12 +130,12 @@ func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler
 		}
 		switch {
 		case loopback && host != "localhost" && net.ParseIP(host) == nil:
-			http.Error(w, "ask for localhost, or for the address", http.StatusMisdirectedRequest)
+			http.Error(w, "invalid Host header: use localhost or an IP address", http.StatusMisdirectedRequest)
 		case r.URL.Path != "/metrics":
-			http.Error(w, "there is only /metrics", http.StatusNotFound)
+			http.Error(w, "not found: the only path is /metrics", http.StatusNotFound)
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			w.Header().Set("Allow", "GET, HEAD")
-			http.Error(w, "/metrics can only be read", http.StatusMethodNotAllowed)
+			http.Error(w, "method not allowed: use GET or HEAD", http.StatusMethodNotAllowed)
 		default:
 			page, err := s.page(r.Context(), n, alerts)
 			if err != nil {
