@@ -21,7 +21,7 @@ func printLinks(c *cli.Env, links *node.Links) {
 	for _, l := range links.Links {
 		loss := notMeasured
 		if l.Loss != nil {
-			loss = fmt.Sprintf("%.1f %%", *l.Loss*100)
+			loss = fmt.Sprintf("%.1f%%", *l.Loss*100)
 		}
 		rows = append(rows, []string{string(l.MeasuredBy), string(l.Peer), formatRoundTrip(l.RoundTripMicros), loss, formatThroughput(l.Up), formatThroughput(l.Down)})
 	}

@@ -18,8 +18,8 @@ func TestNodeShowPrintsLinks(t *testing.T) {
 		return string(table)
 	}
 	require.Equal(t, `MEASURED BY   PEER   ROUND TRIP   LOSS      UPLOAD        DOWNLOAD
-op            r1     262 ms       14.8 %    400.0 KiB/s   unknown
-r1            op     1.5 ms       0.0 %     unknown       2.0 MiB/s
+op            r1     262 ms       14.8%     400.0 KiB/s   unknown
+r1            op     1.5 ms       0.0%      unknown       2.0 MiB/s
 r1            r2     <0.1 ms      unknown   unknown       unknown
 not shown: 2 peers with less traffic
 `, show(&node.Links{Node: "r1", Omitted: 2, Links: []node.Link{

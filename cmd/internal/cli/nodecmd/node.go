@@ -21,13 +21,13 @@ import (
 
 // NewNode returns "starling node".
 func NewNode(c *cli.Env) *cobra.Command {
-	return cli.Group("node", "List, show, label, find, retry, replace and revoke members", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), rolloutcmd.NewRetry(c), nodeReplace(c), nodeRevoke(c))
+	return cli.Group("node", "List and manage the members of the swarm", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), rolloutcmd.NewRetry(c), nodeReplace(c), nodeRevoke(c))
 }
 
 func nodeLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the members as this machine sees them",
+		Short: "List the members of the swarm, as seen by this node",
 		Example: `  starling node ls
   starling node ls --json
   starling node ls --addr unix:/var/lib/starling/node/api.sock`,
@@ -149,16 +149,19 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 
 func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
-		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, viewmodel.DescribeRole(w))},
-		{"state", fmt.Sprintf("%s since %s, as seen by %s", viewmodel.DescribeState(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
+		{"node", fmt.Sprintf("%s (%s), member index %d", w.ID, viewmodel.DescribeRole(w), w.Index)},
+		{"state", fmt.Sprintf("%s for %s, as seen by %s", viewmodel.DescribeState(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
 		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
 	}
 	for _, r := range w.Reports {
 		rows = append(rows, reportRows(&r)...)
+		if c.Verbose {
+			rows = append(rows, []string{"", "has verified swarm state " + orderNumber(r.Order)})
+		}
 	}
-	rows = append(rows, []string{"why", x.Text})
+	rows = append(rows, []string{"status", x.Text})
 	if x.Until != "" {
-		rows = append(rows, []string{"until", x.Until})
+		rows = append(rows, []string{"waits until", x.Until})
 	}
 	for _, other := range x.Details {
 		rows = append(rows, []string{"", other})
@@ -176,7 +179,7 @@ func reportRows(r *node.ReportView) [][]string {
 	what := r.Describe()
 	phase, _, _ := strings.Cut(formatPhase(r), " (") // the remark is part of what
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
-		what += fmt.Sprintf("; %s is at phase %s", r.Release, phase)
+		what += fmt.Sprintf("; %s is in phase %s", r.Release, phase)
 	} else {
 		what += ", phase " + phase
 	}
@@ -185,11 +188,10 @@ func reportRows(r *node.ReportView) [][]string {
 	}
 	rows := [][]string{
 		{r.Component, fmt.Sprintf("%s; reported %s ago", what, human.FormatAge(r.AgeSeconds))},
-		{"", fmt.Sprintf("healthy for %s; since its node started: %d crashes, %d failed probes", human.FormatAge(int64(r.HealthySeconds)), r.Crashes, r.Failures)},
-		{"", "knows order " + orderNumber(r.Order)},
+		{"", fmt.Sprintf("healthy for %s; since the node started: %s, %s", human.FormatAge(int64(r.HealthySeconds)), cli.Plural(int(r.Crashes), "unexpected exit"), cli.Plural(int(r.Failures), "failed probe"))},
 	}
 	if r.Reason != "" {
-		rows = append(rows, []string{"", "its words: " + r.Reason})
+		rows = append(rows, []string{"", "reported reason: " + r.Reason})
 	}
 	if r.ProgramCause != "" && !strings.Contains(r.Reason, r.ProgramCause) {
 		rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", r.Running, r.Program, r.ProgramCause)})
@@ -203,7 +205,7 @@ func orderNumber(order string) string { return order[strings.LastIndexByte(order
 func nodeLabel(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "label NODE KEY=VALUE…",
-		Short: "Change a member's labels; KEY= takes one away",
+		Short: "Set a member's labels, or remove a label with KEY=",
 		Example: `  starling node label r07 site=north
   starling node label r07 role=hil site=
   starling node label r07 model=mk2 --json`,
@@ -223,10 +225,12 @@ func nodeLabel(c *cli.Env) *cobra.Command {
 func nodeRevoke(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NODE",
-		Short: "Take a stolen or retired member out of the swarm for good",
-		Long: `Take a member out of the roster and change the gossip key, so that it hears no
-more. It cannot be undone; the machine can join again as a new member, with a new
-invite: starling join INVITE --service --anew`,
+		Short: "Permanently remove a stolen or retired member from the swarm",
+		Long: `Remove a member from the member list, and change the gossip key so that the
+machine receives no more messages from the swarm.
+
+A revocation cannot be undone. The machine can join again as a new member with
+a new invite: starling join INVITE --service --rejoin`,
 		Example: `  starling node revoke r07
   starling node revoke r07 --yes
   starling node revoke r07 --yes --json`,
@@ -235,7 +239,7 @@ invite: starling join INVITE --service --anew`,
 			if _, err := cl.Node(cmd.Context(), member.ID(args[0])); err != nil {
 				return err
 			}
-			if err := c.Confirm("Revoke " + args[0] + " for good?"); err != nil {
+			if err := c.Confirm("Permanently revoke " + args[0] + "?"); err != nil {
 				return err
 			}
 			out, err := cl.Revoke(cmd.Context(), member.ID(args[0]))
@@ -243,12 +247,12 @@ invite: starling join INVITE --service --anew`,
 				return err
 			}
 			if err := rolloutcmd.SkipRevoked(cmd.Context(), c, member.ID(args[0])); err != nil {
-				c.Note("%s is revoked; a rollout may wait for it until its time is over: %v", args[0], err)
+				c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", args[0], err)
 			}
 			return c.Result(out, func() {
 				c.Print("%s", out.Text)
 				for _, r := range out.Held {
-					c.Print("it held %s %s", r.Component, r.Running)
+					c.Print("%s had %s %s installed", args[0], r.Component, r.Running)
 				}
 			})
 		}),
@@ -258,11 +262,13 @@ invite: starling join INVITE --service --anew`,
 func nodeReach(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reach ADDRESS",
-		Short: "Find the others again through one whose address is known",
-		Long: `Have this machine's node ask the member at ADDRESS, a host or HOST:PORT, who is
-there. One is enough to find everybody. Members find each other by themselves where
-they were before, and anywhere on a local network; this is for networks that let no
-multicast through, when every address has changed.`,
+		Short: "Reconnect to the swarm through a member's known address",
+		Long: `Connect this node to the member at ADDRESS (HOST or HOST:PORT), and get the
+addresses of the other members from it. One reachable member is enough.
+
+Members normally find each other automatically, at their previous addresses or
+by multicast on the local network. Use this command if all addresses have
+changed and the network blocks multicast.`,
 		Example: `  starling node reach 10.0.0.7
   starling node reach laptop.local
   starling node reach 10.0.0.7:7946 --json`,

@@ -14,7 +14,7 @@ import (
 
 func TestPhaseWords(t *testing.T) {
 	for want, r := range map[string]node.ReportView{
-		"fetching 61.4 %":     {Phase: "fetching", Progress: 614},
+		"fetching 61.4%":      {Phase: "fetching", Progress: 614},
 		"trial":               {Phase: "trial", Result: "deferred", Reason: "on trial again: it was off meanwhile"},
 		"trial (not running)": {Phase: "trial", Result: "deferred", Reason: "systemd says 217"},
 		"staged":              {Phase: "staged", Result: "deferred", Reason: "disk full"},
@@ -30,14 +30,13 @@ func TestAReportIsShownWhole(t *testing.T) {
 		Phase: "reverted", Result: "failed", Reason: "crash loop, 5 exits: exit status 3", Crashes: 5, Failures: 1, Order: "g1/36",
 	}
 	require.Equal(t, [][]string{
-		{"app", "runs 1.1; 1.2 is at phase reverted, result failed; reported 3s ago"},
-		{"", "healthy for 0s; since its node started: 5 crashes, 1 failed probes"},
-		{"", "knows order 36"},
-		{"", "its words: crash loop, 5 exits: exit status 3"},
+		{"app", "runs 1.1; 1.2 is in phase reverted, result failed; reported 3s ago"},
+		{"", "healthy for 0s; since the node started: 5 unexpected exits, 1 failed probe"},
+		{"", "reported reason: crash loop, 5 exits: exit status 3"},
 	}, reportRows(r))
 	r.Release, r.Phase, r.Result, r.Reason = r.Running, "committed", "good", ""
 	require.Equal(t, []string{"app", "runs 1.1, phase committed, result good; reported 3s ago"}, reportRows(r)[0])
-	require.Len(t, reportRows(r), 3)
+	require.Len(t, reportRows(r), 2)
 }
 
 func TestListShowsAProgramThatDoesNotRun(t *testing.T) {

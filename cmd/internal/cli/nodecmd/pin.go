@@ -22,12 +22,14 @@ func NewPin(c *cli.Env) *cobra.Command {
 	var clear bool
 	cmd := &cobra.Command{
 		Use:   "pin ROBOT [VERSION]",
-		Short: "Keep a robot on the release that it runs, whatever is rolled out",
-		Long: `Keep a robot on the release that it runs. Rollouts pass it by and do not wait for it, and
-it does not catch up before --until, or --clear. What is taken back it leaves all the same.
+		Short: "Keep a robot on its current release during rollouts",
+		Long: `Keep a robot on its current release. Rollouts skip a pinned robot and do not
+wait for it. The robot catches up after the --until date, or after you remove
+the pin with --clear. A pinned robot still rolls back if its release is rolled
+back.
 
-VERSION, if named, must be what it runs: to bring it back to an older one first, on the
-robot: starling rollback --local`,
+VERSION, if given, must be the version that the robot runs. To pin a robot to
+its previous release, first run on the robot: starling rollback --local`,
 		Example: `  starling pin r07 --until 2027-10-01 --reason "customer's acceptance"
   starling pin r07 1.4
   starling pin r07 --clear`,
@@ -40,22 +42,22 @@ robot: starling rollback --local`,
 			if until != "" {
 				var err error
 				if p.Until, err = human.Date(until, time.Now()); err != nil {
-					return problem.Usage("--until " + err.Error())
+					return problem.Usage("invalid --until " + err.Error())
 				}
 				if !p.Until.After(time.Now()) {
-					return problem.Usage(fmt.Sprintf("--until %q: want a day to come, such as %s", until, time.Now().AddDate(0, 3, 0).Format(time.DateOnly)))
+					return problem.Usage(fmt.Sprintf("invalid --until %q: expected a future date, such as %s", until, time.Now().AddDate(0, 3, 0).Format(time.DateOnly)))
 				}
 			}
 			if clear && (len(args) == 2 || until != "" || reason != "") {
-				return problem.Usage("--clear takes the pin away; it takes nothing but the robot")
+				return problem.Usage("--clear cannot be combined with VERSION, --until or --reason")
 			}
 			return runPin(cmd.Context(), c, member.ID(args[0]), component, p, clear)
 		},
 	}
-	cmd.Flags().StringVar(&until, "until", "", "the `DAY` on which it ends, such as 2027-10-01 (default when it is cleared)")
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robot's software")
-	cmd.Flags().BoolVar(&clear, "clear", false, "let it go on with the others")
+	cmd.Flags().StringVar(&until, "until", "", "remove the pin on this `DATE`, such as 2027-10-01 (default: keep it until --clear)")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for the pin, shown with the robot's status")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component to pin")
+	cmd.Flags().BoolVar(&clear, "clear", false, "remove the pin")
 	return cmd
 }
 
@@ -70,7 +72,7 @@ func runPin(ctx context.Context, c *cli.Env, id member.ID, component string, p m
 		return err
 	}
 	if clear {
-		return setPin(ctx, c, cl, id, component, "", fmt.Sprintf("%s goes on with the others", id))
+		return setPin(ctx, c, cl, id, component, "", fmt.Sprintf("%s is no longer pinned", id))
 	}
 	runs := ""
 	for _, r := range w.Reports {
@@ -80,17 +82,17 @@ func runPin(ctx context.Context, c *cli.Env, id member.ID, component string, p m
 	}
 	switch {
 	case runs == "":
-		return problem.New(api.Refused, "starling node show "+string(id), "it is not known what %s runs of %s, so it cannot be kept on it", id, component)
+		return problem.New(api.Refused, "starling node show "+string(id), "cannot pin %s: it has not reported a release of %s", id, component)
 	case p.Version != "" && p.Version != runs:
-		return problem.New(api.Refused, fmt.Sprintf("on the robot, to go back one step first: starling rollback --local; to keep it on what it runs: starling pin %s", id),
-			"%s runs %s %s, and a pin keeps a robot where it is", id, component, runs)
+		return problem.New(api.Refused, fmt.Sprintf("to use the previous release, first run on the robot: starling rollback --local; to pin the current release: starling pin %s", id),
+			"cannot pin %s to %s: it runs %s %s, and a pin does not change the release", id, p.Version, component, runs)
 	}
 	p.Version = runs
 	if label := p.Label(); len(label) > 64 {
-		return problem.Usage(fmt.Sprintf("--reason: %d bytes too long", len(label)-64))
+		return problem.Usage(fmt.Sprintf("invalid --reason: too long by %s", cli.Plural(len(label)-64, "byte")))
 	}
 	if operator.MayIgnorePins(w) {
-		c.Note("warning: starling on %s is older than this one and may not know pins: until it is updated there, %s may go on with the others", id, id)
+		c.Note("warning: %s runs an older version of Starling that may not support pins; until you update Starling there, %s may still install new releases", id, id)
 	}
 	return setPin(ctx, c, cl, id, component, p.Label(), fmt.Sprintf("%s is %s", id, p))
 }

@@ -36,16 +36,20 @@ func nodeReplace(c *cli.Env) *cobra.Command {
 	o := invitecmd.Options{Uses: 1}
 	cmd := &cobra.Command{
 		Use:   "replace NODE",
-		Short: "Put a new computer into a robot, which keeps its name and labels",
-		Long: `Revoke a robot's computer, unless it is revoked, and write an invite for the next one. Whoever
-joins with that has the robot's name, whatever its host is called, and its labels and role.
-The old one is listed as NODE.old from then on.
+		Short: "Replace a robot's computer, keeping its name and labels",
+		Long: `Revoke a robot's computer, unless it is already revoked, and write an invite for
+its replacement. The computer that joins with this invite gets the robot's name,
+labels and role, regardless of its hostname. The old computer is then listed as
+NODE.old.
 
-In all else it is a new member: it has no pin, and gets the release that is active. If the
-old one was a deciding robot, the swarm chooses who decides in its place. Typed again before
-the new one has joined, it withdraws the invite and writes another.`,
+In all other respects the replacement is a new member: it has no pins, and it
+installs the active release. If the old computer was a voter, the swarm chooses
+a new voter.
+
+If you run the command again before the replacement has joined, it withdraws the
+earlier invite and writes a new invite.`,
 		Example: `  starling node replace r07
-  starling node replace r07 -o /media/stick/r07.json --expires 30d
+  starling node replace r07 -o /media/usb/r07.json --expires 30d
   starling node replace r07 --text --yes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,8 +78,8 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 		return err
 	}
 	if old.Role == member.Operator.String() {
-		return problem.New(api.Refused, "on the new laptop: starling restore FILE, which starling key backup wrote; that revokes the old one",
-			"%s is an operator's node, whose place no invite gives", id)
+		return problem.New(api.Refused, "to replace a laptop, restore a file from starling key backup on the new laptop, which also revokes the old laptop: starling restore FILE",
+			"cannot replace %s with an invite: it is an operator's laptop", id)
 	}
 	s, err := cl.Status(ctx)
 	if err != nil {
@@ -103,21 +107,21 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 	var unwritten error
 	out.Invite, unwritten = o.Write(r.Invite)
 	if err := rolloutcmd.SkipRevoked(ctx, c, id); err != nil {
-		c.Note("%s is revoked; a rollout may wait for it until its time is over: %v", id, err)
+		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
 	}
 	if unwritten != nil {
-		return problem.New(api.Failed, "starling node replace "+string(id)+" -o FILE, or --text", "%s is revoked, and its invite is not written: %v", id, unwritten)
+		return problem.New(api.Failed, "starling node replace "+string(id)+" -o FILE (or --text to print the invite)", "%s is revoked, but the invite for its replacement could not be written: %v", id, unwritten)
 	}
 	return c.Result(out, func() { printReplaced(c, &out, r.Revoked) })
 }
 
 func replaceQuestion(old *node.NodeView, last bool) string {
-	text := fmt.Sprintf("Revoke the computer of %s for good, and invite another?", old.ID)
+	text := fmt.Sprintf("Permanently revoke the computer of %s and invite a replacement?", old.ID)
 	if last {
-		text = "Without it too few deciding robots are left, and the swarm must be started anew. " + text
+		text = "Without this voter the swarm loses its quorum and must be re-bootstrapped. " + text
 	}
 	if old.State == gossip.Alive.String() {
-		text = string(old.ID) + " is on. " + text
+		text = string(old.ID) + " is online. " + text
 	}
 	return text
 }
@@ -143,7 +147,7 @@ func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old
 	if left >= s.Quorum.Need {
 		return "", nil
 	}
-	return fmt.Sprintf("starling begin --deciding %d --after %d", max(left, 1), s.Order.Generation), nil
+	return fmt.Sprintf("starling bootstrap --voters %d --after %d", max(left, 1), s.Order.Generation), nil
 }
 
 func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
@@ -153,21 +157,21 @@ func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
 	}
 	switch {
 	case r == nil:
-		say("%s was revoked before", out.Node)
+		say("%s was already revoked", out.Node)
 	case out.Begin != "":
 		say("%s is revoked", out.Node)
 	default:
 		say("%s", r.Text)
 	}
 	if out.Begin != "" {
-		say("too few deciding robots are left to let anybody in; first: %s", out.Begin)
+		say("too few voters remain to admit the replacement; re-bootstrap the swarm first: %s", out.Begin)
 	}
 	for _, id := range out.Withdrawn {
 		say("the earlier invite %s is withdrawn", id)
 	}
 	for _, component := range out.Unpinned {
-		say("its pin of %s ends: the new computer gets the release that is active", component)
+		say("the pin of %s is removed: the new computer installs the active release", component)
 	}
-	say("whoever joins with this invite is %s", out.Node)
+	say("the computer that joins with this invite becomes %s", out.Node)
 	invitecmd.Print(c, &out.Invite)
 }
