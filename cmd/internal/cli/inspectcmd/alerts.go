@@ -22,12 +22,14 @@ const maxNamed = 10
 
 // NewAlerts returns "starling alerts".
 func NewAlerts(c *cli.Env) *cobra.Command {
-	cmd := cli.Group("alerts", "Show the alerts that are on, and whether their messages get out", alertsTest(c), alertsRules(c))
-	cmd.Long = `Show the alerts that are on at this machine's node. The operator's node and a base
-watch the whole swarm. Every problem that needs a person raises an alert, such as a
-failing program, an automatic rollback, a silent robot or a low battery. The start
-and the end of each alert go to the node's log, and to the command and the webhook
-under alerts: in its configuration.`
+	cmd := cli.Group("alerts", "Show firing alerts and the state of the alert channels", alertsTest(c), alertsRules(c))
+	cmd.Long = `Show the alerts that are firing on this node. The operator's laptop and base
+stations monitor the whole swarm. Every problem that needs attention raises an
+alert, such as a failing program, an automatic rollback, an unreachable robot or
+a low battery.
+
+When an alert fires or resolves, the node writes a message to its log. It also
+sends the message to alerts.command and alerts.webhook, if they are configured.`
 	cmd.Example = `  starling alerts
   starling alerts --json
   starling alerts test`
@@ -43,13 +45,13 @@ under alerts: in its configuration.`
 func printAlerts(c *cli.Env, a *api.Alerts) {
 	if a.Watches == "nothing" {
 		c.Print("this node raises no alerts")
-		c.Hint("ask the operator's node or a base; a robot watches itself if it has alerts.command or alerts.webhook; alerts.disable switches rules off")
+		c.Hint("run this command on the operator's laptop or a base station; a robot monitors itself only if alerts.command or alerts.webhook is set and alerts.disable does not turn off all rules")
 		return
 	}
-	rows, next := [][]string{{"RULE", "SINCE", "WHAT"}}, []string{}
+	rows, next := [][]string{{"RULE", "AGE", "DESCRIPTION"}}, []string{}
 	for _, x := range a.On {
 		if x.Unknown {
-			x.Text += " (the last that was known)"
+			x.Text += " (last known state)"
 		}
 		rows = append(rows, []string{x.Rule, human.FormatAge(max(0, int64(time.Since(x.Since)/time.Second))), x.Text})
 		if !slices.Contains(next, x.Next) {
@@ -57,7 +59,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 		}
 	}
 	if len(a.On) == 0 {
-		c.Print("no alert is on")
+		c.Print("no alerts are firing")
 	} else {
 		c.Table(rows)
 	}
@@ -65,18 +67,18 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 		c.Hint("%s", n)
 	}
 	if a.LeftOut > 0 {
-		c.Print("%s %d more are left out: there is no room for them", c.Color(cli.Yellow, "!"), a.LeftOut)
+		c.Print("%s %s not shown, because the node's alert table is full", c.Color(cli.Yellow, "!"), cli.Plural(a.LeftOut, "more alert"))
 	}
-	whom := "the swarm"
+	scope := "the swarm"
 	if a.Watches == "self" {
-		whom = "this robot"
+		scope = "this robot"
 	}
-	rows = [][]string{{"watches", whom + ": " + strings.Join(a.Rules, " ")}}
+	rows = [][]string{{"monitoring", scope + ", with the rules " + strings.Join(a.Rules, ", ")}}
 	if unasked := slices.DeleteFunc(a.Unasked, func(id string) bool { return slices.Contains(a.Older, id) }); len(unasked) > 0 {
-		rows = append(rows, []string{"", "no answer yet on battery, disk and thresholds: " + human.JoinFirst(unasked, maxNamed, " ")})
+		rows = append(rows, []string{"", "no battery, disk or threshold data yet from: " + human.JoinFirst(unasked, maxNamed, ", ")})
 	}
 	if len(a.Older) > 0 {
-		rows = append(rows, []string{"", "an older Starling, which tells no battery, disk or threshold: " + human.JoinFirst(a.Older, maxNamed, " ")})
+		rows = append(rows, []string{"", "Starling is too old to report battery, disk or threshold data on: " + human.JoinFirst(a.Older, maxNamed, ", ")})
 	}
 	for _, w := range a.Ways {
 		rows = append(rows, []string{w.Way, describeChannel(w)})
@@ -88,10 +90,12 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 func alertsTest(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "test",
-		Short: "Send a message by each way of alerts, and say how it fared",
-		Long: `Have this machine's node send a message by each way: its log, and the command and
-the webhook under alerts: in its configuration, as it was when the node started.
-Each is tried once; the exit code is 1 if one fails.`,
+		Short: "Send a test message through each alert channel",
+		Long: `Send a test message through each alert channel of this node: the log,
+alerts.command and alerts.webhook. The node uses the configuration that it read
+when it started.
+
+Each channel is tried once. The exit code is 1 if any channel fails.`,
 		Example: `  starling alerts test
   starling alerts test --json
   sudo starling alerts test --addr unix:/var/lib/starling/api.sock`,
@@ -116,7 +120,7 @@ func printAlertTest(c *cli.Env, t *api.AlertTest) {
 	for _, w := range t.Ways {
 		how := "sent"
 		if w.Error != "" {
-			how, next = "FAILED: "+w.Error, "mend it, or alerts."+w.Way+" in the node's configuration; the node reads that when it starts"
+			how, next = "FAILED: "+w.Error, "fix the "+w.Way+", or correct alerts."+w.Way+" in the node's configuration and restart the node"
 		} else if w.To != "" {
 			how += " to " + w.To
 		}
@@ -124,7 +128,7 @@ func printAlertTest(c *cli.Env, t *api.AlertTest) {
 	}
 	c.Table(rows)
 	if len(t.Ways) == 1 {
-		next = "for more than the node's log, write alerts.command or alerts.webhook into its configuration, and start it again"
+		next = "alerts go only to the node's log; to receive them elsewhere, set alerts.command or alerts.webhook in the node's configuration and restart the node"
 	}
 	if next != "" {
 		c.Hint("%s", next)
@@ -134,9 +138,12 @@ func printAlertTest(c *cli.Env, t *api.AlertTest) {
 func alertsRules(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "prometheus-rules",
-		Short: "Print alerting rules for a Prometheus that scrapes nodes",
-		Long: `Print a file of alerting rules for Prometheus, to be named under rule_files: in
-its configuration. Nodes with prometheus: true in theirs can be scraped.`,
+		Short: "Print alerting rules for Prometheus",
+		Long: `Print a file of Prometheus alerting rules. Save the output, and list the file
+under rule_files in the Prometheus configuration.
+
+Prometheus can scrape every node that has "prometheus: true" in its
+configuration.`,
 		Example: `  starling alerts prometheus-rules
   starling alerts prometheus-rules -q
   starling alerts prometheus-rules --json`,
@@ -163,10 +170,10 @@ func describeChannel(w api.AlertWay) string {
 		text += fmt.Sprintf(", %d already delivered by another node", w.Skipped)
 	}
 	if w.Waiting > 0 || w.Lost > 0 {
-		text += fmt.Sprintf(", %d wait, %d lost", w.Waiting, w.Lost)
+		text += fmt.Sprintf(", %d queued, %d dropped", w.Waiting, w.Lost)
 	}
 	if w.Error != "" {
-		text += "; FAILS: " + w.Error
+		text += "; FAILING: " + w.Error
 	}
 	return text
 }

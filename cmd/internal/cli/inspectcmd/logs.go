@@ -34,14 +34,18 @@ func NewLogs(c *cli.Env) *cobra.Command {
 	r := &logReader{c: c, unread: map[string]string{}}
 	cmd := &cobra.Command{
 		Use:   "logs [NODE]",
-		Short: "Show the last lines of a robot's programs and of its daemon",
-		Long: `Show what a robot's programs and its daemon have printed last, over the swarm; without
-NODE, those of this machine. Logs may hold secrets: only an operator's node may ask
-another machine, and only a machine's owner may ask its own.
+		Short: "Show the logs of a robot's programs and its Starling daemon",
+		Long: `Show the last lines of the logs of a robot's programs and its Starling daemon.
+Without NODE, show the logs of this machine.
 
-Colours are left out, whatever else a terminal would obey is spelled out, and lines are
-cut at 2 KiB. With -f it goes on through a rotation of the log, a restart of the robot
-and a lost link, and says where lines were skipped. starling preserve fetches whole logs.`,
+Logs may contain secrets. Only an operator's laptop may read the logs of another
+node. On the machine itself, only root and the node's user may read them.
+
+Colors are removed, other control characters are escaped, and lines are
+truncated at 2 KiB. With --follow, the output continues after a log rotation, a
+restart of the robot or a lost connection, and skipped lines are marked.
+
+To download complete logs, use "starling preserve".`,
 		Example: `  starling logs r07
   starling logs r07 -f --program
   starling logs --daemon -n 500`,
@@ -59,11 +63,11 @@ and a lost link, and says where lines were skipped. starling preserve fetches wh
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVarP(&follow, "follow", "f", false, "go on with new lines, until Ctrl-C or --timeout")
-	f.IntVarP(&r.q.Lines, "lines", "n", defaultLines, "how many last lines of each log, 10000 at most")
-	f.StringVar(&r.q.Component, "component", "", "only this part of the robot's software")
-	f.BoolVar(&r.q.Program, "program", false, "only what programs have printed")
-	f.BoolVar(&r.q.Daemon, "daemon", false, "only what Starling itself has printed")
+	f.BoolVarP(&follow, "follow", "f", false, "keep printing new lines until Ctrl-C or --timeout")
+	f.IntVarP(&r.q.Lines, "lines", "n", defaultLines, "number of lines to show from the end of each log (at most 10000)")
+	f.StringVar(&r.q.Component, "component", "", "show only the log of this component")
+	f.BoolVar(&r.q.Program, "program", false, "show only the output of programs")
+	f.BoolVar(&r.q.Daemon, "daemon", false, "show only the log of the Starling daemon")
 	return cmd
 }
 
@@ -94,7 +98,7 @@ func (r *logReader) run(ctx context.Context, follow bool) error {
 	if r.c.JSON {
 		r.c.PrintJSON(all)
 	} else if r.print(all); !slices.ContainsFunc(all.Logs, func(l node.LogPage) bool { return len(l.Lines) > 0 || l.Unread != "" }) {
-		r.c.Note("%s has no lines to show", all.Node)
+		r.c.Note("%s has no log lines to show", all.Node)
 	}
 	if slices.ContainsFunc(all.Logs, func(l node.LogPage) bool { return l.Failed }) {
 		return problem.Outcome{Code: api.Failed}
@@ -189,14 +193,14 @@ func (r *logReader) follow(ctx context.Context, idle time.Duration) error {
 			return nil
 		case problem.HasCode(err, api.Partly, api.Unreachable, api.Refused, api.Interrupted):
 			if !lost {
-				r.c.Note("-- %s; asking again", api.ProblemOf(err).Reason)
+				r.c.Note("-- %s; retrying", api.ProblemOf(err).Reason)
 			}
 			lost, pause = true, max(idle, retryDelay)
 			continue
 		case err != nil:
 			return err
 		case lost:
-			r.c.Note("-- %s answers again", page.Node)
+			r.c.Note("-- reconnected to %s", page.Node)
 		}
 		r.print(page)
 		if lost, pause = false, idle; slices.ContainsFunc(page.Logs, func(l node.LogPage) bool { return l.More && len(l.Lines) > 0 }) {

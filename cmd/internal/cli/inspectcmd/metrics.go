@@ -24,13 +24,15 @@ import (
 func NewMetrics(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "metrics [NODE] [NAME…]",
-		Short: "Show what a machine measures, now and over the last day",
-		Long: `Show what a machine measures: each metric now and over the last day, thresholds that are
-breached, sources that fail, and the facts of its system. Without NODE it is this machine;
-any other is asked over the swarm. Names choose metrics, and may have a *.
+		Short: "Show a node's metrics, now and over the last 24 hours",
+		Long: `Show a node's metrics: the current value and the last 24 hours of each metric,
+breached thresholds, failing metric sources, and system information.
 
-Each sign of the last column is the median of one hour, between the day's lowest and
-highest value; a dot is an hour without values.`,
+Without NODE, show this node's metrics. Other nodes are queried over the
+network. Each NAME selects metrics, and may contain the wildcard *.
+
+In the last column, each bar is the median of one hour, scaled between the day's
+lowest and highest value. A dot marks an hour without values.`,
 		Example: `  starling metrics r07
   starling metrics r07 battery_percent 'motor_*'
   starling metrics --json`,
@@ -73,7 +75,7 @@ func fetchMetrics(ctx context.Context, cl *api.Client, names []string) (*node.Me
 		case len(found) > 0:
 			chosen = append(chosen, found...)
 		case i == 0 && id == "":
-			return nil, problem.New(api.Usage, "starling node ls", "%q is no member of the swarm, and no metric of this machine%s", name, cli.DidYouMean(name, append(members, has...)))
+			return nil, problem.New(api.Usage, "starling node ls", "%q is neither a member of the swarm nor a metric of this node%s", name, cli.DidYouMean(name, append(members, has...)))
 		default:
 			return nil, problem.New(api.Usage, strings.TrimSpace("starling metrics "+string(id)), "%s has no metric %q%s", v.Node, name, cli.DidYouMean(name, has))
 		}
@@ -92,7 +94,7 @@ func printMetrics(c *cli.Env, v *node.MetricsView) {
 		rows = append(rows, row)
 	}
 	if len(v.Metrics) == 0 {
-		c.Print("%s has measured nothing yet", cli.OrDash(string(v.Node)))
+		c.Print("%s has no metrics yet", cli.OrDash(string(v.Node)))
 	} else {
 		c.Table(rows)
 	}
@@ -102,7 +104,7 @@ func printMetrics(c *cli.Env, v *node.MetricsView) {
 	}
 	c.Table(rows)
 	for _, t := range v.Breached {
-		c.Print("%s %s (it began %s ago)", c.Color(cli.Red, "!"), t.Words, human.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
+		c.Print("%s %s (for %s)", c.Color(cli.Red, "!"), t.Words, human.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))
 	}
 	for _, t := range v.Failing {
 		c.Print("%s metrics are missing from %s: %s (for %s)", c.Color(cli.Yellow, "!"), t.Name, t.Words, human.FormatAge(int64(v.Time.Sub(t.Since).Seconds())))

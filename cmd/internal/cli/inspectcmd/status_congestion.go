@@ -10,7 +10,7 @@ import (
 // has refused the configured algorithm, the rows explain how to enable it. This is not a warning,
 // because the node works with either algorithm.
 func congestionRows(c node.CongestionControl) [][]string {
-	const label = "congestion"
+	const label = "Congestion"
 	switch {
 	case c.Configured == "": // an older agent
 		return nil
@@ -27,7 +27,7 @@ func congestionRows(c node.CongestionControl) [][]string {
 	case node.CongestionDenied:
 		text += "the kernel does not permit it"
 	case node.CongestionMissing:
-		text += "the kernel lacks it or has not loaded it"
+		text += "its kernel module is missing or not loaded"
 	case node.CongestionUnsupported:
 		return [][]string{{label, text + "Starling can select it only on Linux"}}
 	default:

@@ -16,9 +16,9 @@ func TestStatusShowsTheCongestionControl(t *testing.T) {
 		var out bytes.Buffer
 		s := &node.Status{Joined: true}
 		s.Transfer.CongestionControl = node.CongestionControl{Configured: configured, InUse: inUse, Reason: reason}
-		printStatus(&cli.Env{Out: &out}, s)
+		printStatus(&cli.Env{Out: &out, Verbose: true}, s, nil)
 		require.NotContains(t, out.String(), "!", "a hint, not a warning")
-		if rows := regexp.MustCompile(`(?s)\ncongestion +(.*)\nview of`).FindStringSubmatch(out.String()); rows != nil {
+		if rows := regexp.MustCompile(`(?s)\nCongestion +(.*)\nSeen by`).FindStringSubmatch(out.String()); rows != nil {
 			return regexp.MustCompile(`\n +`).ReplaceAllString(rows[1], "\n")
 		}
 		return ""
@@ -32,7 +32,7 @@ to enable it for new connections, until the next boot:
 sudo modprobe tcp_bbr
 sudo sysctl -w net.ipv4.tcp_allowed_congestion_control="$(cat /proc/sys/net/ipv4/tcp_allowed_congestion_control) bbr"
 the Debian package and "starling join --service" do this at every boot (starling-bbr.service)`, status("auto", "cubic", node.CongestionDenied))
-	require.Equal(t, `cubic; vegas is configured, but the kernel lacks it or has not loaded it
+	require.Equal(t, `cubic; vegas is configured, but its kernel module is missing or not loaded
 to enable it for new connections, until the next boot:
 sudo modprobe tcp_vegas
 sudo sysctl -w net.ipv4.tcp_allowed_congestion_control="$(cat /proc/sys/net/ipv4/tcp_allowed_congestion_control) vegas"`, status("vegas", "cubic", node.CongestionMissing))

@@ -23,19 +23,19 @@ func keyWarnings(ctx context.Context, c *cli.Env, v *operator.Operator) (out []n
 		if safefile.Missing(path) {
 			continue
 		}
-		w := node.Warning{Code: "rotation_unfinished", Text: "a rotation of the " + role + "'s key is not finished: " + path, Next: "starling key rotate " + role}
+		w := node.Warning{Code: "rotation_unfinished", Text: "the rotation of the " + role + " key is incomplete: the new key " + path, Next: "starling key rotate " + role}
 		set, unknown := v.FetchTrust(ctx)
 		switch key, err := keystore.PublicKey(path); {
 		case err != nil:
 			w.Text += " is damaged"
-			w.Next = "put it back from a copy, or move it away; then: " + w.Next
+			w.Next = "restore the key file from a backup or move it to another directory, then run: " + w.Next
 		case unknown != nil:
 			w.Next = "starling key ls"
 		case keystore.PeopleOf(set, nil).HasRole(key):
-			w.Text += " counts in the swarm, and is not in use here yet"
+			w.Text += " is valid in the swarm, but this laptop does not use it yet"
 		default:
-			w.Text += " does not count yet"
-			w.Next += "; if it has left a draft: starling key publish FILE; if you have thought better of it, move that key away"
+			w.Text += " is not valid in the swarm yet"
+			w.Next += "; if the rotation wrote a draft: starling key publish FILE; to cancel the rotation, move the new key file to another directory"
 		}
 		out = append(out, w)
 	}

@@ -1,0 +1,213 @@
+package inspectcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A swarmHealth is the assessment behind the first line of "starling status".
+//
+// The node's warnings are not enough for it. The node warns about an offline robot only after a
+// delay, and never about a robot that was shut down or a program that was stopped manually.
+type swarmHealth struct {
+	status *node.Status
+	// problems holds the node's warnings, followed by the problems that they do not cover.
+	problems []node.Warning
+	// caveats need no action, but rule out the claim that the swarm is healthy.
+	caveats []string
+
+	online int      // the number of robots that are online
+	absent []string // the other robots, such as "offline: r4, r5"
+}
+
+// assess combines a status with the node's list of members.
+func assess(s *node.Status, members []node.NodeView) *swarmHealth {
+	h := &swarmHealth{status: s, problems: slices.Clone(s.Warnings)}
+	if !s.Joined {
+		return h
+	}
+	members = slices.DeleteFunc(slices.Clone(members), func(m node.NodeView) bool { return m.Revoked || m.Role == member.Operator.String() })
+	h.checkPresence(members)
+	h.checkPrograms(members)
+	for _, r := range s.Open() {
+		if r.Status == order.Held.String() && !h.warns("rollout_held") {
+			h.addProblem(r.Text, fmt.Sprintf("to continue: starling rollout resume %d; to roll back: starling rollout rollback %[1]d", r.ID))
+		}
+	}
+	if !s.Quorum.OK {
+		h.caveats = append(h.caveats, "no quorum yet")
+	} else if s.Quorum.Leader == "" {
+		h.caveats = append(h.caveats, "no leader yet")
+	}
+	return h
+}
+
+// warns reports whether the node has a warning with one of the codes.
+func (h *swarmHealth) warns(codes ...string) bool {
+	return slices.ContainsFunc(h.status.Warnings, func(w node.Warning) bool { return slices.Contains(codes, w.Code) })
+}
+
+func (h *swarmHealth) addProblem(text, hint string) {
+	h.problems = append(h.problems, node.Warning{Text: text, Next: hint})
+}
+
+// A presence is a member's connectivity, in the words of the output.
+type presence string
+
+const (
+	online        presence = "online"
+	offline       presence = "offline"
+	notSeen       presence = "not seen yet"
+	notResponding presence = "not responding"
+	shutDown      presence = "shut down"
+)
+
+func presenceOf(m *node.NodeView) presence {
+	switch {
+	case m.Self:
+		return online
+	case m.Goodbye || m.Leaving || m.State == gossip.Left.String():
+		return shutDown
+	case m.State == gossip.Alive.String():
+		return online
+	case m.State == gossip.Suspect.String():
+		return notResponding
+	case m.State == gossip.Dead.String():
+		return offline
+	}
+	return notSeen
+}
+
+// checkPresence counts the robots, and records the robots and base stations that are not online.
+func (h *swarmHealth) checkPresence(members []node.NodeView) {
+	all, robots := map[presence][]string{}, map[presence][]string{}
+	for i := range members {
+		m := &members[i]
+		p := presenceOf(m)
+		if all[p] = append(all[p], string(m.ID)); m.Role == member.Robot.String() {
+			robots[p] = append(robots[p], string(m.ID))
+		}
+	}
+	h.online = len(robots[online])
+	for _, p := range []presence{offline, notSeen, notResponding, shutDown} {
+		if len(robots[p]) > 0 {
+			h.absent = append(h.absent, string(p)+": "+nameList(robots[p]))
+		}
+		if len(all[p]) > 0 {
+			h.caveats = append(h.caveats, nameList(all[p])+" "+string(p))
+		}
+	}
+	if names := all[offline]; len(names) > 0 && !h.warns("silent", "alone", "no_network", "revoked", "turned_away") {
+		verb := " is offline"
+		if len(names) > 1 {
+			verb = " are offline"
+		}
+		h.addProblem(nameList(names)+verb, "check the power and the network connection; for the last known state, run: starling node show "+names[0])
+	}
+}
+
+// checkPrograms records the programs that are not known to run, on this robot and on the robots that
+// are online.
+func (h *swarmHealth) checkPrograms(members []node.NodeView) {
+	s := h.status
+	byState := map[member.ProgramState][]string{}
+	add := func(robot member.ID, state member.ProgramState) {
+		if !slices.Contains(byState[state], string(robot)) {
+			byState[state] = append(byState[state], string(robot))
+		}
+	}
+	for i := range s.Here {
+		if c := &s.Here[i]; c.Stopped != "" && !c.Program.Failing() {
+			add(s.Self.ID, member.ProgramStopped)
+		} else {
+			add(s.Self.ID, c.Program)
+		}
+	}
+	var unreported []string
+	for i := range members {
+		m := &members[i]
+		if m.Self || m.Role != member.Robot.String() || presenceOf(m) != online {
+			continue
+		}
+		if len(m.Reports) == 0 {
+			unreported = append(unreported, string(m.ID))
+		}
+		for j := range m.Reports {
+			add(m.ID, m.Reports[j].Program)
+		}
+	}
+	for _, state := range []member.ProgramState{member.ProgramDown, member.ProgramCrashLooping, member.ProgramUnhealthy} {
+		if names := byState[state]; len(names) > 0 && !h.warns("program_down", "keeps_ending", "ill", "both_fail") {
+			h.addProblem(fmt.Sprintf("a program is %s on %s", state, nameList(names)), "find the cause with: starling logs "+names[0])
+		}
+	}
+	caveat := func(text string, names []string) {
+		if len(names) > 0 {
+			h.caveats = append(h.caveats, text+nameList(names))
+		}
+	}
+	caveat("program stopped on ", byState[member.ProgramStopped])
+	caveat("program starting on ", byState[member.ProgramStarting])
+	caveat("program state unknown on ", append(byState[member.ProgramUnknown], byState[""]...)) // older agents send no state
+	if len(unreported) > 0 && s.Self.Role == member.Robot.String() && !s.Self.Voter {
+		h.caveats = append(h.caveats, "the health of other robots is shown on the operator's laptop")
+	} else {
+		caveat("no health report from ", unreported)
+	}
+}
+
+// headline returns the first line of the output, and its color or "".
+func (h *swarmHealth) headline() (text, color string) {
+	s := h.status
+	swarm, robots := "Swarm "+s.Swarm, fmt.Sprintf("%d of %s online", h.online, cli.Plural(s.Members.Robots, "robot"))
+	open := s.Open()
+	switch {
+	case !s.Joined && s.Swarm == "":
+		return "This node has not joined a swarm", cli.Yellow
+	case !s.Joined && s.Self.ID == "":
+		return "This node has not joined swarm " + s.Swarm + " yet", cli.Yellow
+	case !s.Joined:
+		return fmt.Sprintf("This node (%s in swarm %s) is not ready yet", s.Self.ID, s.Swarm), cli.Yellow
+	case s.Halted:
+		return swarm + " is frozen: no updates are installed" + h.problemsOtherThan("halted"), cli.Yellow
+	case s.Order == nil:
+		return swarm + " is not bootstrapped yet: " + robots + h.problemsOtherThan("no_voters"), cli.Yellow
+	case len(h.problems) > 0:
+		return swarm + " needs attention: " + cli.Plural(len(h.problems), "problem"), cli.Red
+	case len(open) > 0:
+		verb := " is rolling back "
+		if slices.ContainsFunc(open, func(r *node.RolloutView) bool { return r.Status != order.RollingOff.String() }) {
+			verb, open = " is updating to ", slices.DeleteFunc(open, func(r *node.RolloutView) bool { return r.Status == order.RollingOff.String() })
+		}
+		var releases []string
+		for _, r := range open {
+			releases = append(releases, r.Component+" "+r.Release.String())
+		}
+		return swarm + verb + nameList(releases) + ": " + robots, ""
+	case len(h.caveats) > 0 || h.online != s.Members.Robots:
+		return swarm + ": " + strings.Join(append([]string{robots}, h.caveats...), "; "), cli.Yellow
+	}
+	return swarm + " is healthy: " + robots, cli.Green
+}
+
+// problemsOtherThan returns the suffix for a headline that already states the warning with this code.
+func (h *swarmHealth) problemsOtherThan(code string) string {
+	n := len(h.problems)
+	if h.warns(code) {
+		n--
+	}
+	if n == 0 {
+		return ""
+	}
+	return "; " + cli.Plural(n, "other problem")
+}
+
+func nameList(names []string) string { return human.JoinFirst(names, maxNamed, ", ") }

@@ -1,0 +1,262 @@
+package inspectcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// printStatus prints the headline, the problems and the summary.
+func printStatus(c *cli.Env, s *node.Status, members []node.NodeView) {
+	h := assess(s, members)
+	if text, color := h.headline(); color == "" {
+		c.Print("%s", text)
+	} else {
+		c.Print("%s", c.Color(color, text))
+	}
+	if len(h.problems) > 0 {
+		c.Print("")
+	}
+	for _, w := range h.problems {
+		if s.Swarm != "" && (w.Code == "not_joined" || w.Code == "not_ready") { // these texts have no subject
+			w.Text = "this node " + w.Text
+		}
+		c.Print("%s %s", c.Color(cli.Yellow, "!"), w.Text)
+		if w.Next != "" && !c.Quiet {
+			c.Print("  hint: %s", w.Next)
+		}
+	}
+	rows := localRows(s)
+	if s.Joined {
+		rows = slices.Concat(swarmRows(h), rows, nodeRows(s, c.Verbose))
+	}
+	if len(rows) > 0 {
+		c.Print("")
+		c.Table(rows)
+	}
+}
+
+// labelled returns one row for each text. Only the first row has the label.
+func labelled(label string, texts ...string) (rows [][]string) {
+	for _, text := range texts {
+		if text != "" {
+			rows, label = append(rows, []string{label, text}), ""
+		}
+	}
+	return rows
+}
+
+// swarmRows returns the rows about the swarm as a whole.
+func swarmRows(h *swarmHealth) [][]string {
+	s := h.status
+	robots := append([]string{fmt.Sprintf("%d of %d online", h.online, s.Members.Robots)}, h.absent...)
+	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", s.Quorum.Text), labelled("Release", describeReleases(s)...))
+	rollouts := s.Beside
+	if s.Rollout != nil {
+		rollouts = append([]node.RolloutView{*s.Rollout}, rollouts...)
+	}
+	for i := range rollouts {
+		rows = append(rows, labelled("Rollout", strings.TrimPrefix(rollouts[i].Text, "Rollout "), cli.FormatCounts(rollouts[i].Counts))...)
+	}
+	var waits []string
+	for _, w := range s.Waits {
+		waits = append(waits, w.Component+": "+cli.FormatWait(w, s.Time))
+	}
+	return append(rows, labelled("Waiting", waits...)...)
+}
+
+// describeReleases returns one line for each component.
+func describeReleases(s *node.Status) (lines []string) {
+	for _, comp := range s.Components {
+		text := fmt.Sprintf("%s %s is active", comp.Name, comp.Active)
+		if comp.Active == nil {
+			text = comp.Name + " has no active release"
+		} else if comp.Previous != nil {
+			text += fmt.Sprintf(" (previous: %s)", comp.Previous)
+		}
+		for _, o := range s.Others {
+			if o.Component == comp.Name {
+				text += fmt.Sprintf("; %s on %s", cli.Plural(o.Robots, "robot"), &o.Release)
+			}
+		}
+		lines = append(lines, text)
+	}
+	if len(lines) == 0 {
+		lines = []string{"no active release yet"}
+	}
+	switch {
+	case s.Adopted == 1:
+		lines = append(lines, "1 robot still runs the program that it had before Starling")
+	case s.Adopted > 1:
+		lines = append(lines, fmt.Sprintf("%d robots still run the programs that they had before Starling", s.Adopted))
+	}
+	return lines
+}
+
+// localRows returns the rows about this robot's own components, whether or not it has joined a
+// swarm.
+func localRows(s *node.Status) (rows [][]string) {
+	for _, here := range s.Here {
+		text := fmt.Sprintf("%s %s, phase %s", here.Name, here.Describe(), here.Phase)
+		switch {
+		case here.Stopped != "":
+			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, here.Stopped)
+		case here.Reason != "" && (here.Phase != member.Committed.String() || here.Result == member.Failed.String()):
+			text += ": " + here.Reason
+		}
+		rows = append(rows, []string{"Program", text})
+		if here.Program.Failing() && here.ProgramCause != "" && here.Stopped == "" {
+			rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", here.Running, here.Program, here.ProgramCause)})
+		}
+		if here.Running != nil {
+			rows = append(rows, labelled("Log", here.Log)...)
+		}
+	}
+	return rows
+}
+
+// nodeRows returns the rows about this node, and with verbose the details.
+func nodeRows(s *node.Status, verbose bool) [][]string {
+	rows := labelled("Laptop", describeLaptop(s))
+	if s.Transfer.Waits != "" {
+		rows = append(rows, []string{"Downloads", "paused: " + s.Transfer.Waits})
+	}
+	if l := s.FeatureLevel; l != nil && len(l.WaitsFor) == 0 && (l.Asks || verbose) { // with WaitsFor, it is a warning
+		rows = append(rows, labelled("Features", l.Text)...)
+	}
+	if verbose {
+		rows = append(rows, detailRows(s)...)
+	}
+	self := string(s.Self.ID)
+	if s.Self.Address != "" {
+		self += " (" + s.Self.Address + ")"
+	}
+	return append(rows, []string{"Seen by", self})
+}
+
+// describeLaptop tells the operator whether the swarm still needs this laptop's copy of a release. It
+// returns "" on other nodes, and while no rollout or download is in progress.
+func describeLaptop(s *node.Status) string {
+	if !s.Self.Operator {
+		return ""
+	}
+	needed := map[manifest.Digest]bool{}
+	for _, r := range s.Open() {
+		if r.Status != order.RollingOff.String() {
+			needed[r.Release.Digest] = true
+		} else if r.From != nil {
+			needed[r.From.Digest] = true
+		}
+	}
+	var copied, incomplete []string
+	for _, seed := range s.Seeds {
+		switch name := seed.Release.Component + " " + seed.Release.String(); {
+		case !needed[seed.Release.Digest] && seed.Takers == 0:
+		case seed.SafeToLeave:
+			copied = append(copied, name)
+		default:
+			incomplete = append(incomplete, name)
+		}
+	}
+	switch { // the variants of a release are adjacent
+	case len(incomplete) > 0:
+		return "keep it on: the robots do not have a complete copy of " + nameList(slices.Compact(incomplete)) + " yet"
+	case len(copied) > 0:
+		return "safe to switch off: the robots have a complete copy of " + nameList(slices.Compact(copied))
+	}
+	return ""
+}
+
+// detailRows returns the rows that only --verbose shows.
+func detailRows(s *node.Status) [][]string {
+	var blocked []string
+	for _, q := range s.Quarantine {
+		blocked = append(blocked, q.Component+" "+q.String())
+	}
+	state := ""
+	if o := s.Order; o != nil {
+		state = fmt.Sprintf("order %d, generation %d, signed %s ago", o.Index, o.Generation, human.FormatAge(o.AgeSeconds))
+	}
+	return slices.Concat(
+		labelled("Members", describeMembers(s.Members)), labelled("Blocked", strings.Join(blocked, ", ")), labelled("Seeding", describeSeeds(s)...),
+		transferRows(&s.Transfer), congestionRows(s.Transfer.CongestionControl), labelled("Prometheus", s.Prometheus), labelled("State", state),
+	)
+}
+
+// describeMembers counts all members, including laptops and base stations.
+func describeMembers(m node.MemberCounts) string {
+	text := fmt.Sprintf("%d of %d online", m.Alive, m.Total)
+	for _, w := range []struct {
+		n     int
+		state presence
+	}{{m.Suspect, notResponding}, {m.Dead, offline}, {m.Left, shutDown}, {m.Unheard, notSeen}} {
+		if w.n > 0 {
+			text += fmt.Sprintf(", %d %s", w.n, w.state)
+		}
+	}
+	return text
+}
+
+// describeSeeds returns one line for each image that this node serves. Images that are neither active
+// nor rolling out are only counted, unless a member is downloading them.
+func describeSeeds(s *node.Status) (lines []string) {
+	wanted := map[manifest.Digest]bool{}
+	for _, comp := range s.Components {
+		if comp.Active != nil {
+			wanted[comp.Active.Digest] = true
+		}
+	}
+	for _, r := range s.Open() {
+		wanted[r.Release.Digest] = true
+	}
+	idle := 0
+	for _, seed := range s.Seeds {
+		if s.Order != nil && seed.Takers == 0 && !wanted[seed.Release.Digest] {
+			idle++
+			continue
+		}
+		elsewhere := ""
+		if seed.SafeToLeave {
+			elsewhere = "; other members have a complete copy"
+		} else if s.Self.Operator || seed.Takers > 0 { // a robot may not know which images its peers have
+			elsewhere = "; other members have no complete copy yet"
+		}
+		lines = append(lines, fmt.Sprintf("%s %s (%s, %s): %.2f copies uploaded in the %s since this node started, %s downloading%s",
+			seed.Release.Component, &seed.Release, seed.Variant, human.FormatBytes(seed.Bytes), seed.SentRatio,
+			human.FormatAge(int64(s.Time.Sub(seed.Since).Seconds())), cli.Plural(seed.Takers, "member"), elsewhere))
+	}
+	if idle > 0 {
+		lines = append(lines, cli.Plural(idle, "inactive image")+" (listed by starling status --json)")
+	}
+	return lines
+}
+
+// transferRows returns the rows about limits on this machine's transfers, and about misbehaving
+// peers.
+func transferRows(t *node.Transfer) [][]string {
+	var limits, faults []string
+	if p := t.Plan; p != nil {
+		limits = append(limits, p.Text)
+	}
+	if t.Slowed || t.Floored {
+		why := "the link is congested"
+		if t.Floored {
+			why = "this robot's download conditions are not met (see starling condition show)"
+		}
+		limits = append(limits, fmt.Sprintf("uploads are limited to %s/s: %s", human.FormatBytes(t.Now), why))
+	}
+	for _, f := range t.Faults {
+		if f.Kind == "stalled" || f.Kind == "flood" {
+			continue // normal when robots drive away or many join at once; --json has the counts
+		}
+		faults = append(faults, fmt.Sprintf("%s: %s since this node started; latest: %s", f.Member, cli.Plural(int(f.Count), f.Kind+" fault"), f.Text))
+	}
+	return append(labelled("Transfers", limits...), labelled("Faults", faults...)...)
+}
