@@ -16,7 +16,7 @@ type Beat struct {
 	For       int     `json:"for"`
 }
 
-// Standing describes the state of the rollout, such as "running in wave 1" or "done".
+// Standing describes the state of the rollout, such as "running in wave 1" or "completed".
 func (b Beat) Standing() string { return format.Progress(b.Status, b.Stage) }
 
 func (w *World) beat() Beat {

@@ -54,7 +54,7 @@ func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario
 	v := n.View()
 	if v.Order.Level < rollout.ChoiceLevel && (s.First != nil || s.Replace) {
 		// The command emulates these by steps of its own: a search that is bounded by real time, and a rollback.
-		return fmt.Errorf("to choose robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, v.Order.Level)
+		return fmt.Errorf("selecting robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, v.Order.Level)
 	}
 	selector := func(pick *scenario.Pick) planning.Selector {
 		return planning.Selector{Names: v.Roster.Names(o.w.membersOf(v, pick))}
@@ -83,7 +83,7 @@ func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
 	if p := o.w.checks.Plan(r.Plan); p != nil {
 		return p, nil
 	}
-	return nil, fmt.Errorf("no operator of the scenario signed the plan of rollout %d", r.ID)
+	return nil, fmt.Errorf("the plan of rollout %d was not signed by an operator of this scenario", r.ID)
 }
 
 // skip removes robots from all open rollouts.
@@ -91,11 +91,11 @@ func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) err
 	return a.deliver(ctx, o, func(n *node.Node) (intents [][]byte, err error) {
 		set := o.w.membersOf(n.View(), who)
 		if len(set) == 0 {
-			return nil, errors.New("nobody is there to skip")
+			return nil, errors.New("the selector matches no robot to skip")
 		}
 		open := n.Status().Open()
 		if len(open) == 0 {
-			return nil, errors.New("no rollout is open")
+			return nil, errors.New("no rollout is in progress")
 		}
 		for _, r := range open {
 			o.w.checks.OnSkip(r.ID, set)

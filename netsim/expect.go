@@ -30,7 +30,7 @@ func (w *World) unmet() []string {
 	worst := w.truth.maxOut
 	w.truth.mu.Unlock()
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
-		list = append(list, fmt.Sprintf("max_out_of_service: %d robots were between two releases at once, at most %d may be", worst, most.Of(len(w.allRobots()))))
+		list = append(list, fmt.Sprintf("max_out_of_service: %d out of service at once, but the limit is %d", worst, most.Of(len(w.allRobots()))))
 	}
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
@@ -80,7 +80,7 @@ func (w *World) notActive(ref scenario.Ref) []string {
 		case s.Running.Digest != want.Digest():
 			return "runs " + s.Running.String()
 		case s.Committed.Digest != want.Digest():
-			return "has it on trial"
+			return "has not committed the release (still on trial)"
 		}
 		return ""
 	}))
@@ -100,12 +100,12 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	}
 	on := w.notConverged(func(_ *payload, s invariant.PayloadState) string {
 		if s.Running.Digest == bad.Digest() || s.Committed.Digest == bad.Digest() {
-			return "still runs it"
+			return "still runs the release"
 		}
 		return ""
 	})
 	if ran == 0 {
-		return []string{fmt.Sprintf("reverted %s: it never ran anywhere", ref)}
+		return []string{fmt.Sprintf("reverted %s: the release never ran on any robot", ref)}
 	}
 	list := w.tolerated("reverted "+string(ref), on)
 	if most := w.expect.RevertedRanOn; most != nil && ran > most.Of(len(w.allRobots())) {
@@ -148,7 +148,7 @@ func (w *World) unmetOutcome() (list []string) {
 	if e.Holds != "" && !w.holds() {
 		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, describeRollout(o)))
 	}
-	if e.Says != "" && (o == nil || o.Rollout == nil || !o.Rollout.Status.Final() || !strings.Contains(o.Rollout.Reason, e.Says)) {
+	if e.Says != "" && (o == nil || o.Rollout == nil || !o.Rollout.Status.Final() || !w.reasonContains(o.Rollout, e.Says)) {
 		list = append(list, fmt.Sprintf("says %q: %s", e.Says, describeRollout(o)))
 	}
 	return list
@@ -157,7 +157,13 @@ func (w *World) unmetOutcome() (list []string) {
 // holds reports whether the last rollout is held for the expected reason.
 func (w *World) holds() bool {
 	text, o := w.expect.Holds, w.observer.order()
-	return text != "" && o != nil && o.Rollout != nil && o.Rollout.Status == order.Held && strings.Contains(o.Rollout.Reason, text)
+	return text != "" && o != nil && o.Rollout != nil && o.Rollout.Status == order.Held && w.reasonContains(o.Rollout, text)
+}
+
+// reasonContains reports whether the reason of a rollout contains text, either as the replicated
+// log stores it or as reports display it.
+func (w *World) reasonContains(r *order.Rollout, text string) bool {
+	return strings.Contains(r.Reason, text) || strings.Contains(w.nameRobots(r.Reason), text)
 }
 
 // describeRollout describes the status of the last rollout.
@@ -165,7 +171,7 @@ func describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
-	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, o.Rollout.Status, format.Reason(o.Rollout.Reason))
+	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, format.Status(o.Rollout.Status.String()), format.Reason(o.Rollout.Reason))
 }
 
 // outcomes records the facts that expectations need and that are visible only during the run. The
@@ -195,21 +201,21 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 // was not settled at the end of the run (see unsettledRobot), it counts as never having converged.
 func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[string]float64) (list []string) {
 	if e.ConvergeWithin > 0 && (x.unsettledAt > e.ConvergeWithin || x.unsettledAt >= lasts) {
-		list = append(list, fmt.Sprintf("converge_within %s: at %s %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))
+		list = append(list, fmt.Sprintf("converge_within %s: not converged at %s: %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))
 	}
 	if x.maxConcurrent < e.AtOnce {
-		list = append(list, fmt.Sprintf("at_once %d: there were never more than %d rollouts under way", e.AtOnce, x.maxConcurrent))
+		list = append(list, fmt.Sprintf("at_once %d: the highest number of concurrent rollouts was %d", e.AtOnce, x.maxConcurrent))
 	}
 	for _, s := range x.ships {
 		if sent := seedSent[string(s.ref)]; e.SeedSends > 0 && sent > e.SeedSends {
-			list = append(list, fmt.Sprintf("seed_sends %g: the operator has sent %s %.2f times", e.SeedSends, s.ref, sent))
+			list = append(list, fmt.Sprintf("seed_sends %g: the operator uploaded %s %.2f times", e.SeedSends, s.ref, sent))
 		}
 		switch most := e.SafeToLeaveWithin; {
 		case most == 0:
 		case s.safe == 0:
-			list = append(list, fmt.Sprintf("safe_to_leave_within %s: the operator is still needed for %s", most, s.ref))
+			list = append(list, fmt.Sprintf("safe_to_leave_within %s: the operator's laptop is still needed to seed %s", most, s.ref))
 		case s.safe-s.at > most:
-			list = append(list, fmt.Sprintf("safe_to_leave_within %s: the operator was needed for %s for %s", most, s.ref, (s.safe-s.at).Round(time.Second)))
+			list = append(list, fmt.Sprintf("safe_to_leave_within %s: the operator's laptop was needed to seed %s for %s", most, s.ref, (s.safe-s.at).Round(time.Second)))
 		}
 	}
 	return list
@@ -220,11 +226,11 @@ func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[s
 func (w *World) unsettledRobot() string {
 	o := w.observer.order()
 	if o == nil {
-		return "nothing was decided yet"
+		return "the swarm was not bootstrapped yet"
 	}
 	for _, r := range w.checks.UnderWay(o) {
 		if r.Status == order.Running || r.Status == order.RollingOff {
-			return fmt.Sprintf("rollout %d was %s", r.ID, r.Status)
+			return fmt.Sprintf("rollout %d was %s", r.ID, format.Status(r.Status.String()))
 		}
 	}
 	for _, m := range w.checks.Core() {

@@ -37,7 +37,7 @@ func Unsupported(s *scenario.Scenario) (list []string) {
 		f := &s.Faults[i]
 		key, _ := f.Action()
 		if injectors[key] == nil && f.Swizzle == nil {
-			list = append(list, fmt.Sprintf("faults[%d]: %s is not in this build", i, key))
+			list = append(list, fmt.Sprintf("faults[%d]: %s is not supported by this build", i, key))
 		}
 	}
 	return list
@@ -49,7 +49,7 @@ func Missing(s *scenario.Scenario) (list []string) {
 	for i := range s.Faults {
 		key, _ := s.Faults[i].Action()
 		if key == "clock" && !exact.HasClocks() || slices.Contains(diskFaults, key) && !disk.Available() {
-			list = append(list, fmt.Sprintf("faults[%d]: %s needs a program that replays exactly, and this one is not built so", i, key))
+			list = append(list, fmt.Sprintf("faults[%d]: %s requires a netsim build with exact replay", i, key))
 		}
 	}
 	return list
@@ -179,7 +179,7 @@ func (w *World) boot(ctx context.Context, m *machine) {
 	if m.running() != nil || m.switchedOff.Load() > 0 {
 		return
 	}
-	w.truth.note(m.name, "boot", "starts again")
+	w.truth.note(m.name, "boot", "restarts")
 	if err := m.start(ctx); err != nil && ctx.Err() == nil {
 		w.truth.note(m.name, "start-failed", "%v", err)
 	}

@@ -40,11 +40,11 @@ func (w *World) skewClock(_ context.Context, f *scenario.Fault, names []string) 
 	var err error
 	w.eachMachine(names, func(m *machine) {
 		if y := m.clock().Add(c.Jump).Year(); y < firstYear || y > lastYear {
-			err = fmt.Errorf("the clock of %s would show the year %d", m.name, y)
+			err = fmt.Errorf("the clock of %s would be out of range (year %d)", m.name, y)
 			return
 		}
 		exact.SetClock(m.number, c.Jump, c.DriftPPM)
-		w.truth.note(m.name, "clock", "shows %s", m.clock().UTC().Format(time.DateTime))
+		w.truth.note(m.name, "clock", "set to %s", m.clock().UTC().Format(time.DateTime))
 	})
 	return func() {
 		w.eachMachine(names, func(m *machine) { exact.SetClock(m.number, 0, 0) })

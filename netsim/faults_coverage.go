@@ -57,7 +57,7 @@ func (w *World) lateFaults() (list []string) {
 		}
 		began, _ := w.observer.reachedAt(scenario.Condition{Event: f.When.Event, Release: f.When.Release})
 		if done, is := w.observer.reachedAt(scenario.Condition{Event: scenario.Done, Release: f.When.Release}); is && done == began {
-			list = append(list, fmt.Sprintf("faults[%d] came only when the rollout was done, which spent no time in the stage %s; see EVENT in netsim help scenario", i, f.When.Event))
+			list = append(list, fmt.Sprintf("faults[%d] started only after the rollout had completed, because the rollout spent no time in stage %s; see EVENT in netsim help scenario", i, f.When.Event))
 		}
 	}
 	return list
@@ -71,7 +71,7 @@ func (w *World) earlyFaults() (list []string) {
 		if robot, f := w.faultCounts[i].early, &w.scenario.Faults[i]; robot != "" {
 			own := *f.When
 			own.Robot = robot
-			list = append(list, fmt.Sprintf("faults[%d] came with another robot's %s, before that of %s; for its own write when: %s", i, own.Event, robot, own))
+			list = append(list, fmt.Sprintf("faults[%d] was triggered when another robot reached %s, before %s did; to wait for that robot, write when: %s", i, own.Event, robot, own))
 		}
 	}
 	return list
@@ -89,17 +89,17 @@ func (w *World) idleFaults() []string {
 		switch {
 		case t.hits > 0:
 		case t.occurrences > 0:
-			list = append(list, fmt.Sprintf("faults[%d], %s, changed nothing: nobody whom it is about was there when it came", i, key))
+			list = append(list, fmt.Sprintf("faults[%d] (%s) had no effect: none of the selected machines was available at that time", i, key))
 		case f.When != nil:
-			list = append(list, fmt.Sprintf("faults[%d], %s, never came: it waited for %q", i, key, f.When))
+			list = append(list, fmt.Sprintf("faults[%d] (%s) never started: the event %q did not occur", i, key, f.When))
 		default:
-			list = append(list, fmt.Sprintf("faults[%d], %s, never came: the run was over", i, key))
+			list = append(list, fmt.Sprintf("faults[%d] (%s) never started: the run ended first", i, key))
 		}
 	}
 	for _, r := range w.allRobots() {
 		r.mu.Lock()
 		for _, d := range r.plannedCrashes {
-			list = append(list, fmt.Sprintf("%s should have died at %s, and never came there", r.name, d.step))
+			list = append(list, fmt.Sprintf("%s was to crash at step %s, but never reached that step", r.name, d.step))
 		}
 		r.mu.Unlock()
 	}

@@ -51,7 +51,7 @@ func (w *World) cutDisk(m *machine, how powerLoss) {
 	switch {
 	case m.disk == nil && how == cleanShutdown:
 	case m.disk == nil:
-		w.truth.note(m.name, "disk", "forgets nothing: this program is not built to replay exactly")
+		w.truth.note(m.name, "disk", "unsynced writes are kept: losing them requires a netsim build with exact replay")
 	case how == cleanShutdown:
 		m.disk.PowerOff()
 	default:
@@ -87,7 +87,7 @@ func (w *World) badWrite(_ context.Context, f *scenario.Fault, names []string) (
 	return func() {
 		w.eachMachine(names, func(m *machine) {
 			spoilt, writes := m.disk.Honest()
-			w.truth.note(m.name, "disk", "has spoilt %d of %d writes", spoilt, writes)
+			w.truth.note(m.name, "disk", "corrupted %d of %d writes", spoilt, writes)
 		})
 	}, nil
 }

@@ -56,19 +56,19 @@ func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie,
 	}
 	life, view := m.running(), m.view()
 	if life == nil || view == nil || !m.crash() {
-		return errors.New("it is off")
+		return errors.New("the machine is offline")
 	}
 	<-life.done // the adversary may use the directory once the node has stopped writing
 	m.host.Start()
 	w.checks.OnCompromise(m.name)
-	w.truth.note(m.name, "lie", "%s: it is in the wrong hands", l.How)
+	w.truth.note(m.name, "lie", "%s: the machine is compromised", l.How)
 	lies, err := adversary.Run(lying, adversary.Config{
 		World: exposedWorld{w}, Host: m.host, Node: m.cfg, View: view, Lie: l, Seed: w.random("lie", m.name, l.How, draw),
 	})
 	if m.running() == nil {
 		m.host.Crash()
 	}
-	w.truth.note(m.name, "lie-over", "%s: it has lied %d times", l.How, lies)
+	w.truth.note(m.name, "lie-over", "%s: malicious actions: %d", l.How, lies)
 	if ctx.Err() == nil {
 		w.boot(ctx, m)
 	}
@@ -99,7 +99,7 @@ func (w *World) newOutsider(ctx context.Context) (*adversary.Outsider, error) {
 	spec := w.scenario.Operators[0]
 	radio, ok := fabric.Preset(spec.Radio)
 	if !ok {
-		return nil, fmt.Errorf("no radio %q", spec.Radio)
+		return nil, fmt.Errorf("unknown radio %q", spec.Radio)
 	}
 	name := fmt.Sprintf("stranger-%d", len(w.net.Hosts()))
 	h, err := w.net.AddHost(name, radio, point(spec.At))

@@ -33,7 +33,7 @@ func (w *World) atStep(m *machine, step string, f func()) {
 	}
 	if r := w.robotNamed(m.name); r != nil {
 		r.crashAt(step, func() {
-			w.truth.note(m.name, "fault-hits", "at %s", step)
+			w.truth.note(m.name, "fault-hits", "at step %s", step)
 			f()
 		})
 	}
@@ -46,7 +46,7 @@ func (w *World) crash(ctx context.Context, f *scenario.Fault, names []string) (f
 			if !m.crash() {
 				return
 			}
-			w.truth.note(m.name, "crash", "its node dies")
+			w.truth.note(m.name, "crash", "node crashes")
 			if f.Crash.Restart != nil {
 				w.afterDelay(ctx, *f.Crash.Restart, func() { w.boot(ctx, m) })
 			}
@@ -79,7 +79,7 @@ func (w *World) losePower(m *machine, how powerLoss) {
 	m.crash()
 	w.endPayloads(m, how)
 	m.host.PowerOff()
-	w.truth.note(m.name, "power", "is off")
+	w.truth.note(m.name, "power", "powers off")
 }
 
 func (w *World) endPayloads(m *machine, how powerLoss) {
@@ -92,7 +92,7 @@ func (w *World) endPayloads(m *machine, how powerLoss) {
 // goes off.
 func (w *World) shutDown(ctx context.Context, m *machine) {
 	if err := m.shutDown(ctx); err != nil && ctx.Err() == nil {
-		w.truth.note(m.name, "goodbye", "not everybody heard it: %v", err)
+		w.truth.note(m.name, "goodbye", "not all members received the shutdown notice: %v", err)
 	}
 	w.losePower(m, cleanShutdown)
 }

@@ -71,12 +71,12 @@ func (w *World) moveVoters(ctx context.Context, f *scenario.Fault, _ []string) (
 			return slices.Contains(lead, n) || slices.Contains(moved, n) || m == nil || m.running() == nil
 		})
 		if len(seats) == 0 {
-			w.truth.note("netsim", "voters", "nobody has a seat to give away")
+			w.truth.note("netsim", "voters", "no voter can be replaced")
 			return nil, nil
 		}
 		m := w.machineNamed(seats[r.IntN(len(seats))])
 		moved = append(moved, m.name)
-		w.truth.note(m.name, "voters", "is to lose its seat")
+		w.truth.note(m.name, "voters", "will be replaced as a voter")
 		m.crash() // after a clean shutdown the others would wait longer
 		for slices.Contains(w.voters(), m.name) {
 			if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {

@@ -109,7 +109,7 @@ func (t *groundTruth) onActivate(p *payload, to install.Payload, back bool) {
 	t.setOut(s, !back && !was.Committed.IsZero())
 	verb := "activates"
 	if back {
-		verb = "goes back to"
+		verb = "rolls back to"
 	}
 	t.noteLocked(p.r.name, "activate", "%s %s", verb, to.Release)
 	t.noteSwitch(p, map[bool]string{false: Activated, true: WentBack}[back], to.Release)
@@ -178,7 +178,7 @@ func (t *groundTruth) verifySlot(p *payload, what install.Payload) error {
 	files, ok := rel.files[p.r.model]
 	if !ok {
 		if files, ok = rel.files[""]; !ok {
-			return fmt.Errorf("%w: no variant of %s is for model %q", invariant.ErrNotAgreed, what.Release, p.r.model)
+			return fmt.Errorf("%w: %s has no variant for model %q", invariant.ErrNotAgreed, what.Release, p.r.model)
 		}
 	}
 	for name, want := range files {

@@ -75,23 +75,23 @@ func (w *World) describeLeft(p *payload, want manifest.Ref, core []int) Left {
 func (w *World) whyLeft(r *robot, want *release, s invariant.PayloadState, core []int) string {
 	switch {
 	case w.observer.isRevoked(r.name):
-		return "it is revoked"
+		return "revoked"
 	case r.exitError() != nil:
-		return fmt.Sprintf("its node ended: %v", r.exitError())
+		return fmt.Sprintf("the node exited: %v", r.exitError())
 	case r.running() == nil:
 		return report.WhyOff
 	case want == nil:
-		return "nobody knows this release"
+		return "the release is unknown"
 	case !want.fits(r.model):
 		return fmt.Sprintf("%s has no variant for model %s", want.spec.Ref(), r.model)
 	case !slices.Contains(core, r.host.Index()):
-		return "it is out of reach of most others"
+		return "cut off from most of the swarm"
 	case s.Trial:
-		return "it has a release on trial"
+		return "a release is still on trial"
 	case slices.Contains(s.Ran, want.Digest()):
-		return "it has tried the release and gone back"
+		return "rolled back after trying the release"
 	case s.Running == (manifest.Ref{}):
-		return "nothing runs on it"
+		return "no program is running"
 	}
 	return report.WhyNotSwitched
 }

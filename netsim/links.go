@@ -21,7 +21,7 @@ func attachmentOf(g *scenario.Group) attachment { return attachment{g.Radio, g.R
 func (a attachment) radio() (fabric.Radio, error) {
 	r, ok := fabric.Preset(a.preset)
 	if !ok {
-		return r, fmt.Errorf("no radio %q", a.preset)
+		return r, fmt.Errorf("unknown radio %q", a.preset)
 	}
 	if !r.Shared {
 		r.Down = cmp.Or(float64(a.down), r.Down, r.Rate)
@@ -104,7 +104,7 @@ func (all links) slowest(rate float64) float64 {
 func (all links) idle() (list []string) {
 	for i, l := range all {
 		if !l.used.Load() {
-			list = append(list, fmt.Sprintf("world.links[%d] changed nothing: its ends were never neighbours; see their radios and ranges", i))
+			list = append(list, fmt.Sprintf("world.links[%d] had no effect: its endpoints were never in direct range; check their radios and ranges", i))
 		}
 	}
 	return list

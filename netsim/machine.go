@@ -56,7 +56,7 @@ func (m *machine) start(ctx context.Context) error {
 	last, running := m.previous, m.current != nil
 	m.mu.Unlock()
 	if running {
-		return fmt.Errorf("%s runs already", m.name)
+		return fmt.Errorf("%s is already running", m.name)
 	}
 	if last != nil {
 		select {
@@ -188,7 +188,7 @@ func (m *machine) exitError() error {
 	select {
 	case <-l.done:
 		if l.err == nil {
-			return errors.New("its node ended by itself")
+			return errors.New("the node exited unexpectedly")
 		}
 		return l.err
 	default:

@@ -52,7 +52,7 @@ func (r *release) Digest() manifest.Digest {
 	return r.digest
 }
 
-var errOff = errors.New("the operator's laptop is off")
+var errOff = errors.New("the operator's laptop is offline")
 
 // operatorKey returns the key of the operator with index i in the scenario.
 func (w *World) operatorKey(i int) ed25519.PrivateKey { return w.random("operator", i).key() }
@@ -150,7 +150,7 @@ func (w *World) createSwarm(ctx context.Context, o *operator, first []*release) 
 	}
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(w.owner)}, 1, keys, o.signers(), time.Now())
 	if err != nil {
-		return fmt.Errorf("found the swarm: %w", err)
+		return fmt.Errorf("create the swarm: %w", err)
 	}
 	for _, r := range first {
 		if b, err = trust.Publish(b, []*manifest.Release{r.Release}, o.signers(), time.Now()); err != nil {
@@ -178,13 +178,13 @@ func (w *World) createSwarm(ctx context.Context, o *operator, first []*release) 
 func (m *machine) ready(ctx context.Context) error {
 	l := m.running()
 	if l == nil {
-		return fmt.Errorf("%s is off", m.name)
+		return fmt.Errorf("%s is offline", m.name)
 	}
 	select {
 	case <-l.node.Ready():
 		return nil
 	case <-l.done:
-		return fmt.Errorf("%s ended: %w", m.name, l.err)
+		return fmt.Errorf("%s exited: %w", m.name, l.err)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -217,7 +217,7 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 		return err
 	}
 	if n.View().Order == nil { // otherwise the swarm would bootstrap with this release
-		return errors.New("the swarm has not started yet")
+		return errors.New("the swarm is not bootstrapped yet")
 	}
 	if _, err := n.Import(ctx, r.star); err != nil {
 		return fmt.Errorf("seed %s: %w", r.Version, err)
@@ -243,7 +243,7 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
 	for v := n.View(); v.Order == nil || v.Order.Trust != v.Trust.Ref(); v = n.View() {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-			return fmt.Errorf("publish %s: the voters have not taken it yet: %w", r.Version, err)
+			return fmt.Errorf("publish %s: the voters have not accepted the release yet: %w", r.Version, err)
 		}
 	}
 	return nil
@@ -285,7 +285,7 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	}
 	v := n.View()
 	if v.Order == nil {
-		return errors.New("the swarm has not started yet")
+		return errors.New("the swarm is not bootstrapped yet")
 	}
 	if a.began(v.Order) {
 		return nil
@@ -370,7 +370,7 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	}
 	o.w.observer.halt(halted)
 	if !slices.ContainsFunc(out.Told, func(name string) bool { return o.w.robotNamed(name) != nil }) {
-		return errors.New("no robot has heard it; the laptop passes it on if it meets one")
+		return errors.New("no robot has received the freeze yet; the laptop forwards it when it reaches a robot")
 	}
 	return nil
 }

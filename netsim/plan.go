@@ -75,7 +75,7 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 	}
 	i := slices.Index(prefetches, s.Prefetch)
 	if i < 0 {
-		return nil, fmt.Errorf("prefetch %q", s.Prefetch)
+		return nil, fmt.Errorf("invalid prefetch %q", s.Prefetch)
 	}
 	p.Prefetch = rollout.Prefetch(i)
 	w.random("plan", r.spec.Ref()).fill(p.Seed[:])

@@ -76,7 +76,7 @@ func (w *World) addMembers(ctx context.Context) error {
 		if i < min(len(first), voters) {
 			soon, cancel := context.WithTimeout(ctx, headStart)
 			if err := w.machineNamed(m.Name).ready(soon); err != nil {
-				w.truth.note(m.Name, "voters", "has not joined before the others: %v", err)
+				w.truth.note(m.Name, "voters", "did not join before the other robots: %v", err)
 			}
 			cancel()
 		}
@@ -113,12 +113,12 @@ func (w *World) otherVoters(all []Electorate) (list []string) {
 	}
 	want, got := w.scenario.World.Voters, all[0].Voters
 	if want.Count != foundingVoters && len(got) != want.Count {
-		list = append(list, fmt.Sprintf("world.voters.count is %d, and the swarm began with %d: no more were within reach", want.Count, len(got)))
+		list = append(list, fmt.Sprintf("world.voters.count is %d, but the swarm was bootstrapped with %d: no other members were reachable", want.Count, len(got)))
 	}
 	preferred := w.pick(want.Prefer, 0)
 	without := slices.DeleteFunc(slices.Clone(preferred), func(name string) bool { return slices.Contains(got, name) })
 	if len(preferred)-len(without) < min(len(preferred), len(got)) {
-		list = append(list, fmt.Sprintf("world.voters.prefer: %s came within reach too late to vote", format.Names(without)))
+		list = append(list, fmt.Sprintf("world.voters.prefer: %s became reachable too late to be a voter", format.Names(without)))
 	}
 	return list
 }
@@ -138,7 +138,7 @@ func (w *World) bootstrap(ctx context.Context, n int) error {
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		w.truth.note(o.name, "step-failed", "begin: %v", err)
+		w.truth.note(o.name, "step-failed", "bootstrap: %v", err)
 		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
 			return err
 		}
@@ -211,6 +211,6 @@ func (w *World) preinstall(ctx context.Context, r *robot, rel *release) {
 		exact.As(r.number, func() { _, err = l.node.Import(ctx, rel.star) })
 	}
 	if err != nil && ctx.Err() == nil {
-		w.truth.note(r.name, "installed", "has to fetch %s: %v", rel.spec.Ref(), err)
+		w.truth.note(r.name, "installed", "must download %s: %v", rel.spec.Ref(), err)
 	}
 }

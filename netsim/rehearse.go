@@ -45,7 +45,7 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	from.Version = cmp.Or(from.Version, placeholderVersion)
 	to := scenario.Release{Component: p.Component, Version: r.Version, Behaviour: scenario.Behaviour{Kind: scenario.OK}}
 	if from.Version == to.Version {
-		return nil, fmt.Errorf("%w: the plan goes from %s to itself", ErrRehearsal, to.Ref())
+		return nil, fmt.Errorf("%w: the plan updates %s to the same release", ErrRehearsal, to.Ref())
 	}
 	variants, largest, err := variantsFor(c, r)
 	if err != nil {
@@ -84,7 +84,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		list = append(list, scenario.Variant{Model: g.Model, Size: &size})
 	}
 	if len(list) == 0 {
-		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants want %s", ErrRehearsal, r.Version, s.Name, describeVariants(r))
+		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants require %s", ErrRehearsal, r.Version, s.Name, describeVariants(r))
 	}
 	return list, largest, nil
 }

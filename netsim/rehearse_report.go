@@ -51,7 +51,7 @@ func OpenSubject(planPath, releasePath string) (*Subject, error) {
 		return nil, fmt.Errorf("%s: %w", planPath, err)
 	}
 	if s.Plan.Release != s.Release.Ref() {
-		return nil, fmt.Errorf("%w: %s is for %s %s, and %s is %s", ErrRehearsal, planPath, s.Plan.Component, s.Plan.Release, releasePath, s.Release.Ref())
+		return nil, fmt.Errorf("%w: %s is a plan for %s %s, but %s contains %s", ErrRehearsal, planPath, s.Plan.Component, s.Plan.Release, releasePath, s.Release.Ref())
 	}
 	return s, nil
 }
@@ -64,7 +64,7 @@ func openRelease(path string) (*manifest.Release, *trust.Set, error) {
 	}
 	defer b.Close() // read-only
 	if len(b.Metadata()) == 0 {
-		return nil, nil, fmt.Errorf("%w: %s is not signed by the owner yet: starling release sign", ErrRehearsal, path)
+		return nil, nil, fmt.Errorf("%w: %s is not signed by the owner yet; to sign it, use starling release sign", ErrRehearsal, path)
 	}
 	docs, err := trust.DecodeBundle(b.Metadata())
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *Subject) MaySign(key ed25519.PrivateKey) bool {
 // returns an error if any run failed.
 func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []byte, err error) {
 	if runs.Failed > 0 {
-		return nil, nil, fmt.Errorf("%w: %d of %d runs went wrong", ErrRehearsal, runs.Failed, len(runs.Runs))
+		return nil, nil, fmt.Errorf("%w: %d of %d runs failed", ErrRehearsal, runs.Failed, len(runs.Runs))
 	}
 	if details, err = json.Marshal(runs); err != nil {
 		return nil, nil, err

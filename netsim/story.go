@@ -131,7 +131,7 @@ func (w *World) leavers(s *scenario.Step) []string {
 // failure describes a failed attempt in one line.
 func (o *operator) failure(err error) string {
 	if unanswered := errors.Is(err, node.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded); unanswered && o.isCutOff() {
-		return "no robot is within reach"
+		return "no robot is reachable"
 	}
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }

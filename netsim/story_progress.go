@@ -44,13 +44,13 @@ func (w *World) stepProgress(i int) stepProgress {
 // operator's steps between the two are abandoned too.
 func (w *World) giveUp(failed, leave int, failure string) {
 	o := w.actor(&w.scenario.Story[failed])
-	why := fmt.Sprintf("%s had to leave, and its last try ended with: %s", o.name, failure)
+	why := fmt.Sprintf("%s had to leave, and the last attempt failed: %s", o.name, failure)
 	for i := failed; i < leave; i++ {
 		if s := &w.scenario.Story[i]; w.actor(s) == o {
 			key, _ := s.Action()
 			w.truth.note(o.name, "gave-up", "%s", key)
 			w.noteStep(i, stepProgress{stepGivenUp, why})
-			why = fmt.Sprintf("it comes after story[%d]", failed)
+			why = fmt.Sprintf("the step comes after story[%d]", failed)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (w *World) giveUp(failed, leave int, failure string) {
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
 	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {
-		add(w, &w.lateSteps, fmt.Sprintf("story[%d], %s, came at %s instead of %s: steps keep their order, and the one above was not done before", i, key, format.Seconds(now.Seconds()), format.Seconds(s.At.Seconds())))
+		add(w, &w.lateSteps, fmt.Sprintf("story[%d] (%s) started at %s instead of %s: steps run in order, and the previous step had not finished", i, key, format.Seconds(now.Seconds()), format.Seconds(s.At.Seconds())))
 	}
 }
 
@@ -71,24 +71,24 @@ func (w *World) unfinishedSteps() []string {
 	for i := range w.scenario.Story {
 		s := &w.scenario.Story[i]
 		key, _ := s.Action()
-		end, why := "not done", ""
+		end, why := "not completed", ""
 		switch p := w.stepProgress(i); {
 		case p.state == stepDone:
 			continue
 		case p.state == stepGivenUp:
-			end, why = "given up", p.why
+			end, why = "abandoned", p.why
 		case p.state >= stepTried:
-			why = "it was tried until the end, in vain"
+			why = "every attempt failed until the run ended"
 		case p.state == stepQueued && i > 0:
-			why = "it comes after the step above"
+			why = "the previous step did not finish"
 		case s.After != nil:
-			why = fmt.Sprintf("it waited for %q", s.After)
+			why = fmt.Sprintf("the event %q did not occur", s.After)
 		case p.state == stepWaits:
-			why = "its time had not come"
+			why = "the run ended before the step was due"
 		default:
-			why = "the swarm was not there yet"
+			why = "the swarm was not bootstrapped yet"
 		}
-		list = append(list, fmt.Sprintf("story[%d], %s, was %s: %s", i, key, end, why))
+		list = append(list, fmt.Sprintf("story[%d] (%s) was %s: %s", i, key, end, why))
 	}
 	return list
 }

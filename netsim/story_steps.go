@@ -98,7 +98,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		return w.rebootstrap(ctx, o, s.Genesis)
 	}
 	key, _ := s.Action()
-	return fmt.Errorf("the simulator cannot do %q yet", key)
+	return fmt.Errorf("the simulator does not support the step %q", key)
 }
 
 func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback, a *attempt) error {
@@ -121,7 +121,7 @@ func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesi
 	}
 	v := n.View()
 	if v.Order == nil {
-		return errors.New("no generation has started")
+		return errors.New("the swarm is not bootstrapped yet")
 	}
 	voters := cmp.Or(s.Voters, w.scenario.World.Voters.Count)
 	return n.BeginAnew(ctx, v.Order.Generation, voters)

@@ -32,9 +32,9 @@ func (w *World) neverJoined() (list []string) {
 		text := format.Names(names) + " never joined"
 		switch {
 		case radio.Name != laptop.Name && radio.Range+laptop.Range > 0:
-			text += fmt.Sprintf(": radio %s does not hear the laptop's %s; give operators the same radio", radio.Name, laptop.Name)
+			text += fmt.Sprintf(": radio %s cannot communicate with the laptop's radio %s; give the operators the same radio", radio.Name, laptop.Name)
 		case radio.Range > 0 && nearest > 0.8*radio.Range:
-			text += fmt.Sprintf(": the nearest member is %.0f m away, and the radio fades out before %.0f m; move them, or put a base machine between", nearest, radio.Range)
+			text += fmt.Sprintf(": the nearest member is %.0f m away, and the signal fades before the radio's range of %.0f m; move the robots closer, or add a base station between them", nearest, radio.Range)
 		}
 		list = append(list, text)
 	}

@@ -124,7 +124,7 @@ func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
 			return r, nil
 		}
 	}
-	return nil, fmt.Errorf("no release %s has been built", name)
+	return nil, fmt.Errorf("release %s has not been built", name)
 }
 
 // components returns the components of the scenario's releases, in order of appearance.

@@ -21,7 +21,7 @@ type Loss struct {
 
 // String formats l for a report.
 func (l Loss) String() string {
-	return fmt.Sprintf("forgets writes to %d files and %d names; of what was not synced %d are kept", l.Files, l.Names, l.Whole)
+	return fmt.Sprintf("loses writes to %d files and %d directory entries; unsynced changes kept: %d", l.Files, l.Names, l.Whole)
 }
 
 // Cut simulates a power failure, with random choices from r. Each file keeps either all or none of
@@ -110,7 +110,7 @@ func (f *file) loseUnsynced(r *rand.Rand, torn bool) bool {
 // meaningless.
 func (f *file) mustSucceed(_ int, e syscall.Errno) {
 	if e != 0 {
-		panic(fmt.Sprintf("disk: take back a write on %s: %v", f.d.name, e))
+		panic(fmt.Sprintf("disk: undo a write on %s: %v", f.d.name, e))
 	}
 }
 
@@ -173,6 +173,6 @@ func (d *Disk) undo(c *change) {
 func (d *Disk) restoreEntry(from int, name string, to int, old string) {
 	e := renameAt(from, name, to, old)
 	if e != 0 && e != unix.ENOENT {
-		panic(fmt.Sprintf("disk: take back the name %s on %s: %v", old, d.name, e))
+		panic(fmt.Sprintf("disk: undo the directory entry %s on %s: %v", old, d.name, e))
 	}
 }

@@ -97,7 +97,7 @@ func outPath(src Source, out string) (string, error) {
 func cacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find a place for the exact build: %w", err)
+		return "", fmt.Errorf("find a directory for the exact build: %w", err)
 	}
 	return filepath.Join(cache, "starling", "netsim"), nil
 }

@@ -25,7 +25,7 @@ type Machine uint32
 const MaxMachines = 4096
 
 // ErrPlain is returned by functions that need a program built with the patches.
-var ErrPlain = errors.New("exact: the program is not built with the pins")
+var ErrPlain = errors.New("exact: the program was built without the runtime patches")
 
 // HasClocks reports whether this program supports per-machine clocks.
 func HasClocks() bool { return rtTag != nil }

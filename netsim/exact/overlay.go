@@ -27,7 +27,7 @@ func findToolchain(ctx context.Context, dir string) (toolchain, error) {
 	cmd.Dir = dir
 	out, err := cmd.Output()
 	if err != nil {
-		return toolchain{}, fmt.Errorf("ask go for its root: %w", err)
+		return toolchain{}, fmt.Errorf("determine GOROOT: %w", err)
 	}
 	root, version, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
 	return toolchain{root: root, version: version}, nil

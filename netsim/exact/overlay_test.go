@@ -135,9 +135,9 @@ func TestTheNextGoRelease(t *testing.T) {
 	_, _, err = next.overlay(t.TempDir(), patches)
 	require.ErrorIs(t, err, ErrUnfit)
 	for _, says := range []string{
-		fmt.Sprintf("of %d changes to Go's runtime that replay needs, made for %s, %d fit go1.27.1", len(patches), madeFor, len(patches)-1),
-		"not retake in runtime/proc.go: after 10 ms of real time a goroutine is preempted",
-		"the same seed may go another way", "GOTOOLCHAIN=" + madeFor,
+		fmt.Sprintf("exact replay needs %d patches to the Go runtime, written for %s, and %d of them apply to go1.27.1", len(patches), madeFor, len(patches)-1),
+		"failed: retake in runtime/proc.go: after 10 ms of real time a goroutine is preempted",
+		"the same seed may give different results", "GOTOOLCHAIN=" + madeFor,
 	} {
 		require.ErrorContains(t, err, says)
 	}

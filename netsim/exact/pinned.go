@@ -73,24 +73,24 @@ func Pinned() bool { return len(Loose()) == 0 }
 func Loose() []string {
 	var loose []string
 	if rtPins != allPins {
-		loose = append(loose, "the Go runtime is the installed one: scheduling and map order are left to chance")
+		loose = append(loose, "the Go runtime is not patched: scheduling and map order are random")
 	} else if n := rtDraws; rand.Uint64() == 0 || rtDraws != n+1 {
-		loose = append(loose, "the Go runtime is patched, but math/rand does not draw from its seeded generator")
+		loose = append(loose, "the Go runtime is patched, but math/rand does not use its seeded generator")
 	}
 	if rtLost != 0 {
 		loose = append(loose, "virtual time stood still for so long that a goroutine was preempted")
 	}
 	if !testing.Testing() {
-		loose = append(loose, "not linked as a test binary: crypto/rand draws from the kernel")
+		loose = append(loose, "not linked as a test binary: crypto/rand reads from the kernel")
 	}
 	for _, want := range environment {
 		name, value, _ := strings.Cut(want, "=")
 		if strings.HasPrefix(name, "GO") && os.Getenv(name) != value {
-			loose = append(loose, fmt.Sprintf("%s is %q and not %q", name, os.Getenv(name), value))
+			loose = append(loose, fmt.Sprintf("%s is %q instead of %q", name, os.Getenv(name), value))
 		}
 	}
 	if n := runtime.GOMAXPROCS(0); n != 1 {
-		loose = append(loose, fmt.Sprintf("%d processors run goroutines, not one", n))
+		loose = append(loose, fmt.Sprintf("goroutines run on %d processors instead of one", n))
 	}
 	return loose
 }

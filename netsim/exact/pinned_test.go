@@ -10,7 +10,7 @@ import (
 func TestLooseHere(t *testing.T) {
 	require.False(t, Pinned())
 	t.Setenv("GOGC", "100")
-	require.Contains(t, Loose(), `GOGC is "100" and not "off"`)
+	require.Contains(t, Loose(), `GOGC is "100" instead of "off"`)
 	t.Setenv("GOGC", "off")
 	for _, why := range Loose() {
 		require.NotContains(t, why, "GOGC")

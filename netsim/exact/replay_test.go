@@ -60,7 +60,7 @@ func TestPlainBuildDiffers(t *testing.T) {
 	_, plain := needChild(t)
 	c := runChild(t, plain, 1)
 	require.Contains(t, c.out, "pinned: false\n")
-	require.Contains(t, c.out, "loose: the Go runtime is the installed one")
+	require.Contains(t, c.out, "loose: the Go runtime is not patched")
 	require.False(t, alike(digests(t, plain, 4, 1)))
 }
 
@@ -125,7 +125,7 @@ func TestStall(t *testing.T) {
 			t.Run(name+"/"+part, func(t *testing.T) {
 				c := runChild(t, path, 1, "-parts", part, "-stall", "400ms")
 				require.Equal(t, ExitStalled, c.code, c.errs)
-				require.Contains(t, c.errs, "virtual time has stood at 2000-01-01T00:00:00Z")
+				require.Contains(t, c.errs, "virtual time has been stuck at 2000-01-01T00:00:00Z")
 				require.Contains(t, c.errs, "main."+part, "the stack of the stalled goroutine")
 			})
 		}

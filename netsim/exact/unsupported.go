@@ -14,7 +14,7 @@ const madeFor = "go1.26.8"
 // ErrUnfit is wrapped by the UnfitError that Overlay returns when a patch does not apply to the
 // installed toolchain, usually because of another Go version. The caller should build without the
 // overlay and report the patches whose Err is set.
-var ErrUnfit = errors.New("exact: the pins do not fit this Go version")
+var ErrUnfit = errors.New("exact: the runtime patches do not apply to this Go version")
 
 // An UnfitError reports that the patches do not work with a Go release.
 type UnfitError struct {
@@ -34,16 +34,16 @@ func (e *UnfitError) Error() string {
 			unfit = append(unfit, fmt.Sprintf("%s in %s: %s", p.Name, p.File, p.Why))
 		}
 	}
-	text := fmt.Sprintf("of %d changes to Go's runtime that replay needs, made for %s, %d fit %s", len(e.Patches), madeFor, len(e.Patches)-len(unfit), e.Go)
+	text := fmt.Sprintf("exact replay needs %d patches to the Go runtime, written for %s, and %d of them apply to %s", len(e.Patches), madeFor, len(e.Patches)-len(unfit), e.Go)
 	switch more := len(unfit) - maxNamed; {
 	case len(unfit) == 0:
-		text += fmt.Sprintf(", but it does not compile with them (%v)", e.Err)
+		text += fmt.Sprintf(", but the patched runtime does not compile (%v)", e.Err)
 	case more > 0:
-		text += fmt.Sprintf("; not %s; nor %d more", strings.Join(unfit[:maxNamed], "; not "), more)
+		text += fmt.Sprintf("; failed: %s; and %d more", strings.Join(unfit[:maxNamed], "; "), more)
 	default:
-		text += "; not " + strings.Join(unfit, "; not ")
+		text += "; failed: " + strings.Join(unfit, "; ")
 	}
-	return text + ". Runs are in virtual time and check every promise, but the same seed may go another way, and machines have no clocks and disks of their own. " +
+	return text + ". Runs still use virtual time and check every invariant, but the same seed may give different results, and machines have no simulated clocks or disks. " +
 		"For exact runs set GOTOOLCHAIN=" + madeFor
 }
 
@@ -64,7 +64,7 @@ func Need(t testing.TB, why error) {
 	switch {
 	case why == nil:
 	case errors.As(why, &unfit) && version.Lang(unfit.Go) != version.Lang(madeFor):
-		t.Skip("this needs runs that replay exactly: ", why)
+		t.Skip("this test requires exact replay: ", why)
 	default:
 		t.Fatal("runs are not exact: ", why)
 	}

@@ -12,7 +12,7 @@ import (
 // under test cannot distinguish them from real ones.
 var (
 	errCrashed = fmt.Errorf("fabric: the host has crashed: %w", net.ErrClosed)
-	errEnded   = fmt.Errorf("fabric: the network has ended: %w", net.ErrClosed)
+	errEnded   = fmt.Errorf("fabric: the network has shut down: %w", net.ErrClosed)
 
 	errReset       = os.NewSyscallError("read", syscall.ECONNRESET)
 	errPipe        = os.NewSyscallError("write", syscall.EPIPE)

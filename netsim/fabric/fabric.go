@@ -94,19 +94,19 @@ func (c Config) Validate() error {
 	var errs []error
 	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf("fabric: "+format, args...)) }
 	if c.Routing < None || c.Routing > Star {
-		addError("the routing is none, mesh or star, not %v", c.Routing)
+		addError("invalid routing %v: expected none, mesh or star", c.Routing)
 	}
 	if (c.Routing == Star) != (c.Hub != "") {
-		addError("a star needs the name of its hub, and nothing else does")
+		addError("a hub is required for star routing, and not allowed otherwise")
 	}
 	if !(c.CellMetres >= 0) || math.IsInf(c.CellMetres, 0) {
-		addError("cells of %v m are no cells", c.CellMetres)
+		addError("invalid cell size %v m", c.CellMetres)
 	}
 	if c.RouteLag < 0 {
-		addError("routes cannot lag by %v", c.RouteLag)
+		addError("invalid routing delay %v", c.RouteLag)
 	}
 	if c.Window != 0 && c.Window < maxSegment {
-		addError("a window holds %d bytes or more, not %d", maxSegment, c.Window)
+		addError("the window must be at least %d bytes, got %d", maxSegment, c.Window)
 	}
 	return errors.Join(errs...)
 }
@@ -167,7 +167,7 @@ func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 	defer n.mu.Unlock()
 	switch {
 	case name == "" || n.named[name] != nil:
-		return nil, fmt.Errorf("fabric: a host needs a name of its own, not %q", name)
+		return nil, fmt.Errorf("fabric: invalid host name %q: must be unique and not empty", name)
 	case len(n.hosts) == maxHosts:
 		return nil, fmt.Errorf("fabric: no address left for %q", name)
 	}

@@ -187,10 +187,10 @@ func TestConfig(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		"routing":        {Config{Routing: 7}, "fabric: the routing is none, mesh or star, not Routing(7)"},
-		"star":           {Config{Routing: Star}, "fabric: a star needs the name of its hub, and nothing else does"},
-		"hub":            {Config{Hub: "x"}, "fabric: a star needs the name of its hub, and nothing else does"},
-		"window, routes": {Config{Window: 10, RouteLag: -1}, "fabric: routes cannot lag by -1ns\nfabric: a window holds 65536 bytes or more, not 10"},
+		"routing":        {Config{Routing: 7}, "fabric: invalid routing Routing(7): expected none, mesh or star"},
+		"star":           {Config{Routing: Star}, "fabric: a hub is required for star routing, and not allowed otherwise"},
+		"hub":            {Config{Hub: "x"}, "fabric: a hub is required for star routing, and not allowed otherwise"},
+		"window, routes": {Config{Window: 10, RouteLag: -1}, "fabric: invalid routing delay -1ns\nfabric: the window must be at least 65536 bytes, got 10"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := New(c.cfg)
@@ -209,7 +209,7 @@ func TestHosts(t *testing.T) {
 		}
 		require.Equal(t, "10.0.1.1", w.Hosts()[254].IP())
 		_, err = w.AddHost("a", LAN, Point{})
-		require.EqualError(t, err, `fabric: a host needs a name of its own, not "a"`)
+		require.EqualError(t, err, `fabric: invalid host name "a": must be unique and not empty`)
 		_, err = w.AddHost("b", Radio{Name: "odd", Loss: 2}, Point{})
 		require.EqualError(t, err, "add host \"b\": fabric: radio \"odd\": the rate cannot be 0\n"+
 			"fabric: radio \"odd\": the loss cannot be 2\nfabric: radio \"odd\": the MTU cannot be 0\nfabric: radio \"odd\": the queue cannot be 0")

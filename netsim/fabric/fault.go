@@ -79,7 +79,7 @@ func (n *Net) set(names []string) (hostSet, error) {
 	for _, name := range names {
 		h := n.named[name]
 		if h == nil {
-			return nil, fmt.Errorf("fabric: no host is called %q", name)
+			return nil, fmt.Errorf("fabric: unknown host %q", name)
 		}
 		out = append(out, h.index)
 	}
@@ -108,7 +108,7 @@ func (f Partition) String() string {
 
 func (f Partition) check() error {
 	if len(f.Groups) == 0 || slices.ContainsFunc(f.Groups, func(g []string) bool { return len(g) == 0 }) {
-		return errors.New("fabric: a partition has groups, and each has hosts")
+		return errors.New("fabric: a partition needs groups, each with at least one host")
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (f Bandwidth) affect(p *path, _ *activeFault) {
 }
 func (f Bandwidth) check() error {
 	if !(f.Factor >= 1e-6 && f.Factor <= 1e6) {
-		return fmt.Errorf("fabric: a bandwidth times %g is none", f.Factor)
+		return fmt.Errorf("fabric: invalid bandwidth factor %g", f.Factor)
 	}
 	return nil
 }
@@ -265,14 +265,14 @@ func (f MTU) cuts() bool                                    { return false }
 func (f MTU) affect(p *path, _ *activeFault)                { p.mtu = min(p.mtu, f.Bytes) }
 func (f MTU) check() error {
 	if f.Bytes < minMTU {
-		return fmt.Errorf("fabric: an MTU is %d bytes or more (RFC 791), not %d", minMTU, f.Bytes)
+		return fmt.Errorf("fabric: the MTU must be at least %d bytes (RFC 791), got %d", minMTU, f.Bytes)
 	}
 	return nil
 }
 
 func checkShare(v float64) error {
 	if !isShare(v) {
-		return fmt.Errorf("fabric: a share is from 0 to 1, not %v", v)
+		return fmt.Errorf("fabric: invalid probability %v: expected 0 to 1", v)
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func checkShare(v float64) error {
 func checkTimes(all ...time.Duration) error {
 	for _, d := range all {
 		if d < 0 {
-			return fmt.Errorf("fabric: time does not go back by %v", d)
+			return fmt.Errorf("fabric: invalid duration %v: must not be negative", d)
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ type Point struct{ X, Y, Z float64 }
 func (p Point) validate() error {
 	for _, v := range []float64{p.X, p.Y, p.Z} {
 		if math.IsNaN(v) || math.IsInf(v, 0) {
-			return fmt.Errorf("fabric: %v is no place", p)
+			return fmt.Errorf("fabric: invalid position %v", p)
 		}
 	}
 	return nil
@@ -42,7 +42,7 @@ func (b Burst) mean() float64 {
 
 func (b Burst) validate() error {
 	if !isShare(b.Begin) || !isShare(b.End) || !isShare(b.Share) || b.Begin > 0 && b.End == 0 {
-		return fmt.Errorf("fabric: a burst has three chances from 0 to 1, and ends: not %+v", b)
+		return fmt.Errorf("fabric: invalid burst %+v: expected three probabilities from 0 to 1, and a burst must be able to end", b)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (r Radio) validate() error {
 	check(isShare(r.Loss), "the loss", r.Loss)
 	check(r.MTU >= minMTU, "the MTU", r.MTU)
 	check(r.Queue > 0, "the queue", r.Queue)
-	check(isShare(r.Duty), "the duty", r.Duty)
+	check(isShare(r.Duty), "the duty cycle", r.Duty)
 	return errors.Join(append(errs, r.Burst.validate())...)
 }
 

@@ -14,7 +14,7 @@ func (h *Host) Renumber() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if h.renumbered == 255 {
-		return fmt.Errorf("fabric: no further address for %q", h.name)
+		return fmt.Errorf("fabric: no address left for %q", h.name)
 	}
 	h.renumbered++
 	delete(h.net.byIP, [4]byte(h.ip))

@@ -60,7 +60,7 @@ func (c *Condition) UnmarshalText(text []byte) error {
 	if late {
 		d, err := strict.ParseDuration(strings.TrimSpace(delay))
 		if err != nil || d < 0 {
-			return fmt.Errorf("after +, %q is not a duration: write 5s", strings.TrimSpace(delay))
+			return fmt.Errorf("invalid delay %q after +: expected a duration such as 5s", strings.TrimSpace(delay))
 		}
 		c.Delay = d
 	}
@@ -69,7 +69,7 @@ func (c *Condition) UnmarshalText(text []byte) error {
 		c.Robot, words = words[n-1], words[:n-2]
 	}
 	if len(words) == 0 || len(words) > 2 {
-		return fmt.Errorf("%q is no condition: write joined, done 1.1, trial 1.1 + 5s or trial 1.1 on cart-2", text)
+		return fmt.Errorf("invalid condition %q: expected a form such as joined, done 1.1, trial 1.1 + 5s or trial 1.1 on cart-2", text)
 	}
 	c.Event = human.Word(words[0])
 	if len(words) == 2 {
@@ -97,17 +97,17 @@ func (c Condition) Check() error {
 	alone, ofRelease := slices.Contains(plainEvents, c.Event), slices.Contains(releaseEvents, c.Event)
 	switch {
 	case !alone && !ofRelease:
-		return fmt.Errorf("no event %q; there is %s, and of a release %s", c.Event, strings.Join(plainEvents, ", "), strings.Join(releaseEvents, ", "))
+		return fmt.Errorf("unknown event %q: expected one of %s, or with a release one of %s", c.Event, strings.Join(plainEvents, ", "), strings.Join(releaseEvents, ", "))
 	case alone && c.Release != "":
 		return fmt.Errorf("event %q takes no release", c.Event)
 	case ofRelease && c.Release == "":
-		return fmt.Errorf("event %q of which release? write %s 1.1", c.Event, c.Event)
+		return fmt.Errorf("event %q needs a release, as in %s 1.1", c.Event, c.Event)
 	case c.Robot != "" && !c.IsPhase():
-		return fmt.Errorf("event %q is the swarm's; on a robot there is %s", c.Event, strings.Join(robotPhases, ", "))
+		return fmt.Errorf("event %q applies to the whole swarm; the events of one robot are %s", c.Event, strings.Join(robotPhases, ", "))
 	case c.Robot != "" && !manifest.ValidName(c.Robot):
-		return fmt.Errorf("%q is no name of a robot", c.Robot)
+		return fmt.Errorf("invalid robot name %q", c.Robot)
 	case c.Delay < 0:
-		return fmt.Errorf("a condition looks forward: delay %s", c.Delay)
+		return fmt.Errorf("invalid delay %s: must not be negative", c.Delay)
 	}
 	return nil
 }

@@ -48,5 +48,5 @@ func Open(name string) (*Scenario, error) {
 		}
 		names = append(names, e.Name)
 	}
-	return nil, fmt.Errorf("%w: no %q in the library; there is %s", ErrScenario, name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("%w: no built-in scenario %q; available: %s", ErrScenario, name, strings.Join(names, ", "))
 }

@@ -44,12 +44,12 @@ var (
 
 func (c *checker) metrics() {
 	if len(c.s.Metrics) > maxMetrics {
-		c.fail("metrics", "%d metrics: at most %d", len(c.s.Metrics), maxMetrics)
+		c.fail("metrics", "too many metrics (%d): the limit is %d", len(c.s.Metrics), maxMetrics)
 		return
 	}
 	for i, m := range c.s.Metrics {
 		if !metricName.MatchString(m.Name) || slices.ContainsFunc(c.s.Metrics[:i], func(o Metric) bool { return o.Name == m.Name }) {
-			c.fail(fmt.Sprintf("metrics[%d].name", i), "%q: want a name of letters, digits and _, each once", m.Name)
+			c.fail(fmt.Sprintf("metrics[%d].name", i), "invalid metric name %q: expected a unique name of letters, digits and _", m.Name)
 		}
 	}
 	for i, r := range c.s.Releases {
@@ -57,10 +57,10 @@ func (c *checker) metrics() {
 			path := fmt.Sprintf("releases[%d].changes[%d]", i, k)
 			c.measured(path+".metric", change.Metric)
 			if r.Component != c.s.Releases[0].Component {
-				c.fail(path, "metrics come from the first component, %s", c.s.Releases[0].Component)
+				c.fail(path, "only the first component, %s, reports metrics", c.s.Releases[0].Component)
 			}
 			if change.Model != "" && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Model == change.Model }) {
-				c.fail(path+".model", "no robot is of model %q", change.Model)
+				c.fail(path+".model", "no robot has model %q", change.Model)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func (c *checker) metrics() {
 // planMetrics checks the metrics that a plan compares.
 func (c *checker) planMetrics(path string, all []string) {
 	if len(all) > maxWatched {
-		c.fail(path, "%d metrics: at most %d", len(all), maxWatched)
+		c.fail(path, "too many metrics (%d): the limit is %d", len(all), maxWatched)
 	}
 	for i, text := range all {
 		name, limit, limited := strings.Cut(text, "=")
@@ -78,7 +78,7 @@ func (c *checker) planMetrics(path string, all []string) {
 		rises := strings.HasPrefix(human.Trim(limit), "+") && percent >= 0.1 && percent < 1000
 		falls := percent >= -99.9 && percent <= -0.1
 		if limited && (err != nil || !rises && !falls) {
-			c.fail(fmt.Sprintf("%s[%d]", path, i), "want %s=+10%% if it may rise by 10 %%, or %[1]s=-10%% if it may fall by as much", name)
+			c.fail(fmt.Sprintf("%s[%d]", path, i), "expected %s=+10%% to allow an increase of 10%%, or %[1]s=-10%% to allow a decrease of 10%%", name)
 		}
 	}
 }

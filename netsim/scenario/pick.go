@@ -91,14 +91,14 @@ func Named(names ...string) Pick {
 // IsZero reports whether p is unset. A pick that matches no machine is not zero.
 func (p Pick) IsZero() bool { return p.Amount == nil && len(p.Of) == 0 && len(p.But) == 0 }
 
-var errPick = errors.New("want names, kinds, label=value or an amount (3, 25%, majority), perhaps with of and but")
+var errPick = errors.New("expected names, kinds, label=value or an amount (3, 25%, majority), optionally with \"of\" and \"but\"")
 
 // UnmarshalText parses a pick.
 func (p *Pick) UnmarshalText(text []byte) error {
 	*p = Pick{}
 	words := strings.Fields(string(text))
 	if len(words) == 0 {
-		return fmt.Errorf("a pick of nobody: %w", errPick)
+		return fmt.Errorf("empty selector: %w", errPick)
 	}
 	drawn := words[0] == "random"
 	if drawn {
@@ -112,13 +112,13 @@ func (p *Pick) UnmarshalText(text []byte) error {
 		p.Amount, words = &a, words[1:]
 		if len(words) > 0 && words[0] == "of" {
 			if words = words[1:]; len(words) == 0 {
-				return fmt.Errorf("%q: of whom? %w", text, errPick)
+				return fmt.Errorf("%q: nothing follows \"of\": %w", text, errPick)
 			}
 		} else if len(words) > 0 && words[0] != "but" {
-			return fmt.Errorf("%q: after an amount comes of or but, not %q", text, words[0])
+			return fmt.Errorf("%q: expected \"of\" or \"but\" after the amount, found %q", text, words[0])
 		}
 	} else if drawn {
-		return fmt.Errorf("%q: random how many? write random 3, random 25%% of voters", text)
+		return fmt.Errorf("%q: \"random\" needs an amount, as in random 3 or random 25%% of voters", text)
 	}
 	return p.parseTerms(string(text), words)
 }
@@ -130,7 +130,7 @@ func (p *Pick) parseTerms(text string, words []string) error {
 	for i, w := range words {
 		if w == "but" {
 			if to == &p.But || i+1 == len(words) {
-				return fmt.Errorf("%q: but whom? %w", text, errPick)
+				return fmt.Errorf("%q: nothing follows \"but\": %w", text, errPick)
 			}
 			to = &p.But
 			continue
@@ -138,7 +138,7 @@ func (p *Pick) parseTerms(text string, words []string) error {
 		key, value, is := strings.Cut(w, "=")
 		t := Term{Key: key, Value: value}
 		if slices.Contains(grammar, w) || (is && value == "") {
-			return fmt.Errorf("%q: %q in this place; %w", text, w, errPick)
+			return fmt.Errorf("%q: unexpected %q: %w", text, w, errPick)
 		}
 		if err := t.check(); err != nil {
 			return fmt.Errorf("%q: %w", text, err)
@@ -154,11 +154,11 @@ func (p *Pick) parseTerms(text string, words []string) error {
 func (t Term) check() error {
 	switch {
 	case !manifest.ValidName(t.Key) || (t.Value == "" && slices.Contains(grammar, t.Key)) || (t.Value != "" && !valuePattern.MatchString(t.Value)):
-		return fmt.Errorf("%q is no name, kind or label=value", t)
+		return fmt.Errorf("%q is not a name, a kind or label=value", t)
 	case t.Value == "" && (t.Key == keyModel || t.Key == keyPhase || t.Key == keyGroup || t.Key == keyRunning):
 		return fmt.Errorf("%s= what?", t.Key)
 	case t.Key == keyPhase && !slices.Contains(robotPhases, t.Value) && t.Value != "idle":
-		return fmt.Errorf("no phase %q; there is idle, %s", t.Value, strings.Join(robotPhases, ", "))
+		return fmt.Errorf("unknown phase %q: expected one of idle, %s", t.Value, strings.Join(robotPhases, ", "))
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (p Pick) Check() error {
 			return err
 		}
 		if *p.Amount == (Amount{}) {
-			return errors.New("a pick of 0 machines")
+			return errors.New("the amount must be greater than 0")
 		}
 	}
 	if len(p.Of) == 0 {

@@ -83,7 +83,7 @@ type Behaviour struct {
 
 // UnmarshalText parses "ok", "crash-after 30s", "fails-on quad" and so on.
 func (b *Behaviour) UnmarshalText(text []byte) error {
-	bad := fmt.Errorf("%q is no behaviour: want %s", text, behaviourHelp)
+	bad := fmt.Errorf("invalid behaviour %q: expected %s", text, behaviourHelp)
 	words := strings.Fields(string(text))
 	if len(words) == 0 {
 		return bad
@@ -129,7 +129,7 @@ func (b Behaviour) MarshalText() ([]byte, error) { return []byte(b.String()), ni
 // Check returns an error if b is invalid.
 func (b Behaviour) Check() error {
 	if takes, known := behaviours[b.Kind]; !known || (takes == "model") != (b.Model != "") || b.After < 0 || (b.After > 0 && takes != "time") {
-		return fmt.Errorf("%q is no behaviour: want %s", b.String(), behaviourHelp)
+		return fmt.Errorf("invalid behaviour %q: expected %s", b.String(), behaviourHelp)
 	}
 	return nil
 }

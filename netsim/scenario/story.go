@@ -171,7 +171,7 @@ type Word struct {
 func (w *Word) UnmarshalText(text []byte) error {
 	words := strings.Fields(string(text))
 	if len(words) != 2 {
-		return fmt.Errorf("%q: want a verb (%s) and a release, such as ship 1.1", text, strings.Join(raceVerbs, ", "))
+		return fmt.Errorf("%q: expected a command (%s) and a release, such as ship 1.1", text, strings.Join(raceVerbs, ", "))
 	}
 	*w = Word{Verb: words[0], Release: Ref(words[1])}
 	return w.Check()
@@ -180,10 +180,10 @@ func (w *Word) UnmarshalText(text []byte) error {
 // Check returns an error if the command name is unknown or the release is missing.
 func (w Word) Check() error {
 	if !slices.Contains(raceVerbs, w.Verb) {
-		return fmt.Errorf("no verb %q in a race; there is %s", w.Verb, strings.Join(raceVerbs, ", "))
+		return fmt.Errorf("unknown command %q in a race: expected one of %s", w.Verb, strings.Join(raceVerbs, ", "))
 	}
 	if w.Release == "" {
-		return fmt.Errorf("%s which release?", w.Verb)
+		return fmt.Errorf("%s needs a release", w.Verb)
 	}
 	return nil
 }

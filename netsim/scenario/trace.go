@@ -56,7 +56,7 @@ func (s *Scenario) Traces(files fs.FS) (map[string]Trace, error) {
 			continue
 		}
 		if files == nil {
-			return nil, fmt.Errorf("%w: it names the trace %s, and no files were given with it",
+			return nil, fmt.Errorf("%w: the scenario refers to the trace file %s, but no directory was provided",
 				ErrScenario, name)
 		}
 		f, err := files.Open(name)

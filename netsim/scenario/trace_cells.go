@@ -51,7 +51,7 @@ func (c *traceCells) waypoint(row []string, line int) (id string, k Knot, err er
 	l := c.layout
 	c.line = line
 	if l.header == nil && len(row) != 4 && len(row) != 5 {
-		return "", k, fmt.Errorf("%d columns: want t,id,x,y or t,id,x,y,z", len(row))
+		return "", k, fmt.Errorf("found %d columns: expected t,id,x,y or t,id,x,y,z", len(row))
 	}
 	if l.header != nil && len(row) > len(l.header) {
 		return "", k, fmt.Errorf("%d columns, but the header has %d: "+

@@ -44,7 +44,7 @@ var (
 	wordBreaks    = strings.NewReplacer(" ", "", "_", "", "-", "", ".", "")
 	startsAsValue = regexp.MustCompile(`^[-+]?[.,]?\d`)
 
-	errTraceHeader = errors.New("want a header with the columns t, id, x and y, or t, id, lat and lon")
+	errTraceHeader = errors.New("expected a header with the columns t, id, x and y, or t, id, lat and lon")
 )
 
 // findTraceLayout returns the layout of a trace file, the text of its data rows, and the number of

@@ -47,12 +47,12 @@ func TestTraceForms(t *testing.T) {
 
 func TestTraceErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"1,a,2\n":                             "1: 3 columns: want t,id,x,y or t,id,x,y,z",
+		"1,a,2\n":                             "1: found 3 columns: expected t,id,x,y or t,id,x,y,z",
 		"title\n\nt,id,x,y\n1,a,2,up\n":       `4: column 4: "up" is not a number`,
 		"-1,a,2,2\n":                          "1: column 1: t -1 is before the start",
 		"1,a,2,2\n1,a,2,2\n":                  `2: the time of "a" does not increase`,
 		"1,\"a,2,2\n1,a,2,2,\n":               "1: extraneous or missing",
-		"t,id,range,bearing\n0,a,1,2\n":       "1: want a header",
+		"t,id,range,bearing\n0,a,1,2\n":       "1: expected a header",
 		"t,id,x,y,X\n":                        "1: columns 3 and 5 both mean x",
 		"t,id,x (px),y\n":                     `1: column 3: unknown unit "px"`,
 		"t,id,x,y\n0,a,1,5,2\n":               "2: 5 columns, but the header has 4",

@@ -50,7 +50,7 @@ func (r Rate) MarshalText() ([]byte, error) {
 			return fmt.Appendf(nil, "%d%s", int64(r)/u.n, u.suffix), nil
 		}
 	}
-	return nil, fmt.Errorf("rate %d", int64(r)) // unreachable: the last unit is 1
+	return nil, fmt.Errorf("invalid rate %d", int64(r)) // unreachable: the last unit is 1
 }
 
 // Share is a fraction in millionths. Its text form is a percentage with at most four decimals:
@@ -72,7 +72,7 @@ func (s Share) Float() float64 { return float64(s) / float64(Whole) }
 // Check returns an error if s is outside the range 0% to 100%.
 func (s Share) Check() error {
 	if s < 0 || s > Whole {
-		return fmt.Errorf("a share of %d millionths: want 0%% to 100%%", s)
+		return fmt.Errorf("invalid percentage (%d millionths): expected 0%% to 100%%", s)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (s *Share) UnmarshalText(text []byte) error {
 	percent, err := human.Percentage(string(text))
 	millionths := math.Round(percent * float64(Percent))
 	if err != nil || percent < 0 || percent > 100 || millionths/float64(Percent) != percent {
-		return fmt.Errorf("%q is no share: write 5%% or 0.25%%, at most 100%%", text)
+		return fmt.Errorf("invalid percentage %q: expected a value up to 100%%, such as 5%% or 0.25%%", text)
 	}
 	*s = Share(millionths)
 	return nil
@@ -122,7 +122,7 @@ func (a Amount) Check() error {
 		}
 	}
 	if set > 1 || a.Count < 0 || a.Count > maxMachines || a.Share.Check() != nil {
-		return fmt.Errorf("want a number up to %d, a share such as 25%%, or majority", maxMachines)
+		return fmt.Errorf("expected a number up to %d, a percentage such as 25%%, or majority", maxMachines)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (a *Amount) UnmarshalText(text []byte) error {
 	}
 	n, err := strconv.ParseUint(typed, 10, 31)
 	if err != nil || n > maxMachines {
-		return fmt.Errorf("%q is no amount: write a number up to %d, a share such as 25%%, or majority", text, maxMachines)
+		return fmt.Errorf("invalid amount %q: expected a number up to %d, a percentage such as 25%%, or majority", text, maxMachines)
 	}
 	a.Count = int(n)
 	return nil
@@ -171,7 +171,7 @@ func (p Point) Numbers() []float64 {
 // SetNumbers sets p from two or three coordinates.
 func (p *Point) SetNumbers(list []float64) error {
 	if len(list) != 2 && len(list) != 3 {
-		return fmt.Errorf("a point has 2 or 3 numbers, [x, y] or [x, y, z], not %d", len(list))
+		return fmt.Errorf("expected a point of 2 or 3 numbers, [x, y] or [x, y, z], found %d", len(list))
 	}
 	*p = Point{X: list[0], Y: list[1]}
 	if len(list) == 3 {

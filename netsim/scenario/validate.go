@@ -70,12 +70,12 @@ func (c *checker) report() error {
 
 func (c *checker) head() {
 	if c.s.Name == "" {
-		c.fail("name", "name is missing: 1 to 32 of a-z 0-9 . - _")
+		c.fail("name", "name is missing: expected 1 to 32 characters from a-z 0-9 . - _")
 	} else if !manifest.ValidName(c.s.Name) {
-		c.fail("name", "%q is no name: want 1 to 32 of a-z 0-9 . - _", c.s.Name)
+		c.fail("name", "invalid name %q: expected 1 to 32 characters from a-z 0-9 . - _", c.s.Name)
 	}
 	if strings.TrimSpace(c.s.About) == "" {
-		c.fail("about", "about is missing: one sentence that says what this is about")
+		c.fail("about", "about is missing: describe the scenario in one sentence")
 	}
 	c.text("about", c.s.About, 300)
 }
@@ -83,7 +83,7 @@ func (c *checker) head() {
 // text checks that s is one printable line of at most limit bytes.
 func (c *checker) text(path, s string, limit int) {
 	if len(s) > limit || !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }) {
-		c.fail(path, "want one line of at most %d bytes", limit)
+		c.fail(path, "expected one line of at most %d bytes", limit)
 	}
 }
 
@@ -96,24 +96,24 @@ func (c *checker) sizes() bool {
 		total += min(max(c.s.Fleet[i].Count, 0), maxMachines+1)
 	}
 	if total > maxMachines {
-		c.fail("fleet", "%d machines: at most %d", total, maxMachines)
+		c.fail("fleet", "too many machines (%d): the limit is %d", total, maxMachines)
 	}
 	for _, l := range []struct {
 		path    string
 		n, most int
 	}{{"fleet", len(c.s.Fleet), maxGroups}, {"releases", len(c.s.Releases), maxReleases}, {"story", len(c.s.Story), maxSteps}, {"faults", len(c.s.Faults), maxFaults}} {
 		if l.n > l.most {
-			c.fail(l.path, "%d %s: at most %d", l.n, l.path, l.most)
+			c.fail(l.path, "%d %s: the limit is %d", l.n, l.path, l.most)
 		}
 	}
 	if len(c.s.Fleet) == 0 {
-		c.fail("fleet", "fleet is missing: at least one group of robots")
+		c.fail("fleet", "fleet is missing: define at least one group of robots")
 	}
 	if len(c.s.Releases) == 0 {
-		c.fail("releases", "releases is missing: robots join with the first of each component")
+		c.fail("releases", "releases is missing: list at least the release that the robots start with")
 	}
 	if n := len(c.s.Operators); n < 1 || n > 2 {
-		c.fail("operators", "%d operators: want 1 or 2", n)
+		c.fail("operators", "found %d operators: expected 1 or 2", n)
 	}
 	return len(c.problems) == before
 }
@@ -124,7 +124,7 @@ func (c *checker) names() {
 		path := fmt.Sprintf("operators[%d].name", i)
 		c.name(path, o.Name)
 		if reserved(o.Name) && (o.Name != Operators || len(c.s.Operators) > 1) {
-			c.fail(path, "%q means something else in a pick: choose another name", o.Name)
+			c.fail(path, "%q is a reserved word in selectors: choose another name", o.Name)
 		}
 	}
 	for _, m := range c.machines {
@@ -133,7 +133,7 @@ func (c *checker) names() {
 			if m.Kind == Robots {
 				path = fmt.Sprintf("fleet[%d].name", m.Group)
 			}
-			c.fail(path, "two machines are called %q", m.Name)
+			c.fail(path, "duplicate machine name %q", m.Name)
 		}
 		c.kinds[m.Name] = m.Kind
 	}
@@ -141,7 +141,7 @@ func (c *checker) names() {
 
 func (c *checker) name(path, name string) {
 	if !manifest.ValidName(name) || name[0] < 'a' {
-		c.fail(path, "%q is no name: want 1 to 32 of a-z 0-9 . - _, and a letter first", name)
+		c.fail(path, "invalid name %q: expected 1 to 32 characters from a-z 0-9 . - _, starting with a letter", name)
 	}
 }
 
@@ -151,16 +151,16 @@ func (c *checker) fleet() {
 		g, path := &c.s.Fleet[i], fmt.Sprintf("fleet[%d]", i)
 		c.name(path+".name", g.Name)
 		if seen[g.Name] {
-			c.fail(path+".name", "a second group %q", g.Name)
+			c.fail(path+".name", "duplicate group %q", g.Name)
 		}
 		seen[g.Name] = true
 		if reserved(g.Name) {
-			c.fail(path+".name", "%q means something else in a pick: choose another name", g.Name)
+			c.fail(path+".name", "%q is a reserved word in selectors: choose another name", g.Name)
 		} else if len(g.Robot(g.Count-1)) > 32 {
-			c.fail(path+".name", "%q is too long for its robots: %q has more than 32 letters", g.Name, g.Robot(g.Count-1))
+			c.fail(path+".name", "group name %q is too long: the robot name %q exceeds 32 characters", g.Name, g.Robot(g.Count-1))
 		}
 		if !manifest.ValidName(g.Model) {
-			c.fail(path+".model", "%q is no model: want 1 to 32 of a-z 0-9 . - _", g.Model)
+			c.fail(path+".model", "invalid model %q: expected 1 to 32 characters from a-z 0-9 . - _", g.Model)
 		}
 		c.labels(path+".labels", g.Labels, false)
 		c.place(path+".place", &g.Place)
@@ -170,7 +170,7 @@ func (c *checker) fleet() {
 		}
 	}
 	if here == 0 && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Count < 1 }) { // an invalid count is already reported
-		c.fail("fleet", "every group is late: nobody is there at the start")
+		c.fail("fleet", "every group is late: at least one group must be present at the start")
 	}
 	c.place("base.place", &c.s.Base.Place)
 }
@@ -181,37 +181,37 @@ func (c *checker) labels(path string, labels map[string]string, remove bool) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		switch value := labels[key]; {
 		case slices.Contains([]string{keyModel, keyGroup, keyPhase, keyRunning}, key):
-			c.fail(path+"."+key, "label %q has a meaning of its own", key)
+			c.fail(path+"."+key, "label %q is reserved", key)
 		case !manifest.ValidName(key):
-			c.fail(path+"."+key, "label %q: want 1 to 32 of a-z 0-9 . - _", key)
+			c.fail(path+"."+key, "invalid label %q: expected 1 to 32 characters from a-z 0-9 . - _", key)
 		case len(value) > 64 || value == "" && !remove:
-			c.fail(path+"."+key, "label %s=%q: want a value of 1 to 64 bytes", key, value)
+			c.fail(path+"."+key, "invalid label %s=%q: expected a value of 1 to 64 bytes", key, value)
 		}
 	}
 }
 
 func (c *checker) place(path string, p *Place) {
 	if keys := setKeys(p); len(keys) > 1 {
-		c.fail(path, "%s: a group stands in one way", strings.Join(keys, " and "))
+		c.fail(path, "%s: a group can have only one kind of place", strings.Join(keys, " and "))
 	}
 }
 
 func (c *checker) mobility(path string, m *Mobility) {
 	if keys := setKeys(m); len(keys) > 1 {
-		c.fail(path, "%s: a group moves in one way", strings.Join(keys, " and "))
+		c.fail(path, "%s: a group can have only one kind of mobility", strings.Join(keys, " and "))
 	}
 	for i := 1; i < len(m.Waypoints); i++ {
 		if m.Waypoints[i].At <= m.Waypoints[i-1].At {
-			c.fail(fmt.Sprintf("%s.waypoints[%d].at", path, i), "waypoints follow each other: %s is not after %s", strict.FormatDuration(m.Waypoints[i].At), strict.FormatDuration(m.Waypoints[i-1].At))
+			c.fail(fmt.Sprintf("%s.waypoints[%d].at", path, i), "waypoint times must increase: %s is not after %s", strict.FormatDuration(m.Waypoints[i].At), strict.FormatDuration(m.Waypoints[i-1].At))
 		}
 	}
 	if a := c.s.World.Area; m.RandomWaypoint != nil && (a.X <= 0 || a.Y <= 0) {
-		c.fail(path+".random_waypoint", "random waypoints need world.area, the far corner from [0, 0]")
+		c.fail(path+".random_waypoint", "random_waypoint requires world.area, the corner opposite [0, 0]")
 	}
 	if p := m.Patrol; p != nil && (len(p.Points) < 2 || len(slices.Compact(slices.Clone(p.Points))) < 2) {
-		c.fail(path+".patrol", "a patrol goes along at least 2 points that differ")
+		c.fail(path+".patrol", "a patrol needs at least 2 different points")
 	}
 	if m.Trace != "" && !fs.ValidPath(m.Trace) {
-		c.fail(path+".trace", "%q: want a file beside the scenario, such as walk.csv", m.Trace)
+		c.fail(path+".trace", "invalid trace %q: expected a path inside the scenario's directory, such as walk.csv", m.Trace)
 	}
 }

@@ -16,17 +16,17 @@ func (c *checker) expect() {
 		path := fmt.Sprintf("expect.safety[%d]", i)
 		switch {
 		case (name == "all" || name == "none") && len(e.Safety) > 1:
-			c.fail(path, "%s stands alone", name)
+			c.fail(path, "%s cannot be combined with other values", name)
 		case name != "all" && name != "none" && !known(name):
-			c.fail(path, "no invariant %q; there is all, none%s", name, invariantNames())
+			c.fail(path, "unknown invariant %q: expected one of all, none%s", name, invariantNames())
 		}
 	}
 	for i, name := range e.Except {
 		path := fmt.Sprintf("expect.except[%d]", i)
 		if !known(name) {
-			c.fail(path, "no invariant %q; there is all, none%s", name, invariantNames())
+			c.fail(path, "unknown invariant %q: expected one of all, none%s", name, invariantNames())
 		} else if !slices.Equal(e.Safety, []string{"all"}) {
-			c.fail(path, "except belongs to safety: all")
+			c.fail(path, "except requires safety: all")
 		}
 	}
 	if e.ConvergeWithin > c.s.Duration {
@@ -37,17 +37,17 @@ func (c *checker) expect() {
 		path := fmt.Sprintf("expect.active[%d]", i)
 		component, _ := r.Split()
 		if r == "" || seen[component] {
-			c.fail(path, "one release of each component can be active")
+			c.fail(path, "active needs exactly one release for each component that it lists")
 		}
 		if slices.Contains(e.Reverted, r) {
-			c.fail(path, "%s cannot be active and reverted", r)
+			c.fail(path, "%s cannot be both active and reverted", r)
 		}
 		seen[component] = true
 	}
 	for i, r := range e.Reverted {
 		path := fmt.Sprintf("expect.reverted[%d]", i)
 		if c.first(r) || r == "" {
-			c.fail(path, "%q: only a release that went out can come back", string(r))
+			c.fail(path, "%q cannot be rolled back: expected a release other than the first of its component", string(r))
 		}
 	}
 	if p := e.Untouched; p != nil {

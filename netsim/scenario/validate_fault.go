@@ -33,7 +33,7 @@ func (c *checker) faults() {
 		c.faultNode(path+"."+a.key, f)
 	}
 	if total > maxOccurrences {
-		c.fail("faults", "%d faults, when all are counted out: at most %d", total, maxOccurrences)
+		c.fail("faults", "too many faults (%d, including repetitions): the limit is %d", total, maxOccurrences)
 	}
 }
 
@@ -47,10 +47,10 @@ func (c *checker) timing(path string, f *Fault, a action) {
 	}
 	switch {
 	case len(starts) == 0:
-		c.fail(path, "when? want one of at, from, every, when")
+		c.fail(path, "the fault has no start: set one of at, from, every, when")
 		return
 	case len(starts) > 1 && !slices.Equal(starts, []string{"from", "every"}):
-		c.fail(path+"."+starts[1], "%s: a fault starts in one way", strings.Join(starts, " and "))
+		c.fail(path+"."+starts[1], "%s: a fault can have only one start", strings.Join(starts, " and "))
 		return
 	}
 	for key, t := range map[string]*time.Duration{"at": f.At, "from": f.From} {
@@ -61,28 +61,28 @@ func (c *checker) timing(path string, f *Fault, a action) {
 	if f.Every > 0 {
 		c.repeats(path, f)
 	} else if f.Jitter > 0 || f.Times > 0 {
-		c.fail(path, "jitter and times belong to every")
+		c.fail(path, "jitter and times require every")
 	}
 	switch {
 	case a.does == Moment && f.For > 0:
-		c.fail(path+".for", "%s happens in a moment: it takes no for", a.key)
+		c.fail(path+".for", "%s is instantaneous: remove \"for\"", a.key)
 	case a.does == Moment && f.From != nil && f.Every == 0:
-		c.fail(path+".from", "%s happens in a moment: say at", a.key)
+		c.fail(path+".from", "%s is instantaneous: use \"at\" instead of \"from\"", a.key)
 	case a.does == Lasting && f.For == 0 && (f.From == nil || f.Every > 0):
-		c.fail(path, "%s lasts: say for how long, with for", a.key)
+		c.fail(path, "%s needs a duration: set \"for\"", a.key)
 	}
 }
 
 func (c *checker) repeats(path string, f *Fault) {
 	switch first := f.first(); {
 	case first >= c.s.Duration:
-		c.fail(path+".every", "the first would be at %s, and the run ends at %s", strict.FormatDuration(first), strict.FormatDuration(c.s.Duration))
+		c.fail(path+".every", "the first occurrence would be at %s, but the run ends at %s", strict.FormatDuration(first), strict.FormatDuration(c.s.Duration))
 	case f.Jitter >= f.Every:
-		c.fail(path+".jitter", "jitter %s must be below every %s, or faults would overtake each other", strict.FormatDuration(f.Jitter), strict.FormatDuration(f.Every))
+		c.fail(path+".jitter", "jitter (%s) must be less than every (%s), to keep the occurrences in order", strict.FormatDuration(f.Jitter), strict.FormatDuration(f.Every))
 	case f.For > f.Every:
-		c.fail(path+".for", "for %s exceeds every %s: it would begin again before it ends", strict.FormatDuration(f.For), strict.FormatDuration(f.Every))
+		c.fail(path+".for", "for (%s) exceeds every (%s): the fault would start again before it ends", strict.FormatDuration(f.For), strict.FormatDuration(f.Every))
 	case (c.s.Duration-first)/f.Every >= maxOccurrences && f.Times == 0:
-		c.fail(path+".every", "every %s is too often for a run of %s", strict.FormatDuration(f.Every), strict.FormatDuration(c.s.Duration))
+		c.fail(path+".every", "every %s is too frequent for a run of %s", strict.FormatDuration(f.Every), strict.FormatDuration(c.s.Duration))
 	}
 }
 
@@ -91,13 +91,13 @@ func (c *checker) targets(path string, f *Fault, a action) {
 	none := a.pick == "none" || (f.Lie != nil && f.Lie.How == LieStranger)
 	switch {
 	case none && f.Pick != nil:
-		c.fail(path+".pick", "%s takes no pick: it is about the swarm", a.key)
+		c.fail(path+".pick", "%s applies to the whole swarm: remove pick", a.key)
 	case none && f.Spread > 0:
-		c.fail(path+".spread", "%s takes no spread: it hits nobody one by one", a.key)
+		c.fail(path+".spread", "%s applies to the whole swarm: remove spread", a.key)
 	case !none && (f.Pick == nil || f.Pick.IsZero()):
-		c.fail(path, "whom? %s needs a pick", a.key)
+		c.fail(path, "%s needs pick to select the machines", a.key)
 	case f.Spread > 0 && f.Swizzle != nil:
-		c.fail(path+".spread", "a swizzle has its own gap")
+		c.fail(path+".spread", "swizzle does not support spread: use its gap setting")
 	}
 }
 
@@ -126,7 +126,7 @@ func (c *checker) faultNet(path string, f *Fault) {
 	case f.Loss != nil:
 		rates["rate"] = &f.Loss.Rate
 		if f.Loss.Burst > 1 && f.Loss.Rate == Whole {
-			c.fail(path+".burst", "100%% loss has no bursts")
+			c.fail(path+".burst", "burst cannot be used with 100%% loss")
 		}
 	case f.Duplicate != nil:
 		rates["rate"] = &f.Duplicate.Rate
@@ -137,10 +137,10 @@ func (c *checker) faultNet(path string, f *Fault) {
 	case f.Bandwidth != nil:
 		rates["factor"] = &f.Bandwidth.Factor
 		if f.Bandwidth.Factor == Whole {
-			c.fail(path+".factor", "100%% of the rate is no fault")
+			c.fail(path+".factor", "a factor of 100%% has no effect")
 		}
 	case f.Delay != nil && f.Delay.Add == 0 && f.Delay.Jitter == 0:
-		c.fail(path, "a delay of nothing: set add or jitter")
+		c.fail(path, "the delay has no effect: set add or jitter")
 	case f.Lie != nil:
 		rates["rate"] = &f.Lie.Rate
 	case f.BadWrite != nil:
@@ -148,7 +148,7 @@ func (c *checker) faultNet(path string, f *Fault) {
 	}
 	for key, r := range rates {
 		if *r == 0 {
-			c.fail(path+"."+key, "%s is 0%%: nothing would happen", key)
+			c.fail(path+"."+key, "%s is 0%%, so the fault has no effect", key)
 		}
 	}
 }
@@ -156,13 +156,13 @@ func (c *checker) faultNet(path string, f *Fault) {
 func (c *checker) partition(path string, p *Partition) {
 	keys := setKeys(p, "one_way")
 	if len(keys) != 1 {
-		c.fail(path, "a partition is cut in one way: want one of shares, groups, x, y, circle")
+		c.fail(path, "a partition needs exactly one of shares, groups, x, y, circle")
 		return
 	}
 	var sum int64
 	for i, s := range p.Shares {
 		if sum += int64(s); s == 0 || sum > int64(Whole) || s == Whole {
-			c.fail(fmt.Sprintf("%s.shares[%d]", path, i), "shares are above 0%%, and together at most 100%%, of at least two groups")
+			c.fail(fmt.Sprintf("%s.shares[%d]", path, i), "each share must be above 0%% and below 100%%, and their sum at most 100%%")
 			return
 		}
 	}
@@ -171,11 +171,11 @@ func (c *checker) partition(path string, p *Partition) {
 	}
 	for key, cuts := range map[string][]float64{"x": p.X, "y": p.Y} {
 		if !slices.IsSorted(cuts) {
-			c.fail(path+"."+key, "cuts go upwards")
+			c.fail(path+"."+key, "the coordinates must be in ascending order")
 		}
 	}
 	if p.Circle != nil && p.Circle.Radius == 0 {
-		c.fail(path+".circle", "a circle of radius 0 has no inside")
+		c.fail(path+".circle", "the radius must be greater than 0")
 	}
 }
 
@@ -187,17 +187,17 @@ func (c *checker) faultNode(path string, f *Fault) {
 	case f.PowerCut != nil:
 		c.failPoint(path+".step", f.PowerCut.Step, f.Pick)
 	case f.Clock != nil && f.Clock.Jump == 0 && f.Clock.DriftPPM == 0:
-		c.fail(path, "a clock that is right: set jump or drift_ppm")
+		c.fail(path, "the clock fault has no effect: set jump or drift_ppm")
 	case f.Clock != nil && f.Clock.DriftPPM == 0 && f.For > 0:
-		c.fail(path, "a jump is not undone: for is about drift_ppm")
+		c.fail(path, "\"for\" requires drift_ppm: a clock jump is permanent")
 	case f.Move != nil && (f.Move.To == nil) == (f.Move.By == nil):
-		c.fail(path, "move where? want one of to and by")
+		c.fail(path, "move needs exactly one of \"to\" and \"by\"")
 	case f.Behave != nil && f.Behave.As.Model != "" && !c.hasModel(f.Behave.As.Model):
 		c.fail(path+".as", "no group has model %q", f.Behave.As.Model)
 	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil) && c.noRobot(f.Pick):
-		c.fail(path, "releases run on robots, and %q is no robot", f.Pick.String())
+		c.fail(path, "this fault applies only to robots, but %q is not a robot", f.Pick.String())
 	case len(f.Race) > len(c.s.Operators):
-		c.fail(path, "%d words for %d operator%s: each says one", len(f.Race), len(c.s.Operators), strings.Repeat("s", len(c.s.Operators)-1))
+		c.fail(path, "%d commands for %d operator%s: a race has at most one command per operator", len(f.Race), len(c.s.Operators), strings.Repeat("s", len(c.s.Operators)-1))
 	}
 }
 
@@ -217,12 +217,12 @@ func (c *checker) failPoint(path, step string, whom *Pick) {
 	case step == "":
 		return
 	case c.noRobot(whom):
-		c.fail(path, "a step is one of a robot's update, and %q is no robot", whom.String())
+		c.fail(path, "step applies only to robots, but %q is not a robot", whom.String())
 		return
 	}
 	component, phase, _ := strings.Cut(step, "/")
 	known := slices.ContainsFunc(c.s.Releases, func(r Release) bool { return r.Component == component })
 	if !known || (phase != "activated" && !slices.Contains(robotPhases, phase)) {
-		c.fail(path, "%q is no step: want a component, a slash, and one of activated, %s", step, strings.Join(robotPhases, ", "))
+		c.fail(path, "invalid step %q: expected COMPONENT/PHASE, where PHASE is one of activated, %s", step, strings.Join(robotPhases, ", "))
 	}
 }

@@ -15,20 +15,20 @@ func (c *checker) releases() {
 	for i := range c.s.Releases {
 		r, path := &c.s.Releases[i], fmt.Sprintf("releases[%d]", i)
 		if !manifest.ValidName(r.Component) {
-			c.fail(path+".component", "%q is no component: want 1 to 32 of a-z 0-9 . - _", r.Component)
+			c.fail(path+".component", "invalid component %q: expected 1 to 32 characters from a-z 0-9 . - _", r.Component)
 		}
 		if !manifest.ValidVersion(r.Version) {
-			c.fail(path+".version", "%q is no version: want 1 to 32 of letters, digits and . + - _, a letter or digit first", r.Version)
+			c.fail(path+".version", "invalid version %q: expected 1 to 32 letters, digits and . + - _, starting with a letter or digit", r.Version)
 		}
 		if c.refs[r.Ref()] {
-			c.fail(path+".version", "a second release %s", r.Ref())
+			c.fail(path+".version", "duplicate release %s", r.Ref())
 		}
 		c.refs[r.Ref()] = true
 		if !seen[r.Component] && r.Shared > 0 {
-			c.fail(path+".shared", "%s is the first of its component: there is nothing to share with", r.Ref())
+			c.fail(path+".shared", "%s is the first release of its component, so it has no previous release to share data with", r.Ref())
 		}
 		if seen[r.Component] && r.Installed {
-			c.fail(path+".installed", "robots begin with the first release of a component: list %s first, or ship it", r.Ref())
+			c.fail(path+".installed", "only the first release of a component can be installed: list %s first, or ship it", r.Ref())
 		}
 		seen[r.Component] = true
 		c.variants(path, r)
@@ -46,11 +46,11 @@ func (c *checker) variants(path string, r *Release) {
 			c.fail(vp+".model", "no group has model %q", v.Model)
 		}
 		if seen[v.Model] {
-			c.fail(vp+".model", "a second variant for model %q", v.Model)
+			c.fail(vp+".model", "duplicate variant for model %q", v.Model)
 		}
 		seen[v.Model] = true
 		if v.Behaviour != nil && v.Behaviour.Kind == FailsOn {
-			c.fail(vp+".behaviour", "a variant is for one model: say crash-at-start, not fails-on")
+			c.fail(vp+".behaviour", "a variant already applies to one model: use crash-at-start instead of fails-on")
 		}
 	}
 }
@@ -67,24 +67,24 @@ func (c *checker) hasGroup(name string) bool {
 func (c *checker) references() {
 	strict.Each(c.s, func(path string, r *Ref) {
 		if *r != "" && !c.refs[*r] {
-			c.fail(path, "no release %s in releases", *r)
+			c.fail(path, "release %s is not listed under releases", *r)
 		}
 	})
 	strict.Each(c.s, func(path string, w *Condition) {
 		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "no release %s in releases", w.Release)
+			c.fail(path, "release %s is not listed under releases", w.Release)
 		}
 		switch {
 		case w.Robot == "" || c.kinds[w.Robot] == Robots:
 		case c.hasGroup(w.Robot) || c.kinds[w.Robot] != "":
-			c.fail(path, "after on comes one robot, and %s is none", w.Robot)
+			c.fail(path, "expected one robot after \"on\", but %s is not a robot", w.Robot)
 		default:
-			c.fail(path, "nobody here is %q%s", w.Robot, c.suggestion(Term{Key: w.Robot}))
+			c.fail(path, "no machine matches %q%s", w.Robot, c.suggestion(Term{Key: w.Robot}))
 		}
 	})
 	strict.Each(c.s, func(path string, w *Word) {
 		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "no release %s in releases", w.Release)
+			c.fail(path, "release %s is not listed under releases", w.Release)
 		}
 	})
 	strict.Each(c.s, func(path string, p *Pick) { c.pick(path, p) })
@@ -99,12 +99,12 @@ func (c *checker) pick(path string, p *Pick) {
 		switch {
 		case t.Truth():
 			if t.Key == keyRunning && !c.refs[Ref(t.Value)] {
-				c.fail(path, "no release %s in releases", t.Value)
+				c.fail(path, "release %s is not listed under releases", t.Value)
 				return
 			}
 		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
 		case t.Value == "", t.Key == keyModel && !c.hasModel(t.Value), t.Key == keyGroup && !c.hasGroup(t.Value):
-			c.fail(path, "nobody here is %q%s", t, c.suggestion(t))
+			c.fail(path, "no machine matches %q%s", t, c.suggestion(t))
 			return
 		}
 	}
@@ -114,10 +114,10 @@ func (c *checker) pick(path string, p *Pick) {
 	all := Pick{Of: p.Of, But: p.But}.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
 	if len(all) == 0 {
 		if !c.labelled(p) {
-			c.fail(path, "%q picks nobody", p.String())
+			c.fail(path, "%q selects no machine", p.String())
 		}
 	} else if p.Amount != nil && p.Amount.Count > len(all) {
-		c.fail(path, "%q: there are only %d", p.String(), len(all))
+		c.fail(path, "%q: not enough matching machines (only %d)", p.String(), len(all))
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *checker) suggestion(t Term) string {
 	words := slices.Concat(staticWords, runtimeWords)
 	for _, g := range c.s.Fleet {
 		if t.Value == "" && strings.HasPrefix(t.Key, g.Name+"-") && strings.Trim(t.Key[len(g.Name)+1:], "0123456789") == "" {
-			return fmt.Sprintf(": the last of its group is %s-%d", g.Name, g.Count)
+			return fmt.Sprintf(": the last robot of that group is %s-%d", g.Name, g.Count)
 		}
 		words = append(words, g.Name, keyGroup+"="+g.Name, keyModel+"="+g.Model)
 	}
@@ -162,7 +162,7 @@ func (c *checker) labelled(p *Pick) bool {
 // requirePick checks that p is set.
 func (c *checker) requirePick(path string, p Pick) {
 	if p.IsZero() {
-		c.fail(path, "pick is missing: say which machines")
+		c.fail(path, "pick is missing: select at least one machine")
 	}
 }
 
@@ -171,9 +171,9 @@ func (c *checker) requirePick(path string, p Pick) {
 func (c *checker) requireStatic(path string, p Pick) bool {
 	switch {
 	case p.Truth():
-		c.fail(path, "%q is known only during the run: name machines", p.String())
+		c.fail(path, "%q is known only during the run: select machines by name", p.String())
 	case p.Amount != nil:
-		c.fail(path, "%q is left to chance: name machines", p.String())
+		c.fail(path, "%q is a random selection: select machines by name", p.String())
 	default:
 		return true
 	}
@@ -191,7 +191,7 @@ func (c *checker) requireStaticKind(path string, p Pick, kind string) {
 func (c *checker) requireKind(path string, p Pick, requireKind string) {
 	for _, name := range (Pick{Of: p.Of, But: p.But}).Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) }) {
 		if c.kinds[name] != requireKind {
-			c.fail(path, "%s is no %s", name, strings.TrimSuffix(requireKind, "s"))
+			c.fail(path, "%s is not of kind %s", name, strings.TrimSuffix(requireKind, "s"))
 			return
 		}
 	}

@@ -18,15 +18,15 @@ func (c *checker) story() {
 		if step.At != nil {
 			c.inTime(path+".at", *step.At)
 			if *step.At < last {
-				c.fail(path+".at", "%s is before the step above it, at %s: a story goes forward", strict.FormatDuration(*step.At), strict.FormatDuration(last))
+				c.fail(path+".at", "%s is earlier than the previous step, at %s: steps must be in chronological order", strict.FormatDuration(*step.At), strict.FormatDuration(last))
 			}
 			last = max(last, *step.At)
 		}
 		if step.At != nil && step.After != nil {
-			c.fail(path+".after", "at and after: a step waits for one of them")
+			c.fail(path+".after", "a step can have \"at\" or \"after\", but not both")
 		}
 		if step.By != "" && c.kinds[step.By] != Operators {
-			c.fail(path+".by", "no operator %q", step.By)
+			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
 			c.failActionCount(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
@@ -36,7 +36,7 @@ func (c *checker) story() {
 	}
 	for i := range c.s.Fleet {
 		if g := &c.s.Fleet[i]; g.Late && !invited[g.Name] {
-			c.fail(fmt.Sprintf("fleet[%d].late", i), "group %s is late and no step invites it", g.Name)
+			c.fail(fmt.Sprintf("fleet[%d].late", i), "group %s is late, but no step invites it", g.Name)
 		}
 	}
 }
@@ -44,10 +44,10 @@ func (c *checker) story() {
 // failActionCount records the problem that no action is set, or that more than one is set.
 func (c *checker) failActionCount(path string, keys []string, choice string) {
 	if len(keys) == 0 {
-		c.fail(path, "nothing happens here: want one of %s", choice)
+		c.fail(path, "the step has no action: expected one of %s", choice)
 		return
 	}
-	c.fail(path+"."+keys[1], "%s: one thing at a time", strings.Join(keys, " and "))
+	c.fail(path+"."+keys[1], "%s: a step can have only one action", strings.Join(keys, " and "))
 }
 
 func (c *checker) inTime(path string, t time.Duration) {
@@ -76,7 +76,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	case step.Ship != nil:
 		c.ship(path+".ship", step.Ship)
 	case step.Publish != nil && *step.Publish == "":
-		c.fail(path+".publish", "publish which release?")
+		c.fail(path+".publish", "publish needs a release")
 	case step.Skip != nil:
 		c.requirePick(path+".skip", *step.Skip)
 		if !step.Skip.Truth() {
@@ -88,7 +88,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		c.requirePick(path+".label.pick", step.Label.Pick)
 		c.requireStaticKind(path+".label.pick", step.Label.Pick, Robots)
 		if len(step.Label.Set) == 0 {
-			c.fail(path+".label", "set which labels?")
+			c.fail(path+".label", "label needs the labels to set")
 		}
 		c.labels(path+".label.set", step.Label.Set, true)
 	case step.Invite != nil:
@@ -98,16 +98,16 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 
 func (c *checker) invite(path string, in *Invite, invited map[string]bool) {
 	if len(in.Groups) == 0 {
-		c.fail(path, "invite which groups?")
+		c.fail(path, "invite needs at least one group")
 	}
 	for i, name := range in.Groups {
 		gp := fmt.Sprintf("%s.groups[%d]", path, i)
 		at := slices.IndexFunc(c.s.Fleet, func(g Group) bool { return g.Name == name })
 		switch {
 		case at < 0:
-			c.fail(gp, "no group %q", name)
+			c.fail(gp, "unknown group %q", name)
 		case !c.s.Fleet[at].Late:
-			c.fail(gp, "group %s is there from the start: make it late", name)
+			c.fail(gp, "group %s is present from the start: to invite it, set late: true", name)
 		case invited[name]:
 			c.fail(gp, "group %s is invited twice", name)
 		}
@@ -122,9 +122,9 @@ const minPlanRate = 4 << 10
 func (c *checker) ship(path string, p *Ship) {
 	switch {
 	case p.Version == "":
-		c.fail(path+".version", "ship which release?")
+		c.fail(path+".version", "ship needs a version")
 	case c.refs[p.Version] && c.first(p.Version):
-		c.fail(path+".version", "%s is what robots join with: ship a later one", p.Version)
+		c.fail(path+".version", "%s is the release that the robots start with: ship a later release", p.Version)
 	}
 	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)
@@ -133,33 +133,33 @@ func (c *checker) ship(path string, p *Ship) {
 		Share
 	}{{"canary", p.Canary}, {"batch", p.Batch.Share}, {"max_failures_share", p.MaxFailuresShare}} {
 		if s.Share%1000 != 0 {
-			c.fail(path+"."+s.key, "a plan counts in per mille: at most one decimal")
+			c.fail(path+"."+s.key, "a percentage in a plan can have at most one decimal place")
 		}
 	}
 	if p.Batch == (Amount{}) || p.Batch.Majority {
-		c.fail(path+".batch", "want a share or a number above 0, or nothing could ever switch")
+		c.fail(path+".batch", "expected a percentage or a number greater than 0")
 	}
 	c.seconds(path, p)
 	if p.HealthyDeadline <= p.MinHealthy {
 		c.fail(path+".healthy_deadline", "healthy_deadline %s must exceed min_healthy %s", strict.FormatDuration(p.HealthyDeadline), strict.FormatDuration(p.MinHealthy))
 	}
 	if p.SilenceDeadline <= p.HealthyDeadline {
-		c.fail(path+".silence_deadline", "silence_deadline %s must exceed healthy_deadline %s, or a robot that is going back would count as lost", strict.FormatDuration(p.SilenceDeadline), strict.FormatDuration(p.HealthyDeadline))
+		c.fail(path+".silence_deadline", "silence_deadline %s must exceed healthy_deadline %s, or a robot that is rolling back would count as lost", strict.FormatDuration(p.SilenceDeadline), strict.FormatDuration(p.HealthyDeadline))
 	}
 	if len(p.Floors) > 8 {
-		c.fail(path+".floors", "%d floors: at most 8", len(p.Floors))
+		c.fail(path+".floors", "too many floors (%d): the limit is 8", len(p.Floors))
 	}
 	for i, f := range p.Floors {
 		if !manifest.ValidName(f.Label) || f.Value == "" || len(f.Value) > 64 {
-			c.fail(fmt.Sprintf("%s.floors[%d]", path, i), "want a label, a value and min_available")
+			c.fail(fmt.Sprintf("%s.floors[%d]", path, i), "a floor needs label, value and min_available")
 		}
 	}
 	if p.MaxRate > 0 && p.MaxRate < minPlanRate {
-		c.fail(path+".max_rate", "want 0 for none, or at least 4KiB")
+		c.fail(path+".max_rate", "expected 0 (unlimited) or at least 4KiB")
 	}
 	for i, name := range p.OnlyWhen {
 		if !slices.Contains([]string{"charging", "still", "idle"}, name) || slices.Contains(p.OnlyWhen[:i], name) {
-			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "want charging, still or idle, each once")
+			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "expected charging, still or idle, each at most once")
 		}
 	}
 	c.planMetrics(path+".metrics", p.Metrics)
@@ -187,13 +187,13 @@ func (c *checker) planPicks(path string, p *Ship) {
 	}
 	for _, name := range who["first"] {
 		if slices.Contains(who["together"], name) {
-			c.fail(path+".first", "%s cannot go first and together with others: those go last", name)
+			c.fail(path+".first", "%s cannot be in both \"first\" and \"together\": robots that update together go last", name)
 		}
 	}
 	for _, key := range []string{"first", "together"} {
 		for _, name := range who[key] {
 			if p.Only != nil && !slices.Contains(who["only"], name) {
-				c.fail(path+"."+key, "%s does not take part: only leaves it out", name)
+				c.fail(path+"."+key, "%s is not part of the rollout: \"only\" excludes it", name)
 				return
 			}
 		}
@@ -214,16 +214,16 @@ func (c *checker) first(ref Ref) bool {
 func (c *checker) waves(path string, waves []Share) {
 	n := len(waves)
 	if n == 0 || n > 16 || waves[n-1] != Whole {
-		c.fail(path, "want 1 to 16 rising shares, the last 100%%")
+		c.fail(path, "expected 1 to 16 increasing percentages, ending with 100%%")
 		return
 	}
 	for i, w := range waves {
 		if w == 0 || (i > 0 && w <= waves[i-1]) {
-			c.fail(fmt.Sprintf("%s[%d]", path, i), "waves rise from above 0%% to 100%%")
+			c.fail(fmt.Sprintf("%s[%d]", path, i), "wave percentages must be above 0%% and must increase")
 			return
 		}
 		if w%1000 != 0 {
-			c.fail(fmt.Sprintf("%s[%d]", path, i), "a plan counts in per mille: at most one decimal")
+			c.fail(fmt.Sprintf("%s[%d]", path, i), "a percentage in a plan can have at most one decimal place")
 		}
 	}
 }
@@ -237,7 +237,7 @@ func (c *checker) seconds(path string, p *Ship) {
 		{"healthy_deadline", &p.HealthyDeadline}, {"silence_deadline", &p.SilenceDeadline}, {"install_deadline", &p.InstallDeadline},
 		{"expires", &p.Expires}, {"lease", &p.Lease}} {
 		if t.d != nil && *t.d%time.Second != 0 {
-			c.fail(path+"."+t.key, "a plan counts in whole seconds")
+			c.fail(path+"."+t.key, "a duration in a plan must be a whole number of seconds")
 		}
 	}
 }

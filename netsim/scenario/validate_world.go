@@ -8,15 +8,15 @@ import (
 func (c *checker) world() {
 	w := &c.s.World
 	if w.Area.X < 0 || w.Area.Y < 0 || w.Area.Z != 0 {
-		c.fail("world.area", "the area is a rectangle from [0, 0] to [x, y], in metres")
+		c.fail("world.area", "expected [x, y] in metres, not negative: the area is the rectangle from [0, 0] to that point")
 	}
 	switch {
 	case w.Routing == "star" && w.Hub == "":
-		c.fail("world.hub", "a star needs a machine in its middle: set hub")
+		c.fail("world.hub", "routing: star requires hub, the name of the central machine")
 	case w.Routing == "star" && c.kinds[w.Hub] == "":
-		c.fail("world.hub", "no machine is called %q", w.Hub)
+		c.fail("world.hub", "unknown machine %q", w.Hub)
 	case w.Routing != "star" && w.Hub != "":
-		c.fail("world.hub", "a hub is for routing star; this is %s", w.Routing)
+		c.fail("world.hub", "hub requires routing: star, but routing is %s", w.Routing)
 	}
 	c.voters()
 	c.rates("base", c.s.Base.Radio, c.s.Base.Down)
@@ -31,14 +31,14 @@ func (c *checker) world() {
 		c.requirePick(path+".from", l.From)
 		c.requirePick(path+".to", l.To)
 		if len(setKeys(l, "from", "to", "one_way")) == 0 {
-			c.fail(path, "this link changes nothing: set latency, jitter, rate, queue, loss or mtu")
+			c.fail(path, "this link has no effect: set latency, jitter, rate, queue, loss or mtu")
 		}
 		if l.MTU != nil && *l.MTU >= 64 && *l.MTU < 68 {
-			c.fail(path+".mtu", "IP needs 68B at least")
+			c.fail(path+".mtu", "IP requires an MTU of at least 68B")
 		}
 		for _, p := range []Pick{l.From, l.To} {
 			if p.Truth() || p.Amount != nil {
-				c.fail(path, "a link lies between the same machines all the time: pick by name, kind or label, not %q", p.String())
+				c.fail(path, "the endpoints of a link must be fixed: select them by name, kind or label instead of %q", p.String())
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func (c *checker) world() {
 
 func (c *checker) rates(path, radio string, down Rate) {
 	if down != 0 && slices.Contains([]string{"wifi-mesh", "tactical", "xbee-900"}, radio) {
-		c.fail(path+".down", "%s is one channel for both directions: give its rate as up", radio)
+		c.fail(path+".down", "%s uses one channel for both directions: set its rate with \"up\" only", radio)
 	}
 }
 
@@ -58,7 +58,7 @@ func (c *checker) voters() {
 	preferred := v.Prefer.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
 	for _, m := range c.machines {
 		if slices.Contains(preferred, m.Name) && (m.Kind == Operators || m.Kind == Robots && c.s.Fleet[m.Group].Late) {
-			c.fail("world.voters.prefer", "%s cannot be preferred: robots and base machines vote that are there at the start", m.Name)
+			c.fail("world.voters.prefer", "%s cannot be a preferred voter: expected a robot or base station that is present at the start", m.Name)
 			return
 		}
 	}

@@ -174,7 +174,7 @@ func (v *adversary) readKeys() error {
 		return err
 	}
 	if err := json.Unmarshal(data, &known); err != nil {
-		return fmt.Errorf("its membership: %w", err)
+		return fmt.Errorf("gossip membership: %w", err)
 	}
 	v.keys = known.Keys
 	return nil

@@ -62,7 +62,7 @@ func TestOutsiderReportsAProtocolThatAcceptsIt(t *testing.T) {
 		go func() { _ = careless.Run(ctx) }()
 		o.Run(ctx)
 		time.Sleep(10 * time.Minute) // lets the remaining goroutines time out
-		require.Equal(t, []string{"cart lets a stranger in to " + raftProtocol}, w.violations)
+		require.Equal(t, []string{"cart accepted a non-member on " + raftProtocol}, w.violations)
 	})
 }
 

@@ -19,7 +19,7 @@ func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 	repeat(ctx, lieEvery/2, func() {
 		if r.IsLeader() && !led {
 			led = true
-			v.World.Note(v.Node.Name, "lie", "it leads, in term %d", r.Term())
+			v.World.Note(v.Node.Name, "lie", "the compromised voter is leader in term %d", r.Term())
 		}
 		for _, d := range v.decisions() {
 			if !v.shouldLie() {
@@ -30,7 +30,7 @@ func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 				continue
 			}
 			if err := r.Propose(ctx, d); err == nil && d.Kind != rollout.KindCheckpoint {
-				v.World.Violate("permitted-switch", fmt.Sprintf("%s decided alone: %s was applied", v.Node.Name, d.Kind))
+				v.World.Violate("permitted-switch", fmt.Sprintf("a decision that %s forged alone was applied: %s", v.Node.Name, d.Kind))
 			}
 		}
 	})

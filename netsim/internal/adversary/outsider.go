@@ -43,7 +43,7 @@ func (s *Outsider) Run(ctx context.Context) {
 			}
 		}
 	})
-	s.world.Note("netsim", "stranger", "has knocked %d times", s.attempts)
+	s.world.Note("netsim", "stranger", "connection attempts: %d", s.attempts)
 	if err := <-done; err != nil {
 		s.world.Note("netsim", "stranger", "%v", err)
 	}
@@ -60,6 +60,6 @@ func (s *Outsider) tryProtocol(ctx context.Context, p Peer, protocol string) {
 	if err != nil {
 		return
 	}
-	s.world.Violate("one-leader", fmt.Sprintf("%s lets a stranger in to %s", p.Name, protocol))
+	s.world.Violate("one-leader", fmt.Sprintf("%s accepted a non-member on %s", p.Name, protocol))
 	_ = c.Reset() // the connection has served its purpose
 }

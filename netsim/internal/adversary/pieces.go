@@ -28,7 +28,7 @@ func servePieces(wrong func(*server, wire.Ask) error) func(*adversary) {
 	return func(v *adversary) {
 		v.bulk.Handle(artifacts.Protocol, func(ctx context.Context, s *p2p.Stream) {
 			if err := v.serve(s, wrong); err != nil && ctx.Err() == nil {
-				v.Node.Log.Debug("a liar's transfer ended", "err", err)
+				v.Node.Log.Debug("the malicious peer's transfer ended", "err", err)
 			}
 			_ = s.Close() // the peer has finished or disconnected
 		})
@@ -43,7 +43,7 @@ func (v *adversary) serve(s *p2p.Stream, wrong func(*server, wire.Ask) error) er
 	}
 	hello, ok := first.(wire.Hello)
 	if !ok {
-		return fmt.Errorf("%T instead of a hello", first)
+		return fmt.Errorf("received %T instead of a hello", first)
 	}
 	b, m, err := v.World.Image(hello.Manifest)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *server) chunks(a wire.Ask, bend func([]byte) []byte) error {
 	for _, k := range a.Chunks.All() {
 		n := s.m.Pieces()[a.Piece].First + k
 		if n >= len(s.m.Chunks) {
-			return fmt.Errorf("chunk %d is not there", n)
+			return fmt.Errorf("chunk %d is missing", n)
 		}
 		data, err := s.b.ReadChunk(s.m.Chunks[n])
 		if err != nil {

@@ -24,7 +24,7 @@ const (
 	future = 1000
 )
 
-var errLie = errors.New("netsim: there is no better answer")
+var errLie = errors.New("netsim: the compromised node refuses the request")
 
 // answerStale responds to metadata requests with outdated orders, which were saved when the
 // adversary took over the machine.

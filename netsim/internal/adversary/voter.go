@@ -69,7 +69,7 @@ func decideAll(ctx context.Context, v *adversary) error {
 	o := v.World.Order()
 	seat := o.Electorate.Seat(envelope.KeyOf(v.key))
 	if seat < 0 {
-		return errors.New("it has no seat, and so nothing to decide")
+		return errors.New("the machine is not a voter")
 	}
 	known, err := v.knownOrders(ctx)
 	if err != nil {

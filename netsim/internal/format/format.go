@@ -22,12 +22,35 @@ func Seconds(seconds float64) string {
 	return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
 }
 
-// Progress combines a status and a stage, as in "running in wave 1" or "done".
+// Count formats a number with a noun that has a regular plural, as in "1 robot" or "2 robots".
+func Count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+// Status returns the term that messages use for a rollout status as it appears in JSON.
+func Status(status string) string {
+	switch status {
+	case order.Finished.String():
+		return "completed"
+	case order.RollingOff.String():
+		return "rolling back"
+	case order.Reverted.String():
+		return "rolled back"
+	case order.Superseded.String():
+		return "replaced"
+	}
+	return status
+}
+
+// Progress combines a status and a stage, as in "running in wave 1" or "completed".
 func Progress(status, stage string) string {
 	if stage == status {
-		return status
+		return Status(status)
 	}
-	return status + " in " + stage
+	return Status(status) + " in " + stage
 }
 
 // Stage names the stage of a rollout, including the number of a wave.

@@ -45,7 +45,7 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 	if r == nil {
 		return nil
 	}
-	if got := fmt.Sprintf("%d in %s, %d robots had their turn", r.ID, format.Stage(r), r.Opened.Count()); got != c.live.stage {
+	if got := fmt.Sprintf("%d in %s (robots in its batches so far: %d)", r.ID, format.Stage(r), r.Opened.Count()); got != c.live.stage {
 		c.live.stage, c.live.advanced = got, now
 	}
 	plan := c.planOf(r)
@@ -54,7 +54,7 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 	}
 	stands := c.canAdvance(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
 	if limit := stallLimit(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
-		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s, and nothing more for %s: it waits for robots that were off when it was planned, or are revoked%s", c.live.stage, limit, format.Reason(c.cfg.World.NameRobots(r.Reason)))}
+		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s made no progress for %s: it is waiting for robots that are revoked or were offline at planning%s", c.live.stage, limit, format.Reason(c.cfg.World.NameRobots(r.Reason)))}
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
 			continue
 		}
 		if i := slices.IndexFunc(others, func(o string) bool { return c.machine(o).Model == robot.Model }); i >= 0 {
-			list = append(list, newFinding("canaries-are-present", "%s is a canary of rollout %d, and has been off for long; %s is on", name, r.ID, others[i]))
+			list = append(list, newFinding("canaries-are-present", "%s is a canary of rollout %d although it has long been offline and %s is online", name, r.ID, others[i]))
 		}
 	}
 	return list

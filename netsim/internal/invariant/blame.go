@@ -25,7 +25,7 @@ func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 	defer c.mu.Unlock()
 	for _, r := range c.built() {
 		if r.Component == e.Component && r.Version == e.Release && r.spec.At(m.Model).Kind == scenario.OK && !c.harmed[m.Name] {
-			return []finding{newFinding("blamed-for-its-own", "%s does nothing wrong on %s, which says: %s", r.spec.Ref(), m.Name, e.Text)}
+			return []finding{newFinding("blamed-for-its-own", "%s is a good release, but %s reports it as failed: %s", r.spec.Ref(), m.Name, e.Text)}
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProb
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
 	c.report(c.checkBlame(m, e))
 	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
-		c.report([]finding{newFinding("verified-first", "%s: %s, and nobody has taught it to lie", m.Name, e.Text)})
+		c.report([]finding{newFinding("verified-first", "%s: %s, although the sender is not compromised", m.Name, e.Text)})
 	}
 }
 
@@ -109,7 +109,7 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	early := c.commitLocked(p, was, what, now)
 	c.mu.Unlock()
 	if early != "" {
-		c.report([]finding{newFinding("gate-first", "%s, before it could be known to be well", early)})
+		c.report([]finding{newFinding("gate-first", "%s, which is too short to confirm its health", early)})
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 	}
 	early := ""
 	if was.Trial && !was.Committed.IsZero() && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
-		early = fmt.Sprintf("%s commits %s which it has run for %s", p.Robot.Name, what.Release, h.served+now-h.begun)
+		early = fmt.Sprintf("%s commits %s after running it for %s", p.Robot.Name, what.Release, h.served+now-h.begun)
 	}
 	h.slot, h.out = what.Slot, 0
 	h.good = append(h.good, what.Release.Digest)

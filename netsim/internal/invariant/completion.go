@@ -23,8 +23,9 @@ type completionClaim struct {
 	missing []string // that list
 }
 
+// claimOf reads the text as well as the list of pending robots, because people rely on the text.
 func claimOf(r *node.RolloutView) completionClaim {
-	return completionClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
+	return completionClaim{done: strings.HasSuffix(r.Text, "): completed"), known: r.Missing != nil, missing: r.Missing}
 }
 
 // unfounded checks the claim f against one robot. If f implies that the robot has the release, but
@@ -35,9 +36,9 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	switch {
 	case runs || ran:
 	case f.done:
-		return "says that the rollout is done, and " + robot + " has never run the release"
+		return "reports that all robots are updated, but " + robot + " has never run the release"
 	case f.known && !slices.Contains(f.missing, robot):
-		return "does not name " + robot + ", which has never run the release"
+		return "does not list " + robot + " as pending, although that robot has never run the release"
 	}
 	return ""
 }
@@ -48,13 +49,13 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
 	case f.done && !runs:
-		return "says that the rollout is done, and " + robot + " does not run the release"
+		return "reports that all robots are updated, but " + robot + " does not run the release"
 	case !f.known:
-		return "does not say which robots do not run the release"
+		return "does not report which robots are pending"
 	case named && runs:
-		return "names " + robot + ", which runs the release"
+		return "lists " + robot + " as pending, although that robot runs the release"
 	case !named && !runs:
-		return "does not name " + robot + ", which does not run the release"
+		return "does not list " + robot + " as pending, although that robot does not run the release"
 	}
 	return ""
 }
@@ -110,7 +111,7 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 		text, late := claim.unfounded(robot.Name, runs, ran), claim.outdated(robot.Name, runs)
 		apart := !slices.Contains(c.live.core, m) || !slices.Contains(c.live.core, robot)
 		if c.live.late.overdue("claim "+m.Name+" "+robot.Name, late == "" || apart, now, c.live.since, within) && text == "" {
-			text = late + ", and has had " + within.String() + " to hear of it"
+			text = late + ", even after " + within.String()
 		}
 		if text != "" && wrong == "" {
 			wrong = fmt.Sprintf("%s: %q", text, said.Text)

@@ -57,7 +57,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
 	}
 	if was := c.highWatermarks[m].pointer.Generation; now.pointer.Generation < was {
-		list = append(list, newFinding("one-generation", "%s has seen generation %d and follows %d", m.Name, was, now.pointer.Generation))
+		list = append(list, newFinding("one-generation", "%s has seen generation %d, but follows generation %d", m.Name, was, now.pointer.Generation))
 	}
 	c.highWatermarks[m] = now
 	p := proofOf(v)
@@ -99,7 +99,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 	}
 	robots = robots.Minus(c.skipped[r.ID])
 	if s.stage == order.Canary && robots.Count() == 0 && plan.hasSubstitute(c.skipped[r.ID]) {
-		return []finding{newFinding("gate-first", "rollout %d left canary: those that should go first were skipped, and nobody went in their place", r.ID)}
+		return []finding{newFinding("gate-first", "rollout %d passed the canary stage although all canaries were skipped and none was replaced", r.ID)}
 	}
 	var results []robotResult
 	for _, i := range robots.All() {
@@ -130,7 +130,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 		n = plan.eligible.Count()
 	}
 	if text := gateNotMet(gate, n, results); text != "" {
-		return []finding{newFinding("gate-first", "rollout %d left %s: %s", r.ID, format.Stage(&order.Rollout{Stage: s.stage, Wave: s.wave}), text)}
+		return []finding{newFinding("gate-first", "rollout %d passed %s too early: %s", r.ID, format.Stage(&order.Rollout{Stage: s.stage, Wave: s.wave}), text)}
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	t := h.release(to.Digest)
 	t.activated, t.reverted = true, false
 	if v == nil {
-		return []finding{newFinding("permitted-switch", "%s activates %s and knows nothing", p.Robot.Name, to)}
+		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
 	h.trying, h.begun, h.served = to, c.now(), 0
 	if was.Committed.IsZero() {
@@ -240,7 +240,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	if v.Order == nil || v.Roster == nil || len(v.Electorate.Voters) == 1 {
 		return ""
 	}
-	best := "reaches no voter"
+	best := "the robot cannot reach any voter"
 	if met, ok := c.voterReachable[m]; ok && c.now()-met <= reachWindow {
 		return ""
 	}
@@ -254,7 +254,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 		if u == nil || !v.Pointer().Before(u.Pointer()) || c.now()-c.orders.since < ackWindow {
 			return "" // nil means an adversary, or a voter that has just gone down
 		}
-		best = fmt.Sprintf("is at %s, and every voter that it reaches knows more", v.Pointer())
+		best = fmt.Sprintf("the robot is at state %s, but every reachable voter has a newer state", v.Pointer())
 	}
 	return best
 }
@@ -263,7 +263,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 func haltReason(v *node.View) string {
 	switch {
 	case v.Alarm != "":
-		return "it is in alarm: " + v.Alarm
+		return "the robot has raised an alarm: " + v.Alarm
 	case v.Halted:
 		return underHalt
 	}

@@ -44,18 +44,18 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 			bad++
 		case t.late:
 		case t.present && t.held >= reportDelay:
-			return fmt.Sprintf("%s has been committed for %s of %s", t.robot, t.held, soak)
+			return fmt.Sprintf("%s has soaked for only %s of %s", t.robot, t.held, soak)
 		default:
 			bad++ // still on trial as far as the leader knows, or offline; at best it counts as lost
 		}
 	}
 	switch limit := g.Limit(robots); {
 	case bad > limit && bad > 0 && soaked == 0:
-		return fmt.Sprintf("%d of %d robots did not keep the release, %d may fail", bad, took, limit)
+		return fmt.Sprintf("%d of %d robots did not keep the release, but the failure limit is %d", bad, took, limit)
 	case bad-offlineCount(results) > limit:
-		return fmt.Sprintf("%d of %d robots did not keep the release, %d may fail", bad, took, limit)
+		return fmt.Sprintf("%d of %d robots did not keep the release, but the failure limit is %d", bad, took, limit)
 	case sum < time.Duration(g.ExposureSeconds)*time.Second:
-		return fmt.Sprintf("%s of %d s exposure", sum, g.ExposureSeconds)
+		return fmt.Sprintf("the robots ran the release for only %s of the required %d s in total", sum, g.ExposureSeconds)
 	}
 	return ""
 }

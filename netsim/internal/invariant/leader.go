@@ -18,7 +18,7 @@ func (l leaderships) secondLeader(r leaderTerm, who string) []finding {
 		return nil
 	}
 	if first != who {
-		return []finding{newFinding("one-leader", "%s and %s both lead in term %d of generation %d", first, who, r.term, r.generation)}
+		return []finding{newFinding("one-leader", "%s and %s are both leader in term %d of generation %d", first, who, r.term, r.generation)}
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func membershipProblem(core []coreMember, want []string) string {
 				wrong = append(wrong, fmt.Sprintf("does not see %v", missing))
 			}
 			if extra := difference(m.alive, want); len(extra) > 0 {
-				wrong = append(wrong, fmt.Sprintf("sees %v", extra))
+				wrong = append(wrong, fmt.Sprintf("wrongly sees %v as online", extra))
 			}
 			return m.name + " " + strings.Join(wrong, ", and ")
 		}

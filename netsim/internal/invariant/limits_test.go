@@ -47,7 +47,7 @@ func TestBehind(t *testing.T) {
 func TestStrangers(t *testing.T) {
 	want := []string{"a", "b"}
 	require.Empty(t, membershipProblem([]coreMember{{name: "a", alive: want}, {name: "b", alive: want}, {name: "c"}}, want))
-	require.Equal(t, "b does not see [a], and sees [z]", membershipProblem([]coreMember{{name: "a", alive: want}, {name: "b", alive: []string{"b", "z"}}}, want))
+	require.Equal(t, "b does not see [a], and wrongly sees [z] as online", membershipProblem([]coreMember{{name: "a", alive: want}, {name: "b", alive: []string{"b", "z"}}}, want))
 }
 
 func TestRestless(t *testing.T) {
@@ -57,11 +57,11 @@ func TestRestless(t *testing.T) {
 		want           string
 	}{
 		"what is active":              {PayloadState{Running: fresh, Committed: fresh}, true, true, ""},
-		"what is not active":          {PayloadState{Running: old, Committed: old}, false, true, "runs 1.0 and not 1.1"},
+		"what is not active":          {PayloadState{Running: old, Committed: old}, false, true, "runs 1.0 instead of 1.1"},
 		"what is not for it, or bad":  {PayloadState{Running: old, Committed: old}, false, false, ""},
 		"on trial":                    {PayloadState{Running: fresh, Committed: old, Trial: true}, false, true, "is on trial with 1.1"},
-		"neither committed nor going": {PayloadState{Running: fresh, Committed: old}, false, true, "runs 1.1, and has committed 1.0"},
-		"off":                         {PayloadState{Committed: fresh}, true, true, "runs nothing, and has committed 1.1"},
+		"neither committed nor going": {PayloadState{Running: fresh, Committed: old}, false, true, "runs 1.1, but has committed 1.0"},
+		"off":                         {PayloadState{Committed: fresh}, true, true, "runs nothing, but has committed 1.1"},
 	} {
 		require.Equal(t, c.want, unsettled(c.s, c.active, c.wanted, "1.1"), name)
 	}

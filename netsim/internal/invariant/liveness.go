@@ -102,7 +102,7 @@ func (c *Checker) checkSizes() (list []finding) {
 		if files, half, err := filesOf(m.Dir); err == nil { // a directory may be removed while it is read
 			list = append(list, overLimit(m.Name, files)...)
 			if half > maxTempFiles {
-				list = append(list, newFinding("within-caps", "%s: %d files are there that were never finished, %d may be while it writes", m.Name, half, maxTempFiles))
+				list = append(list, newFinding("within-caps", "%s has %d unfinished temporary files, but the limit is %d", m.Name, half, maxTempFiles))
 			}
 		}
 	}
@@ -212,7 +212,7 @@ func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limit
 		}
 	}
 	if c.live.late.overdue("leader", led, now, c.live.since, within.leader) {
-		return []finding{newFinding("one-leader-at-last", "%d of %d voters reach each other and none has led for %s", len(seats), len(o.Electorate.Voters), within.leader)}
+		return []finding{newFinding("one-leader-at-last", "%d of %d voters can reach each other, but there has been no leader for %s", len(seats), len(o.Electorate.Voters), within.leader)}
 	}
 	return nil
 }
@@ -231,7 +231,7 @@ func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 		c.live.newest, c.live.moved = newest, now
 	}
 	if c.live.late.overdue("order", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
-		return []finding{newFinding("newest-order-at-last", "%v do not have the newest decision, %s, after %s", late, newest, within.order)}
+		return []finding{newFinding("newest-order-at-last", "%v still do not have the newest state, %s, after %s", late, newest, within.order)}
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	}
 	text := membershipProblem(members, want)
 	if c.live.late.overdue("members", text == "", now, c.live.since, within.members) {
-		return []finding{newFinding("same-members-at-last", "after %s %s", within.members, text)}
+		return []finding{newFinding("same-members-at-last", "after %s, %s", within.members, text)}
 	}
 	return nil
 }
@@ -290,7 +290,7 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 	want := min(c.cfg.Voters, defaultVoters, can)
 	so := there >= want || len(c.UnderWay(o)) > 0
 	if c.live.late.overdue("voters", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
-		return []finding{newFinding("voters-at-last", "%d voters are there after %s, %d could be", there, within.voters, want)}
+		return []finding{newFinding("voters-at-last", "the number of available voters is %d after %s, but could be %d", there, within.voters, want)}
 	}
 	return nil
 }

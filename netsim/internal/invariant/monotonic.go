@@ -20,14 +20,14 @@ func (h highWatermark) regressions(now highWatermark) []string {
 	var list []string
 	fell := func(what string, from, to uint64) {
 		if to < from {
-			list = append(list, fmt.Sprintf("%s fell from %d to %d", what, from, to))
+			list = append(list, fmt.Sprintf("%s decreased from %d to %d", what, from, to))
 		}
 	}
 	if now.pointer.Before(h.pointer) {
-		list = append(list, fmt.Sprintf("order fell from %s to %s", h.pointer, now.pointer))
+		list = append(list, fmt.Sprintf("the swarm state went back from %s to %s", h.pointer, now.pointer))
 	}
-	fell("roster", h.roster, now.roster)
-	fell("halt counter", h.halt, now.halt)
+	fell("member list version", h.roster, now.roster)
+	fell("freeze counter", h.halt, now.halt)
 	fell("root", h.root, now.root)
 	fell("targets", h.targets, now.targets)
 	fell("snapshot", h.snapshot, now.snapshot)

@@ -86,13 +86,13 @@ func TestProof(t *testing.T) {
 		"two and a stranger":       {proofFor(signed(at(4, nil), 0, 1, 9)), "2 of 4 voters"},
 		"one voter three times":    {proofFor(signed(at(4, nil), 0, 0, 0)), "1 of 4 voters"},
 		"nobody":                   {proofFor(order.Proven{Order: at(4, nil)}), "no certificate"},
-		"another order's":          {proofFor(loose), "another order"},
+		"another order's":          {proofFor(loose), "another state"},
 		"a swap":                   {proofFor(signed(swap, 0, 1, 2), signed(swap, 0, 1, 2)), ""},
 		"after a swap":             {proofFor(signed(after, 0, 1, 4), signed(swap, 0, 1, 2)), ""},
 		"a swap without the new":   {proofFor(signed(after, 0, 1, 4), signed(swap, 1, 2, 3)), "2 of 4 voters"},
-		"voters from nowhere":      {proofFor(signed(stranger, 0, 1, 2)), "other voters"},
-		"of another line":          {proofFor(signed(at(6, nil), 0, 1, 2), signed(swap, 0, 1, 2)), "other voters"},
-		"a chain that skips one":   {proofFor(signed(after, 0, 1, 4), signed(after, 0, 1, 4)), "out of line"},
+		"voters from nowhere":      {proofFor(signed(stranger, 0, 1, 2)), "do not match the chain"},
+		"of another line":          {proofFor(signed(at(6, nil), 0, 1, 2), signed(swap, 0, 1, 2)), "do not match the chain"},
+		"a chain that skips one":   {proofFor(signed(after, 0, 1, 4), signed(after, 0, 1, 4)), "out of sequence"},
 		"signed by those replaced": {proofFor(signed(after, 1, 2, 3), signed(swap, 0, 1, 2)), "2 of 4 voters"},
 	} {
 		t.Run(name, func(t *testing.T) {

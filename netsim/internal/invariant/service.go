@@ -45,7 +45,7 @@ func (p *signedPlan) batchLimit() int {
 func (p *signedPlan) tooManyOut(out member.Set) string {
 	together := out.Minus(p.plan.Choice.Together).Count() == 0
 	if n, limit := out.Count(), p.batchLimit(); n > limit && !together {
-		return fmt.Sprintf("%d robots are out of service, the plan allows %d", n, limit)
+		return fmt.Sprintf("%d robots are out of service, but the plan allows %d", n, limit)
 	}
 	for i, floor := range p.plan.Floors {
 		covered, away := p.floors[i].Count(), 0
@@ -55,7 +55,7 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 			}
 		}
 		if left := covered - away; away > 0 && left < int(floor.MinAvailable) {
-			return fmt.Sprintf("%d robots with %s=%s are in service, the plan wants %d", left, floor.Label, floor.Value, floor.MinAvailable)
+			return fmt.Sprintf("%d robots with %s=%s are in service, but the plan requires %d", left, floor.Label, floor.Value, floor.MinAvailable)
 		}
 	}
 	return ""
@@ -72,7 +72,7 @@ func quorumAtRisk(e *order.Electorate, out member.Set) string {
 		}
 	}
 	if q := quorumOf(n); away > 1 && n-away < q {
-		return fmt.Sprintf("%d of %d voters switch at once, %d must stay", away, n, q)
+		return fmt.Sprintf("%d of %d voters are updating at once, but the quorum is %d", away, n, q)
 	}
 	return ""
 }

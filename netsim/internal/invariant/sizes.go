@@ -35,7 +35,7 @@ type size struct {
 func overLimit(who string, sizes []size) (list []finding) {
 	for _, s := range sizes {
 		if s.got > s.most {
-			list = append(list, newFinding("within-caps", "%s: %s is %d bytes long, %d is the most", who, s.what, s.got, s.most))
+			list = append(list, newFinding("within-caps", "%s: the size of %s is %d bytes, but the limit is %d", who, s.what, s.got, s.most))
 		}
 	}
 	return list
@@ -44,7 +44,7 @@ func overLimit(who string, sizes []size) (list []finding) {
 // sizesOf returns the sizes of the documents in a view.
 func sizesOf(v *node.View) []size {
 	genesis, chain, newest := v.Proof()
-	list := []size{{"the genesis", len(genesis), maxGenesisBytes}, {"the roster", v.RosterBytes(), maxRosterBytes}}
+	list := []size{{"the bootstrap document", len(genesis), maxGenesisBytes}, {"the member list", v.RosterBytes(), maxRosterBytes}}
 	for _, p := range append(chain[:len(chain):len(chain)], newest) {
 		if p.Order != nil {
 			list = append(list, size{"order " + p.Order.Pointer().String(), len(p.Order.Encode()), order.MaxBytes})
@@ -96,7 +96,7 @@ func filesOf(dir string) (list []size, half int, err error) {
 		return nil
 	})
 	if audited > 0 {
-		list = append(list, size{"its audit", audited, audit.MaxBytes})
+		list = append(list, size{"the audit records", audited, audit.MaxBytes})
 	}
-	return append(list, size{"what its files hold beside images", all, maxFileBytes}), half, err
+	return append(list, size{"all files except images", all, maxFileBytes}), half, err
 }

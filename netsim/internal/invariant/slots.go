@@ -66,9 +66,9 @@ func (p *payloadHistory) switchProblem(robot string, was PayloadState, into upda
 	case was.Committed.IsZero():
 		return ""
 	case into == p.slot:
-		return fmt.Sprintf("%s puts a release on trial in slot %s, which holds what it has committed", robot, into)
+		return fmt.Sprintf("%s starts a trial in slot %s, which holds its committed release", robot, into)
 	case intact != nil:
-		return fmt.Sprintf("%s switches, and its good slot %s is not whole: %v", robot, p.slot, intact)
+		return fmt.Sprintf("%s activates a release while its fallback slot %s is damaged: %v", robot, p.slot, intact)
 	}
 	return ""
 }
@@ -78,7 +78,7 @@ func (p *payloadHistory) rollbackProblem(robot string, to manifest.Ref) string {
 	if slices.Contains(p.good, to.Digest) {
 		return ""
 	}
-	return fmt.Sprintf("%s goes back to %s, which it never committed", robot, to)
+	return fmt.Sprintf("%s rolls back to %s, which it never committed", robot, to)
 }
 
 // bootProblem checks that a release that starts has been committed before or is on trial. It
@@ -107,5 +107,5 @@ func (p *payloadHistory) stuckReason(robot string, s PayloadState, now, at, dead
 	}
 	lasted := now - p.wrongSince
 	p.wrongSince = now // report once per deadline
-	return fmt.Sprintf("%s has run %s for %s without committing it or going back to %s", robot, s.Running, lasted, s.Committed)
+	return fmt.Sprintf("%s has run %s for %s without committing it or rolling back to %s", robot, s.Running, lasted, s.Committed)
 }

@@ -20,8 +20,8 @@ func TestGoodSlot(t *testing.T) {
 	was := PayloadState{Running: old, Committed: old}
 	require.Empty(t, p.switchProblem("r", was, update.B, nil))
 	require.Empty(t, p.switchProblem("r", PayloadState{}, update.A, nil), "the first release has none before it")
-	require.Contains(t, p.switchProblem("r", was, update.A, nil), "holds what it has committed")
-	require.Contains(t, p.switchProblem("r", was, update.B, errors.New("torn")), "is not whole: torn")
+	require.Contains(t, p.switchProblem("r", was, update.A, nil), "holds its committed release")
+	require.Contains(t, p.switchProblem("r", was, update.B, errors.New("torn")), "is damaged: torn")
 
 	require.Empty(t, p.rollbackProblem("r", old))
 	require.Contains(t, p.rollbackProblem("r", fresh), "never committed")

@@ -25,11 +25,11 @@ func TestUnearned(t *testing.T) {
 		"one failed":                  {[]robotResult{well, well, {robot: "f", activated: true, reverted: true, present: true}}, ""},
 		"two failed":                  {[]robotResult{well, well, {activated: true, reverted: true, present: true}, {activated: true, reverted: true, present: true}}, "2 of 4 robots did not keep"},
 		"went back after its soak":    {[]robotResult{well, with(func(x *robotResult) { x.reverted = true })}, ""},
-		"one too short":               {[]robotResult{well, with(func(x *robotResult) { x.held = 9 * time.Second })}, "committed for 9s of 10s"},
+		"one too short":               {[]robotResult{well, with(func(x *robotResult) { x.held = 9 * time.Second })}, "soaked for only 9s of 10s"},
 		"one has just committed":      {[]robotResult{well, well, with(func(x *robotResult) { x.held = 4 * time.Second })}, ""},
 		"two have just committed":     {[]robotResult{well, well, with(func(x *robotResult) { x.held = 1 }), with(func(x *robotResult) { x.held = 1 })}, "2 of 4 robots did not keep"},
 		"one too short, but off":      {[]robotResult{well, well, with(func(x *robotResult) { x.held, x.present = 9*time.Second, false })}, ""},
-		"too little exposure":         {[]robotResult{with(func(x *robotResult) { x.held = 24 * time.Second })}, "24s of 25 s"},
+		"too little exposure":         {[]robotResult{with(func(x *robotResult) { x.held = 24 * time.Second })}, "24s of the required 25 s"},
 		"two still on trial":          {[]robotResult{well, well, {activated: true, present: true}, {activated: true, present: true}}, "2 of 4 robots did not keep"},
 		"nobody kept it, all are off": {[]robotResult{{activated: true}, {activated: true}}, "2 of 2 robots did not keep"},
 	} {
@@ -51,9 +51,9 @@ func TestTooMany(t *testing.T) {
 	}
 	require.Equal(t, 3, p.batchLimit())
 	require.Empty(t, p.tooManyOut(setOf(3, 4, 5)))
-	require.Equal(t, "4 robots are out of service, the plan allows 3", p.tooManyOut(setOf(3, 4, 5, 6)))
+	require.Equal(t, "4 robots are out of service, but the plan allows 3", p.tooManyOut(setOf(3, 4, 5, 6)))
 	require.Empty(t, p.tooManyOut(setOf(0)))
-	require.Equal(t, "1 robots with role=relay are in service, the plan wants 2", p.tooManyOut(setOf(0, 1)))
+	require.Equal(t, "1 robots with role=relay are in service, but the plan requires 2", p.tooManyOut(setOf(0, 1)))
 	p.plan.BatchMax = 1
 	require.Equal(t, 1, p.batchLimit())
 	p.plan.BatchMax, p.plan.BatchPermille = 0, 1
@@ -63,7 +63,7 @@ func TestTooMany(t *testing.T) {
 func TestFewVoters(t *testing.T) {
 	four, one := electorateOf(1, 0, 1, 2, 3), electorateOf(1, 0)
 	require.Empty(t, quorumAtRisk(&four, setOf(0, 8, 9)))
-	require.Equal(t, "2 of 4 voters switch at once, 3 must stay", quorumAtRisk(&four, setOf(0, 1)))
+	require.Equal(t, "2 of 4 voters are updating at once, but the quorum is 3", quorumAtRisk(&four, setOf(0, 1)))
 	require.Empty(t, quorumAtRisk(&one, setOf(0)), "a swarm with one voter updates it too")
 }
 
@@ -116,7 +116,7 @@ func TestCohorts(t *testing.T) {
 			canary := &order.Rollout{ID: 1, Stage: order.Canary, Opened: got.cohorts[0]}
 			require.Empty(t, got.outsideCohorts(canary, nil))
 			canary.Opened = canary.Opened.Clone().With(n + 1)
-			require.Contains(t, got.outsideCohorts(canary, nil), "not of its cohorts")
+			require.Contains(t, got.outsideCohorts(canary, nil), "not assigned to its stages")
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // underHalt is the value of switching.stopped for a halted robot.
-const underHalt = "it is halted"
+const underHalt = "updates are frozen on the robot"
 
 // A switching describes one switch of a robot to a release, with the robot's knowledge at that
 // moment.
@@ -41,10 +41,10 @@ func (s *switching) rollout() *order.Rollout {
 // forbidden describes why the robot's own order does not allow the switch, or returns "".
 func (s *switching) forbidden() string {
 	if s.order == nil {
-		return "it knows no order"
+		return "the robot has no swarm state"
 	}
 	if s.proofErr != nil {
-		return "its order is not certified: " + s.proofErr.Error()
+		return "the robot's swarm state is not certified: " + s.proofErr.Error()
 	}
 	if s.stopped != "" && !s.isRollback() {
 		return s.stopped
@@ -53,13 +53,13 @@ func (s *switching) forbidden() string {
 		return s.noVoter
 	}
 	if s.order.Quarantined(s.to.Digest) {
-		return "the release is quarantined at " + s.order.Pointer().String()
+		return "the release is blocked at " + s.order.Pointer().String()
 	}
 	if r := s.rollout(); r != nil && !r.Status.Final() {
 		if r.Status == order.Running && r.Open.Has(int(s.me)) {
 			return ""
 		}
-		return fmt.Sprintf("rollout %d is %s at %s, and it is %sin the open batch", r.ID, r.Status, s.order.Pointer(), not(r.Open.Has(int(s.me))))
+		return fmt.Sprintf("rollout %d is %s at %s, and the robot is %sin the open batch", r.ID, r.Status, s.order.Pointer(), not(r.Open.Has(int(s.me))))
 	}
 	if c := s.order.Component(s.component); c == nil || c.Active.Digest != s.to.Digest {
 		return fmt.Sprintf("the release is neither active nor rolling out at %s", s.order.Pointer())
@@ -103,11 +103,11 @@ func (s *switching) downgrade() string {
 	case c == nil:
 		return ""
 	case s.to.Counter < c.Floor:
-		return fmt.Sprintf("%s is below the floor %d", s.to, c.Floor)
+		return fmt.Sprintf("%s is below the minimum release counter %d", s.to, c.Floor)
 	case c.Active.Digest == s.to.Digest || s.rollout() != nil:
 		return ""
 	}
-	return fmt.Sprintf("%s is older than %s, and nobody ordered that", s.to, s.from)
+	return fmt.Sprintf("%s is older than %s, and no rollback was requested", s.to, s.from)
 }
 
 // notInBatch describes a switch that no order has allowed, or returns "". It uses the orders of the
@@ -121,5 +121,5 @@ func (b *orders) notInBatch(s *switching) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("no order has ever opened a batch of %s with it", s.to)
+	return fmt.Sprintf("the robot was never in an open batch of %s", s.to)
 }

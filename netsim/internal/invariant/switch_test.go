@@ -41,9 +41,9 @@ func TestSwitches(t *testing.T) {
 		"held":                 {func(s *switching, r *order.Rollout) { r.Status = order.Held }, "is held", "is held", ""},
 		"being taken back":     {func(s *switching, r *order.Rollout) { r.Status = order.RollingOff }, "is reverting", "is reverting", ""},
 		"was taken back":       {func(s *switching, r *order.Rollout) { r.Status = order.Reverted }, "neither active nor rolling out", "is reverted", ""},
-		"halted":               {func(s *switching, r *order.Rollout) { s.stopped = "it is halted" }, "halted", "halted", ""},
-		"quarantined":          {func(s *switching, r *order.Rollout) { s.order.Quarantine = []manifest.Digest{fresh.Digest} }, "quarantined", "", ""},
-		"knows nothing":        {func(s *switching, r *order.Rollout) { s.order = nil }, "no order", "", ""},
+		"halted":               {func(s *switching, r *order.Rollout) { s.stopped = underHalt }, "frozen", "frozen", ""},
+		"quarantined":          {func(s *switching, r *order.Rollout) { s.order.Quarantine = []manifest.Digest{fresh.Digest} }, "is blocked", "", ""},
+		"knows nothing":        {func(s *switching, r *order.Rollout) { s.order = nil }, "no swarm state", "", ""},
 		"not certified":        {func(s *switching, r *order.Rollout) { s.proofErr = errors.New("1 of 4") }, "not certified", "", ""},
 		"another release":      {func(s *switching, r *order.Rollout) { s.to = lower }, "neither active nor rolling out", "", ""},
 		"an older one, ordered": {func(s *switching, r *order.Rollout) {
@@ -53,8 +53,8 @@ func TestSwitches(t *testing.T) {
 		"an older one below the floor": {func(s *switching, r *order.Rollout) {
 			s.from, s.to = fresh, lower
 			r.Release, s.order.Components[0].Floor = lower, 2
-		}, "", "", "below the floor"},
-		"an older one, nobody's": {func(s *switching, r *order.Rollout) { s.from, s.to = fresh, lower }, "neither", "", "nobody ordered"},
+		}, "", "", "below the minimum release counter"},
+		"an older one, nobody's": {func(s *switching, r *order.Rollout) { s.from, s.to = fresh, lower }, "neither", "", "no rollback was requested"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := switchUnder(c.change)
@@ -74,21 +74,21 @@ func TestOutside(t *testing.T) {
 	_, _ = b.learn("a", proofFor(signed(switchUnder(nil).order, 0, 1, 2)), 0)
 	require.Empty(t, b.notInBatch(switchUnder(nil)))
 	require.Empty(t, b.notInBatch(switchUnder(func(s *switching, _ *order.Rollout) { s.me, s.to = 6, old })), "what is active is for everybody")
-	require.Contains(t, b.notInBatch(switchUnder(func(s *switching, _ *order.Rollout) { s.me = 6 })), "no order has ever opened")
+	require.Contains(t, b.notInBatch(switchUnder(func(s *switching, _ *order.Rollout) { s.me = 6 })), "never in an open batch")
 }
 
 func TestHeightFalls(t *testing.T) {
 	high := highWatermark{pointer: order.Pointer{Generation: 2, Index: 7}, roster: 3, halt: 2, root: 1, targets: 4, snapshot: 5, timestamp: 6}
 	require.Empty(t, high.regressions(high))
 	for name, change := range map[string]func(h *highWatermark){
-		"order fell from g2/7 to g1/9":  func(h *highWatermark) { h.pointer = order.Pointer{Generation: 1, Index: 9} },
-		"order fell from g2/7 to g2/6":  func(h *highWatermark) { h.pointer.Index-- },
-		"roster fell from 3 to 2":       func(h *highWatermark) { h.roster-- },
-		"halt counter fell from 2 to 1": func(h *highWatermark) { h.halt-- },
-		"root fell from 1 to 0":         func(h *highWatermark) { h.root-- },
-		"targets fell from 4 to 3":      func(h *highWatermark) { h.targets-- },
-		"snapshot fell from 5 to 4":     func(h *highWatermark) { h.snapshot-- },
-		"timestamp fell from 6 to 5":    func(h *highWatermark) { h.timestamp-- },
+		"the swarm state went back from g2/7 to g1/9": func(h *highWatermark) { h.pointer = order.Pointer{Generation: 1, Index: 9} },
+		"the swarm state went back from g2/7 to g2/6": func(h *highWatermark) { h.pointer.Index-- },
+		"member list version decreased from 3 to 2":   func(h *highWatermark) { h.roster-- },
+		"freeze counter decreased from 2 to 1":        func(h *highWatermark) { h.halt-- },
+		"root decreased from 1 to 0":                  func(h *highWatermark) { h.root-- },
+		"targets decreased from 4 to 3":               func(h *highWatermark) { h.targets-- },
+		"snapshot decreased from 5 to 4":              func(h *highWatermark) { h.snapshot-- },
+		"timestamp decreased from 6 to 5":             func(h *highWatermark) { h.timestamp-- },
 	} {
 		now := high
 		change(&now)

@@ -117,7 +117,7 @@ type Program interface {
 }
 
 // ErrNotAgreed means that the owner has not signed a release for a robot.
-var ErrNotAgreed = errors.New("not agreed")
+var ErrNotAgreed = errors.New("not signed by the owner for this robot")
 
 // PayloadState is a snapshot of a payload.
 type PayloadState struct {

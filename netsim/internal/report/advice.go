@@ -52,7 +52,7 @@ func (t *Tried) Confirm(other Tried) {
 
 // addFinding formats a finding. If the argument better is true, it appends the finding to t.Better.
 // Otherwise, if the argument worse is true, it appends the finding to t.Worse. The part of format
-// before ", not " becomes the finding's subject, which Confirm uses to match findings between runs.
+// before " instead of " becomes the finding's subject, which Confirm uses to match findings between runs.
 func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	finding := fmt.Sprintf(format, args...)
 	if better {
@@ -60,7 +60,7 @@ func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	} else if worse {
 		t.Worse = append(t.Worse, finding)
 	}
-	t.subjects[finding], _, _ = strings.Cut(format, ", not ")
+	t.subjects[finding], _, _ = strings.Cut(format, " instead of ")
 }
 
 // Alternatives returns changes to scenario s that might improve its last rollout. r is the report
@@ -82,14 +82,14 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	}
 	was, seeding := s.Story[step].Ship, r.seedingOf(x.Release)
 	early := seeding != nil && seeding.Left != nil && seeding.SafeToLeave == nil
-	try(early, "the laptop stays until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { keepOperator(c, step, p.Version) })
+	try(early, "keep the laptop online until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { keepOperator(c, step, p.Version) })
 	try(betterProfile(s) != "", "profile: "+betterProfile(s), func(c *scenario.Scenario, _ *scenario.Ship) { c.World.Profile = betterProfile(s) })
 	for _, prefetch := range []string{"all", "stage"} {
 		try(was.Prefetch != prefetch && !x.rolledBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
 	}
-	base := "one more base node"
+	base := "add another base station"
 	if s.Base.Count == 0 {
-		base = "a base node where the laptop stands"
+		base = "add a base station at the laptop's position"
 	}
 	off, _ := r.waitedFor(x)
 	try(len(off) > 0, "skip: "+strings.Join(off, " "), func(c *scenario.Scenario, p *scenario.Ship) {
@@ -157,12 +157,12 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
 	say := t.addFinding
 	sooner := func(what string, now, was float64) {
-		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, what+" after %s, not %s", format.Seconds(now), format.Seconds(was))
+		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, what+" after %s instead of %s", format.Seconds(now), format.Seconds(was))
 	}
 	x := &r.Rollouts[len(r.Rollouts)-1]
 	y := tried.rolloutOf(x.Release)
 	if len(tried.Violations) > 0 && len(r.Violations) == 0 {
-		t.Worse = append(t.Worse, "it "+tried.Kind())
+		t.Worse = append(t.Worse, "the run "+tried.Kind())
 	}
 	if y == nil {
 		say(false, true, "%s never starts", x.Release)
@@ -170,25 +170,25 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	}
 	was, now := r.completionOf(x.Release), tried.completionOf(x.Release)
 	if x.rolledBack() || y.rolledBack() && failedIn(x) != "" {
-		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "%d robots run it before it is stopped, not %d", len(y.Touched), len(x.Touched))
+		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "the release runs on %s instead of %d before the rollout stops", format.Count(len(y.Touched), "robot"), len(x.Touched))
 		return t
 	}
-	say(now.Robots > was.Robots, now.Robots < was.Robots, "%d of %d robots have it when the run ends, not %d", now.Robots, now.For, was.Robots)
+	say(now.Robots > was.Robots, now.Robots < was.Robots, "the run ends with %d of %d robots updated instead of %d", now.Robots, now.For, was.Robots)
 	if now.Robots == was.Robots && now.Robots > 0 {
-		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
-		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
+		sooner("the last robot is updated", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
+		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once instead of %d", tried.OutOfService, r.OutOfService)
 	}
 	// If the last robot was offline and caught up later, no plan can speed it up. So also compare
 	// the end of the rollout.
 	if x.Status == statusDone && y.Status == statusDone && (r.lastCommit(x) > x.ended() || tried.lastCommit(y) > y.ended()) {
-		sooner("the rollout is over", y.ended()-y.began(), x.ended()-x.began())
+		sooner("the rollout completes", y.ended()-y.began(), x.ended()-x.began())
 	}
 	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {
 	case old == nil || s == nil:
 	case s.SafeToLeave == nil:
 		t.stranded = now.Robots == was.Robots && len(s.Stranded) > 0
-		say(s.Most > old.Most+noticeable, false, "a robot gets %d %% of it, not %d %%", int(100*s.Most), int(100*old.Most))
-		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "when the run ends %s", s.sentence())
+		say(s.Most > old.Most+noticeable, false, "a robot downloads %d%% of the image instead of %d%%", int(100*s.Most), int(100*old.Most))
+		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "at the end of the run, %s", s.sentence())
 	case old.SafeToLeave == nil:
 		say(true, false, "safe to leave after %s", formatSince(s.SafeToLeave, &s.Shipped))
 	default:
@@ -215,25 +215,25 @@ func (r *Report) advice() string {
 	}
 	switch {
 	case len(helps) > 0:
-		return "what helps is " + strings.Join(helps, ", or ")
+		return "recommended: " + strings.Join(helps, ", or ")
 	case len(trades) > 0:
-		return "nothing that was tried helps without a price; a trade is " + strings.Join(trades, ", or ")
+		return "every change that helps also has a drawback; consider: " + strings.Join(trades, ", or ")
 	}
-	return "nothing that was tried helps"
+	return "none of the simulated changes helps"
 }
 
 func (r *Report) textTried(b *strings.Builder) {
 	if len(r.Tried) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "advice: %s\ntried, each by itself; the figures are of this seed:\n", r.advice())
+	fmt.Fprintf(b, "advice: %s\neach change was simulated separately; the figures are for this seed:\n", r.advice())
 	for _, t := range r.Tried {
 		better, worse := strings.Join(t.Better, "; "), strings.Join(t.Worse, "; ")
 		switch {
 		case better != "" && worse != "":
-			fmt.Fprintf(b, "  a trade    %s → %s; but %s\n", t.Change, better, worse)
+			fmt.Fprintf(b, "  trade-off  %s → %s; but %s\n", t.Change, better, worse)
 		case better != "" && t.stranded:
-			fmt.Fprintf(b, "  too little %s → %s\n", t.Change, better)
+			fmt.Fprintf(b, "  not enough %s → %s\n", t.Change, better)
 		case better != "":
 			fmt.Fprintf(b, "  helps      %s → %s\n", t.Change, better)
 		case worse != "":
@@ -242,7 +242,7 @@ func (r *Report) textTried(b *strings.Builder) {
 			fmt.Fprintf(b, "  no effect  %s\n", t.Change)
 		}
 		if len(t.Unsure) > 0 {
-			fmt.Fprintf(b, "  by chance  %s → %s, but not with every seed\n", t.Change, strings.Join(t.Unsure, "; "))
+			fmt.Fprintf(b, "  uncertain  %s → %s, but not with every seed\n", t.Change, strings.Join(t.Unsure, "; "))
 		}
 	}
 	b.WriteString("\n")

@@ -20,9 +20,9 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 	r.Tried = []Tried{tried}
 	var b strings.Builder
 	r.textTried(&b)
-	require.Contains(t, b.String(), "advice: nothing that was tried helps without a price; a trade is batch: 1\n")
-	require.Regexp(t, `a trade +batch: 1 → 1 out of service at once, not 2; but it .*done-means-done.*
-  by chance +batch: 1 → safe to leave after 20.0 s, not 30.0 s, but not with every seed
+	require.Contains(t, b.String(), "advice: every change that helps also has a drawback; consider: batch: 1\n")
+	require.Regexp(t, `trade-off +batch: 1 → 1 out of service at once instead of 2; but the run violates .*done-means-done.*
+  uncertain +batch: 1 → safe to leave after 20.0 s instead of 30.0 s, but not with every seed
 `, b.String())
 }
 
@@ -30,13 +30,13 @@ func TestAChangeThatStillStrandsAllIsTooLittle(t *testing.T) {
 	run := func(most float64, stranded ...string) *Report {
 		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Seeding: []Seeding{{Release: "1.1", Most: most, Stranded: stranded}}}
 	}
-	for word, tried := range map[string]*Report{"too little": run(0.6, ""), "helps     ": run(0.6)} {
+	for word, tried := range map[string]*Report{"not enough": run(0.6, ""), "helps     ": run(0.6)} {
 		r := run(0.3, "")
 		r.Tried = []Tried{Alternative{Change: "prefetch: stage"}.Compare(r, tried)}
 		var b strings.Builder
 		r.textTried(&b)
-		require.Contains(t, b.String(), map[string]string{"too little": "advice: nothing that was tried helps\n", "helps     ": "advice: what helps is prefetch: stage\n"}[word])
-		require.Contains(t, b.String(), word+" prefetch: stage → a robot gets 60 % of it, not 30 %")
+		require.Contains(t, b.String(), map[string]string{"not enough": "advice: none of the simulated changes helps\n", "helps     ": "advice: recommended: prefetch: stage\n"}[word])
+		require.Contains(t, b.String(), word+" prefetch: stage → a robot downloads 60% of the image instead of 30%")
 	}
 }
 
@@ -53,7 +53,7 @@ func TestOnlyASmallerBatchIsCreditedWithFewerRobotsOutOfService(t *testing.T) {
 	run := func(out int) *Report {
 		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Completion: []Completion{{Release: "1.1", Robots: 4}}, OutOfService: out}
 	}
-	for change, findings := range map[string]int{"batch: 1": 1, "batch: 4": 0, "one more base node": 0} {
+	for change, findings := range map[string]int{"batch: 1": 1, "batch: 4": 0, "add another base station": 0} {
 		require.Len(t, Alternative{Change: change}.Compare(run(2), run(1)).Better, findings, change)
 	}
 }

@@ -34,7 +34,7 @@ func TestAnalyzeDerivesTheReportFromObservations(t *testing.T) {
 	require.Equal(t, []Outage{{"a", 12, 14}}, r.Outages)
 	require.Equal(t, []string{"a"}, r.Rollouts[0].Restarted)
 	require.Equal(t, []string{
-		"1.1 is on all 1 robots after 10.0 s; its rollout is over after 20.0 s",
-		"1.1 is also on those that were down and came back: a",
+		"1.1 is on all 1 robots after 10.0 s; the rollout ended after 20.0 s",
+		"1.1 also reached these robots, which restarted during the rollout: a",
 	}, r.Answers)
 }

@@ -39,7 +39,7 @@ func (r *Report) hints(f Facts) (list []string) {
 		}
 	}
 	if p := betterProfile(f.Scenario); p != "" && r.shortfall() != "" {
-		list = append(list, fmt.Sprintf("profile %s is made for better links than these: world: {profile: %s}, and starling init --profile %[2]s", f.Scenario.World.Profile, p))
+		list = append(list, fmt.Sprintf("profile %s is meant for faster links than these: set world: {profile: %s} in the scenario, and use starling init --profile %[2]s for the real swarm", f.Scenario.World.Profile, p))
 	}
 	list = append(append(list, hintFullChannel(r)...), hintSentOften(r)...)
 	return append(list, hintStuckStep(f.Notes)...)
@@ -56,7 +56,7 @@ func hintStuckStep(notes []Note) []string {
 	var list []string
 	for _, machine := range slices.Sorted(maps.Keys(last)) {
 		if n := last[machine]; n.Kind == "step-failed" {
-			list = append(list, fmt.Sprintf("%s tried until %s, and never could: %s", machine, format.Seconds(n.At.Seconds()), n.Text))
+			list = append(list, fmt.Sprintf("%s retried a step until %s without success: %s", machine, format.Seconds(n.At.Seconds()), n.Text))
 		}
 	}
 	return list
@@ -67,7 +67,7 @@ func hintFrozen(x *RolloutResult, frozen bool) string {
 	if x.Status != statusRunning || !frozen {
 		return ""
 	}
-	return x.Release + " cannot go on while updates are frozen: clear in the story ends a halt"
+	return x.Release + " cannot continue while updates are frozen: add a clear step to the story"
 }
 
 // hintRunTooShort explains a rollout that was still running when the scenario's duration ran out.
@@ -76,22 +76,22 @@ func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Du
 		return ""
 	}
 	if s := r.seedingOf(x.Release); s != nil && s.CutOff != nil && (s.Most < 1 || len(s.Stranded) > 0) {
-		return fmt.Sprintf("the laptop must stay within reach of a robot until %s is safe to leave: see its place, and the faults at %s", x.Release, format.Seconds(*s.CutOff))
+		return fmt.Sprintf("the laptop must stay within range of a robot until it has seeded %s: check the laptop's position, and the faults at %s", x.Release, format.Seconds(*s.CutOff))
 	} else if s != nil && len(s.Stranded) > 0 {
-		return fmt.Sprintf("the laptop must stay longer for %s, or come back: {after: safe-to-leave %[1]s, leave: operator} in the story shows how long", x.Release)
+		return fmt.Sprintf("the laptop must stay online longer, or return, to seed %s: to see how long, add {after: safe-to-leave %[1]s, leave: operator} to the story", x.Release)
 	}
 	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != WhyOff }) {
 		return "" // a longer run would not switch them on
 	}
 	if p.Transfer.OnlyWhen&rollout.WhenCharging != 0 {
-		return fmt.Sprintf("robots fetch %s only when they charge, and nobody says that of a simulated one: leave charging out of only_when to see what follows", x.Release)
+		return fmt.Sprintf("robots download %s only while charging, but simulated robots never report charging: remove charging from only_when", x.Release)
 	}
 	soak := SoakTime(p)
 	left := lasts.Seconds() - x.began()
 	if soak.Seconds() > left {
-		return fmt.Sprintf("soak longer than duration: %s had %s of the run, and soaks and exposure alone take %s; raise duration, or shorten them", x.Release, format.Seconds(left), format.Seconds(soak.Seconds()))
+		return fmt.Sprintf("the soak times exceed the duration: the rollout of %s had %s to run, but soak times and robot hours alone take %s; increase duration, or shorten them", x.Release, format.Seconds(left), format.Seconds(soak.Seconds()))
 	}
-	return fmt.Sprintf("%s was still in %s when the run ended at %s: raise duration to see how it ends", x.Release, x.Stage, format.Seconds(r.Virtual))
+	return fmt.Sprintf("%s was still in %s when the run ended at %s: increase duration to see the result", x.Release, x.Stage, format.Seconds(r.Virtual))
 }
 
 // SoakTime returns the total soak time of a plan, which is the minimum duration of its rollout.
@@ -113,7 +113,7 @@ func hintWideFailure(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if share < 50 {
 		return ""
 	}
-	return fmt.Sprintf("stage too wide: %s failed in %s, when %d of %d robots had run it; a smaller wave before it meets the fault with fewer", x.Release, at, len(x.Touched), r.Robots)
+	return fmt.Sprintf("wave too large: %s failed in %s, after %d of %d robots had run it; add a smaller wave before it to detect the failure on fewer robots", x.Release, at, len(x.Touched), r.Robots)
 }
 
 // failedIn returns the stage in which a rollout first failed, or "".
@@ -150,7 +150,7 @@ func hintShortCanarySoak(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if late <= soak {
 		return ""
 	}
-	return fmt.Sprintf("canary soak too brief: robots failed %s after they had switched to %s, the canaries soaked for %s", format.Seconds(late), x.Release, format.Seconds(soak))
+	return fmt.Sprintf("canary soak too short: robots failed %s after activating %s, but the canaries soaked for only %s", format.Seconds(late), x.Release, format.Seconds(soak))
 }
 
 // hintFullChannel reports the radio cell that was saturated for longest.
@@ -170,11 +170,11 @@ func hintFullChannel(r *Report) (list []string) {
 		all += n
 	}
 	// Changing the download order would not reduce the traffic.
-	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio takes less of its time, and max_rate leaves room for the robots' own traffic"
+	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio reduces the airtime; set max_rate to leave bandwidth for the robots' own traffic"
 	if images < 50 {
-		cure = "the rest is the swarm's own talk, of which a slower profile has less"
+		cure = "the rest is Starling's control and gossip traffic, which a profile for slower links reduces"
 	}
-	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f %% busy for %s (at most %.0f %%); images were %d %% of all that was sent: %s",
+	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f%% busy for %s (peak %.0f%%); images were %d%% of the traffic: %s",
 		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))
 }
 
@@ -182,7 +182,7 @@ func hintFullChannel(r *Report) (list []string) {
 func hintSentOften(r *Report) (list []string) {
 	for _, c := range r.Completion {
 		if n := r.SeedSent[c.Release]; n > sentOften && c.Shipped != nil {
-			list = append(list, fmt.Sprintf("the operator sent %s %.1f times: it was fetched before other robots had it, or they could not reach each other", c.Release, n))
+			list = append(list, fmt.Sprintf("the operator uploaded %s %.1f times: robots downloaded it before their peers had it, or could not reach each other", c.Release, n))
 		}
 	}
 	return list

@@ -73,7 +73,7 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 	if len(late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s went on without %s, which did not have the image after --install-deadline %s; %s is twice what the slowest needed",
+	return fmt.Sprintf("the rollout of %s continued without %s, which had not downloaded the image within --install-deadline %s; try %s, twice the time of the slowest robot",
 		x.Release, format.Names(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
@@ -126,9 +126,9 @@ func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if len(absent) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, format.Names(absent))
+	text := fmt.Sprintf("the rollout of %s does not need to wait for %s: to continue immediately, use starling rollout skip", x.Release, format.Names(absent))
 	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
-		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
+		text += ", or set --install-deadline " + strict.FormatDuration(enough) + " (twice the time of the slowest other robot)"
 	}
 	return text
 }
@@ -140,7 +140,7 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if len(silent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
+	return fmt.Sprintf("%s stopped reporting while updating to %s: the swarm cannot determine the cause, so it waits for --silence-deadline %s and then counts a failure",
 		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
@@ -157,7 +157,7 @@ func hintRetryPause(x *RolloutResult) string {
 			return from == next.At
 		})
 		if len(again) > 0 {
-			return fmt.Sprintf("%s stood for %s in %s, which needs %s: a deferred robot gets another turn when it is ready; starling rollout skip continues without it",
+			return fmt.Sprintf("the rollout of %s was idle for %s in %s, waiting for %s: a deferred robot is retried when it is ready; to continue without it, use starling rollout skip",
 				x.Release, strict.FormatDuration(time.Duration(next.At-idle.At)*time.Second), next.Stage, format.Names(again))
 		}
 	}

@@ -17,8 +17,8 @@ import (
 var pageSource string
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"clock": format.Seconds, "since": formatSince, "series": colorClass, "nothing": orNothing,
-	"percent": func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
+	"clock": format.Seconds, "since": formatSince, "series": colorClass, "nothing": orNothing, "status": format.Status,
+	"percent": func(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) },
 	"mib":     func(b uint64) string { return fmt.Sprintf("%.1f MiB", float64(b)/(1<<20)) },
 	"curve":   curvePlot, "gantt": rolloutPlot, "rule": leadershipPlot, "faults": faultPlot, "split": splitPlot, "traffic": trafficPlot,
 	"frames": frames, "strip": stripPlot, "voters": voterNames,
@@ -101,6 +101,6 @@ func stripPlot(s *Series) template.HTML {
 		}
 	}
 	d.timeAxis(low)
-	d.text(plotLeft, low+34, "start", "tick", "a dot for each run: when the last robot had the release, after it was shipped; red: the run went wrong")
-	return d.svg("How long each run took")
+	d.text(plotLeft, low+34, "start", "tick", "One dot per run: time from the ship command until the last robot committed. Red: the run failed.")
+	return d.svg("Rollout duration in each run")
 }

@@ -50,11 +50,11 @@ func splitPlot(r *Report) template.HTML {
 		}
 	}
 	for i, name := range slices.Sorted(maps.Keys(seen)) {
-		d.curve(seen[name], true, y, colorClass(i), name+" sees alive")
+		d.curve(seen[name], true, y, colorClass(i), name+": members seen online")
 	}
-	d.curve(together, true, y, "truth", "nodes on the largest island, as it was")
-	d.text(plotLeft, low+34, "start", "tick", "dashed: nodes that reached each other, at most, as it was; lines: members alive, as each deciding robot saw them")
-	return d.svg("Nodes that reached each other, and members as deciding robots saw them")
+	d.curve(together, true, y, "truth", "actual number of nodes in the largest partition")
+	d.text(plotLeft, low+34, "start", "tick", "Dashed: actual size of the largest partition. Solid: members online, as seen by each voter.")
+	return d.svg("Size of the largest partition, and members online as seen by each voter")
 }
 
 // voterNames returns the voters that splitPlot draws, in the order of their colours.
@@ -97,7 +97,7 @@ func trafficPlot(r *Report) template.HTML {
 	for i, c := range trafficClasses {
 		d.curve(rates[c], false, y, colorClass(i), c)
 	}
-	d.text(plotLeft, low+34, "start", "tick", "bits per second of all machines together; the scale is that of square roots")
+	d.text(plotLeft, low+34, "start", "tick", "Total bits per second sent by all machines (square-root scale)")
 	return d.svg("Traffic by class over time")
 }
 
@@ -159,6 +159,6 @@ func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 		}
 		d.circle(x, y, 3.5, "dot "+class, name)
 	}
-	return template.HTML(fmt.Sprintf(`<figure><svg viewBox="0 0 200 200" role="img" aria-label="map at %s">%s</svg><figcaption>%s, islands: %d</figcaption></figure>`,
+	return template.HTML(fmt.Sprintf(`<figure><svg viewBox="0 0 200 200" role="img" aria-label="map at %s">%s</svg><figcaption>%s, partitions: %d</figcaption></figure>`,
 		escape(format.Seconds(s.At)), d.b.String(), escape(format.Seconds(s.At)), s.Islands)) // all text has been escaped
 }

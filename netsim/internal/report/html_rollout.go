@@ -30,8 +30,8 @@ func curvePlot(r *Report) template.HTML {
 		}
 		d.curve(spots, true, y, colorClass(i), c.Release)
 	}
-	d.text(plotLeft, low+34, "start", "tick", "robots that have committed each release")
-	return d.svg("How many robots have committed each release, over time")
+	d.text(plotLeft, low+34, "start", "tick", "Number of robots that have committed each release")
+	return d.svg("Number of robots that have committed each release, over time")
 }
 
 // colorClass returns the CSS class for the i-th data series.
@@ -59,18 +59,18 @@ func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 		d.row(y, label)
 		for _, s := range spans(r, x, name) {
 			if s.to > from {
-				d.rect(d.x(s.from-from), y+3, d.x(s.to-from)-d.x(s.from-from), rowHeight-7, s.did, fmt.Sprintf("%s %s at %s: %s", name, s.did, format.Seconds(s.from), s.text))
+				d.rect(d.x(s.from-from), y+3, d.x(s.to-from)-d.x(s.from-from), rowHeight-7, s.did, fmt.Sprintf("%s at %s: %s", name, format.Seconds(s.from), s.text))
 			}
 		}
 	}
 	low := rowHeight * float64(len(rows)+1)
 	d.timeAxis(low)
-	note := fmt.Sprintf("since it started at %s; ◆ canary", format.Seconds(from))
+	note := fmt.Sprintf("Time since the rollout started at %s; ◆ canary", format.Seconds(from))
 	if left > 0 {
 		note += fmt.Sprintf("; %d more robots not shown", left)
 	}
 	d.text(plotLeft, low+34, "start", "tick", note)
-	return d.svg("What each robot did in the rollout of " + x.Release)
+	return d.svg("State of each robot in the rollout of " + x.Release)
 }
 
 // stages draws the stages of a rollout as the first row of its chart.
@@ -89,10 +89,10 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 		class := cmp.Or(map[string]string{statusRunning: "stage", statusDone: "committed", statusHeld: "trial"}[s.Status], "back")
 		title := s.Stage
 		if s.Status != statusRunning {
-			title = s.Status
+			title = format.Status(s.Status)
 		}
 		x0, x1 := d.x(s.At-from), d.x(end)
-		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, s.Status, format.Seconds(s.At), format.Reason(s.Reason)))
+		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, format.Status(s.Status), format.Seconds(s.At), format.Reason(s.Reason)))
 		if x1-x0 > 7*float64(len(title)) {
 			d.text(x0+4, rowHeight-6, "start", "on", title)
 		}
@@ -121,7 +121,7 @@ func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 		close(s.At)
 		switch {
 		case s.Did == WentBack && s.Release != x.Release:
-			list = append(list, span{from: s.At, did: "back", text: "went back to " + s.Release})
+			list = append(list, span{from: s.At, did: "back", text: "rolled back to " + s.Release})
 		case s.Release != x.Release:
 			return list // the switch belongs to a later rollout
 		case s.Did == Activated:
@@ -160,7 +160,7 @@ func leadershipPlot(r *Report) template.HTML {
 				if j+1 < len(r.Voters) {
 					end = r.Voters[j+1].From
 				}
-				d.rect(d.x(e.From), y+6, d.x(end)-d.x(e.From), 5, "voter", name+" decides from "+format.Seconds(e.From))
+				d.rect(d.x(e.From), y+6, d.x(end)-d.x(e.From), 5, "voter", name+" is a voter from "+format.Seconds(e.From))
 			}
 		}
 		for j, l := range r.Leaders {
@@ -169,11 +169,11 @@ func leadershipPlot(r *Report) template.HTML {
 				if j+1 < len(r.Leaders) {
 					end = r.Leaders[j+1].From
 				}
-				d.rect(d.x(l.From), y+2, d.x(end)-d.x(l.From), rowHeight-6, "leader", name+" leads from "+format.Seconds(l.From))
+				d.rect(d.x(l.From), y+2, d.x(end)-d.x(l.From), rowHeight-6, "leader", name+" is the leader from "+format.Seconds(l.From))
 			}
 		}
 	}
 	d.timeAxis(low)
-	d.text(plotLeft, low+34, "start", "tick", "thin: decides; thick: leads")
-	return d.svg("Who decided and who led: " + strings.Join(names, ", "))
+	d.text(plotLeft, low+34, "start", "tick", "Thin bar: voter. Thick bar: leader.")
+	return d.svg("Voters and leaders over time: " + strings.Join(names, ", "))
 }

@@ -24,13 +24,13 @@ func pageOf(t *testing.T, reports ...*Report) string {
 func TestPageShowsEverything(t *testing.T) {
 	page := pageOf(t, told())
 	for _, want := range []string{
-		"It went wrong", "enough-in-service", "cart-2", "activates 1.1", "active 1.1: cart-4 runs 1.0", "netsim run orchard --seed 7 -v",
-		"radio saturated", "◆ cart-1", "cart-3 back at 99.0 s: went back to 1.0", "it is off", "cart-3 runs 1.1 on trial", "cart-2 leads from 1m50s",
-		"base-1 decides from", "partition [cart-1], 50.0 s to 80.0 s", "cart-1 sees alive", "97.0 %", "map at 5.0 s", "2.50 ×", "unchecked",
+		"The run failed", "enough-in-service", "cart-2", "activates 1.1", "active 1.1: cart-4 runs 1.0", "netsim run orchard --seed 7 -v",
+		"radio saturated", "◆ cart-1", "cart-3 at 99.0 s: rolled back to 1.0", "offline", "cart-3 runs 1.1 on trial", "cart-2 is the leader from 1m50s",
+		"base-1 is a voter from", "partition [cart-1], 50.0 s to 80.0 s", "cart-1: members seen online", "97.0%", "map at 5.0 s", "2.50 ×", "unchecked",
 	} {
 		require.True(t, strings.Contains(page, want), want) // require.Contains would print the whole page
 	}
-	require.False(t, strings.Contains(page, "95 % confidence"))
+	require.False(t, strings.Contains(page, "95% confidence"))
 }
 
 func TestPageOfASeries(t *testing.T) {
@@ -38,10 +38,10 @@ func TestPageOfASeries(t *testing.T) {
 	good.Seed, good.Violations, good.Unmet = 8, nil, nil
 	good.Completion[1].Last = new(80.0)
 	page := pageOf(t, good, told(), &Report{Scenario: "orchard", Seed: 9, Died: "seed 9: exit status 2"})
-	for _, want := range []string{"2 of 3 runs went wrong", "95 % confidence at most", "seed 8: 50.0 s", "<td class=\"n\">9</td>", "the run died: seed 9", "Seed 7 in detail"} {
+	for _, want := range []string{"2 of 3 runs failed", "(95% confidence)", "seed 8: 50.0 s", "<td class=\"n\">9</td>", "the simulation crashed: seed 9", "Seed 7 in detail"} {
 		require.True(t, strings.Contains(page, want), want) // require.Contains would print the whole page
 	}
-	require.True(t, strings.Contains(pageOf(t, &Report{Seed: 1, Died: "x"}), "went wrong"), "even if there is nothing else to show")
+	require.True(t, strings.Contains(pageOf(t, &Report{Seed: 1, Died: "x"}), "The run failed"), "even if there is nothing else to show")
 }
 
 // The page loads no external resources.

@@ -93,7 +93,7 @@ func (r *Report) textStretches(b *strings.Builder) {
 	if len(r.Rest) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "  sent in the last %s, median kbit/s:", format.Seconds(r.Rest[0].Seconds))
+	fmt.Fprintf(b, "  median send rate in the last %s, in kbit/s:", format.Seconds(r.Rest[0].Seconds))
 	for _, s := range r.Rest {
 		fmt.Fprintf(b, " %s %.1f", s.Role, s.Median/1000)
 	}

@@ -111,20 +111,20 @@ func (r *Report) whyLeaderless(at float64) string {
 	down := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !r.downAt(name, at) })
 	switch {
 	case 2*len(down) >= len(voters):
-		return fmt.Sprintf("%d of its %d deciding robots were down: %s", len(down), len(voters), format.Names(down))
+		return fmt.Sprintf("%d of %d voters were offline: %s", len(down), len(voters), format.Names(down))
 	case len(down) > 0:
-		return fmt.Sprintf("without %s, its other %d deciding robots did not reach each other well enough", format.Names(down), len(voters)-len(down))
+		return fmt.Sprintf("with %s offline, the other %d voters could not reach each other reliably", format.Names(down), len(voters)-len(down))
 	}
-	return "its deciding robots did not reach each other well enough"
+	return "the voters could not reach each other reliably"
 }
 
 // delays describes the time that a rollout lost to a missing leader or to offline robots.
 func (r *Report) delays(x *RolloutResult) (list []string) {
 	if seconds, middle := r.leaderless(x); seconds >= x.notableDelay() {
-		list = append(list, fmt.Sprintf("%s: for %s the swarm had no leader and decided nothing: %s", x.Release, format.Seconds(seconds), r.whyLeaderless(middle)))
+		list = append(list, fmt.Sprintf("%s: the swarm had no leader for %s, so the rollout could not advance: %s", x.Release, format.Seconds(seconds), r.whyLeaderless(middle)))
 	}
 	if seconds, off := r.waitedForOffline(x); seconds > 0 {
-		list = append(list, fmt.Sprintf("%s: for %s it waited for robots that were off: %s", x.Release, format.Seconds(seconds), format.Names(off)))
+		list = append(list, fmt.Sprintf("%s: the rollout waited %s for offline robots: %s", x.Release, format.Seconds(seconds), format.Names(off)))
 	}
 	return list
 }

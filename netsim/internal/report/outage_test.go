@@ -21,7 +21,7 @@ func TestWaitingForARobotThatComesBackLaterIsSaid(t *testing.T) {
 	x := &RolloutResult{Release: "1.1", Status: "done", Asked: 90, Steps: []Step{
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
-	require.Equal(t, []string{"1.1: for 4m00s it waited for robots that were off: b"}, r.delays(x))
+	require.Equal(t, []string{"1.1: the rollout waited 4m00s for offline robots: b"}, r.delays(x))
 	r.Outages[0].To, r.Switches[1].At = 380, 395
 	require.Empty(t, r.delays(x), "it came in time, so the wait was not in vain")
 }
@@ -33,11 +33,11 @@ func TestATimeWithoutALeaderIsSaidWithWhoWasDown(t *testing.T) {
 		Outages: []Outage{{"a", 195, 320}, {"b", 10, 900}, {"c", 500, 600}, {"d", 10, 900}},
 	}
 	x := &RolloutResult{Release: "1.1", Status: "done", Asked: 100, Steps: []Step{{At: 101, Status: "running"}, {At: 500, Status: "done"}}}
-	require.Equal(t, []string{"1.1: for 2m10s the swarm had no leader and decided nothing: 2 of its 3 deciding robots were down: a, b"}, r.delays(x))
+	require.Equal(t, []string{"1.1: the swarm had no leader for 2m10s, so the rollout could not advance: 2 of 3 voters were offline: a, b"}, r.delays(x))
 	r.Outages = r.Outages[1:]
-	require.Contains(t, r.delays(x)[0], ": without b, its other 2 deciding robots did not reach each other well enough")
+	require.Contains(t, r.delays(x)[0], ": with b offline, the other 2 voters could not reach each other reliably")
 	r.Leaders[4].From = 210
 	require.Empty(t, r.delays(x), "an election")
 	r.Leaders, x.Status, x.Steps = r.Leaders[:4], "running", x.Steps[:1]
-	require.Contains(t, r.delays(x)[0], "for 11m40s", "to the end of the run")
+	require.Contains(t, r.delays(x)[0], "no leader for 11m40s", "to the end of the run")
 }

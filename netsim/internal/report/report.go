@@ -142,7 +142,7 @@ func (r *Report) Kind() string {
 	case r.Died != "":
 		return r.Died
 	case len(r.Violations) > 0:
-		return "breaks " + r.Violations[0].Invariant
+		return "violates " + r.Violations[0].Invariant
 	case len(r.Unmet) > 0:
 		word, _, _ := strings.Cut(r.Unmet[0], ":")
 		return "does not meet " + word
@@ -159,10 +159,10 @@ func (r *Report) End() string {
 	}
 	end := r.Kind()
 	for _, x := range r.Rollouts {
-		end += fmt.Sprintf("; %s is %s", x.Release, x.Status)
+		end += fmt.Sprintf("; %s is %s", x.Release, format.Status(x.Status))
 	}
 	if n := len(r.Untold); n > 0 {
-		end += fmt.Sprintf("; %d of the story's steps not done", n)
+		end += fmt.Sprintf("; story steps not completed: %d", n)
 	}
 	return end
 }
@@ -171,12 +171,12 @@ func (r *Report) End() string {
 func (r *Report) Why() string {
 	switch {
 	case r.Died != "":
-		return "the run died: " + r.Died
+		return "the simulation crashed: " + r.Died
 	case len(r.Violations) > 0:
 		v := r.Violations[0]
 		return v.Invariant + " at " + format.Seconds(v.At) + ": " + v.Detail
 	case len(r.Unmet) > 0:
-		return "expected, and not so: " + r.Unmet[0]
+		return "expectation not met: " + r.Unmet[0]
 	}
 	return ""
 }
@@ -225,7 +225,7 @@ type Left struct {
 
 // WhyNotSwitched is the value of Left.Why if the simulator knows no specific reason why the robot
 // has not switched. The node's own explanation, Left.Says, may be more specific.
-const WhyNotSwitched = "it has not switched"
+const WhyNotSwitched = "not updated yet"
 
 // WhyOff is the value of Left.Why for a robot that is switched off.
-const WhyOff = "it is off"
+const WhyOff = "offline"

@@ -45,7 +45,7 @@ func told() *Report {
 				{At: 90, Status: "running", Stage: "wave 1", Open: []string{"cart-2", "cart-3"}},
 			},
 		}},
-		Behind:  []Left{{"cart-4", "1.1", "1.0", "it is off", "", 0}, {"cart-3", "1.1", "1.0", "it has a release on trial", "cart-3 runs 1.1 on trial", 0}},
+		Behind:  []Left{{"cart-4", "1.1", "1.0", WhyOff, "", 0}, {"cart-3", "1.1", "1.0", "a release is still on trial", "cart-3 runs 1.1 on trial", 0}},
 		Leaders: []Leadership{{2, "cart-1"}, {100, ""}, {110, "cart-2"}}, Voters: []Electorate{{1, []string{"cart-1", "cart-2", "cart-3", "operator"}}, {200, []string{"base-1", "cart-1", "cart-2", "cart-3"}}},
 		Cells:    []Cell{{"wifi-mesh", 0, 1, 0.4, 0.97, 65}, {"wifi-mesh", 0, 0, 0.1, 0.3, 0}},
 		Machines: []Machine{{"operator", "", map[string]uint64{"bulk": 3 << 20}}, {"base-1", "", nil}, {"cart-1", "mk1", nil}, {"cart-2", "mk1", nil}, {"cart-3", "mk1", nil}, {"cart-4", "mk2", nil}},
@@ -141,24 +141,24 @@ func TestHints(t *testing.T) {
 	p := &rollout.Plan{Waves: []uint16{1000}, CanaryMin: 1, CanaryGate: rollout.Gate{SoakSeconds: 5}, WaveGate: rollout.Gate{SoakSeconds: 7200}}
 	r := told()
 	x := &r.Rollouts[0]
-	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "soak longer than duration")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "the soak times exceed the duration")
 	p.WaveGate.SoakSeconds = 60
 	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "still in wave 1 when the run ended")
 	require.Empty(t, hintRunTooShort(r, x, p, time.Hour), "the run was over before its time")
 	p.Limit(rollout.Transfer{OnlyWhen: rollout.WhenCharging})
-	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "leave charging out of only_when", "no duration is long enough")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "remove charging from only_when", "no duration is long enough")
 	require.Empty(t, hintWideFailure(r, x, p), "it was held in the canary stage")
 	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	x.Steps = append(x.Steps, Step{At: 100, Status: "reverting", Stage: "wave 1", Reason: "wave failed"})
 	x.Steps[1].Reason = ""
-	require.Contains(t, hintWideFailure(r, x, p), "failed in wave 1, when 3 of 4 robots had run it")
-	require.Contains(t, hintShortCanarySoak(r, x, p), "failed 6.0 s after they had switched")
+	require.Contains(t, hintWideFailure(r, x, p), "failed in wave 1, after 3 of 4 robots had run it")
+	require.Contains(t, hintShortCanarySoak(r, x, p), "failed 6.0 s after activating")
 	p.CanaryGate.SoakSeconds = 6
 	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	require.Contains(t, hintFullChannel(r)[0], "cell wifi-mesh 0,1")
-	require.Contains(t, hintSentOften(r)[0], "sent 1.1 2.5 times")
+	require.Contains(t, hintSentOften(r)[0], "uploaded 1.1 2.5 times")
 	r.Cells[0].Full, r.SeedSent["1.1"] = 10, 1.2
 	require.Empty(t, hintFullChannel(r))
 	require.Empty(t, hintSentOften(r))
@@ -168,7 +168,7 @@ func TestStuckStory(t *testing.T) {
 	n := func(at int, who, kind, text string) Note {
 		return Note{time.Duration(at) * time.Second, who, kind, text}
 	}
-	require.Equal(t, []string{"ana tried until 9.0 s, and never could: ship: refused"}, hintStuckStep([]Note{
+	require.Equal(t, []string{"ana retried a step until 9.0 s without success: ship: refused"}, hintStuckStep([]Note{
 		n(1, "ana", "step", "publish"), n(2, "bo", "step-failed", "ship: off"), n(4, "bo", "step", "ship"), n(7, "ana", "step-failed", "ship: off"), n(9, "ana", "step-failed", "ship: refused"),
 	}))
 }
@@ -199,7 +199,7 @@ func TestHintOfWaitingInVain(t *testing.T) {
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
 	p := &rollout.Plan{InstallDeadlineSeconds: 300}
-	require.Equal(t, "1.1 need not wait for b: starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedForOffline(r, x, p))
+	require.Equal(t, "the rollout of 1.1 does not need to wait for b: to continue immediately, use starling rollout skip, or set --install-deadline 2m (twice the time of the slowest other robot)", hintWaitedForOffline(r, x, p))
 	r.Switches[0].At = 200
 	require.NotContains(t, hintWaitedForOffline(r, x, p), "--install-deadline", "one that is safe for the others would save little")
 	r.Switches[1].At = 390
@@ -212,16 +212,16 @@ func TestHintOfADeadlineThatIsTooShort(t *testing.T) {
 	r := &Report{Switches: []Switch{{130, "a", "1.1", Activated}, {290, "b", "1.1", Activated}}}
 	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{{At: 100, Open: []string{"a", "b"}}, {At: 160}}}
 	whole := map[string]float64{"a": 120, "b": 280}
-	require.Equal(t, "1.1 went on without b, which did not have the image after --install-deadline 1m; 7m is twice what the slowest needed",
+	require.Equal(t, "the rollout of 1.1 continued without b, which had not downloaded the image within --install-deadline 1m; try 7m, twice the time of the slowest robot",
 		hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 60}, whole))
 	require.Empty(t, hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 600}, whole), "its batch ended for another reason")
 }
 
 func TestAFullRadioIsBlamedOnWhatFillsIt(t *testing.T) {
 	r := &Report{Virtual: 600, Cells: []Cell{{Radio: "tactical", Peak: 1, Full: 300}}, Bytes: map[string]uint64{"bulk": 95, "gossip": 5}}
-	require.Contains(t, hintFullChannel(r)[0], "images were 95 % of all that was sent: only a smaller release")
+	require.Contains(t, hintFullChannel(r)[0], "images were 95% of the traffic: only a smaller release")
 	r.Bytes["gossip"] = 855
-	require.Contains(t, hintFullChannel(r)[0], "images were 10 % of all that was sent: the rest is the swarm's own talk")
+	require.Contains(t, hintFullChannel(r)[0], "images were 10% of the traffic: the rest is Starling's control and gossip traffic")
 }
 
 func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
@@ -233,7 +233,7 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 	r := &Report{Switches: []Switch{{600, "e", "1.1", Committed}}}
 	require.Empty(t, r.withDefaultSoak(x))
 	p.CanaryGate, p.WaveGate, p.SoakGate = rollout.Gate{}, rollout.Gate{}, rollout.Gate{SoakSeconds: 3600}
-	const says = "1.1: this plan watches for 1h00m in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about 34h40m"
+	const says = "1.1: this plan soaks for 1h00m in total; with the default soak times, the last robot would be updated after about %s, and the rollout would complete after about 34h40m"
 	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.withDefaultSoak(x))
 	r.Switches = append(r.Switches, Switch{4 * 3600, "away", "1.1", Committed})
 	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.withDefaultSoak(x), "it is back while others are watched")
@@ -246,7 +246,7 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 func TestOnlyWhoCommittedIsSaidToHaveComeBackToARelease(t *testing.T) {
 	r := &Report{Switches: []Switch{{20, "a", "1.1", Committed}, {20, "went-back", "1.1", Committed}}}
 	x := &RolloutResult{Release: "1.1", Restarted: []string{"a", "other-model", "went-back"}, Without: []Left{{Robot: "went-back"}}}
-	require.Equal(t, []string{"1.1 is also on those that were down and came back: a"}, r.restartedNote(x))
+	require.Equal(t, []string{"1.1 also reached these robots, which restarted during the rollout: a"}, r.restartedNote(x))
 }
 
 func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
@@ -273,7 +273,7 @@ func TestAnEstimateOfMinutesIsNotRoundedAway(t *testing.T) {
 	x := &RolloutResult{Release: "1.1", Status: "done", plan: &rollout.Plan{}, Steps: []Step{{Stage: "wave 1", Open: []string{"a"}}, {At: 4000, Status: "done"}}}
 	for at, want := range map[float64]string{12: "12.0 s", 236: "3m56s", 840: "14m00s", 3700: "1h00m"} {
 		r := &Report{Switches: []Switch{{at, "a", "1.1", Committed}}}
-		require.Contains(t, r.withDefaultSoak(x)[0], "would have it after about "+want+",")
+		require.Contains(t, r.withDefaultSoak(x)[0], "would be updated after about "+want+",")
 	}
 }
 
@@ -284,7 +284,7 @@ func TestEnd(t *testing.T) {
 	r.Violations = nil
 	require.Equal(t, "does not meet active 1.1; 1.1 is running", r.End())
 	r.Untold = []string{"story[1]"}
-	require.Equal(t, "does not meet active 1.1; 1.1 is running; 1 of the story's steps not done", r.End())
+	require.Equal(t, "does not meet active 1.1; 1.1 is running; story steps not completed: 1", r.End())
 	r.Unmet = nil
 	require.Empty(t, r.End())
 }

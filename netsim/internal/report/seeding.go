@@ -41,7 +41,7 @@ func (r *Report) seedingOf(release string) *Seeding {
 // sentence describes how long the operator's laptop was needed to seed the release.
 func (s *Seeding) sentence() string {
 	if s.CutOff != nil {
-		return s.need() + "; it reached no robot after " + formatSince(s.CutOff, &s.Shipped)
+		return s.need() + "; the laptop lost contact with all robots after " + formatSince(s.CutOff, &s.Shipped)
 	}
 	return s.need()
 }
@@ -53,23 +53,23 @@ func (s *Seeding) need() string {
 	case s.SafeToLeave != nil:
 		return "safe to leave after " + formatSince(s.SafeToLeave, &s.Shipped)
 	case s.Left == nil && s.Most < 1:
-		return fmt.Sprintf("the laptop is still needed: no robot has more than %d %%", int(100*s.Most))
+		return fmt.Sprintf("the laptop is still needed: no robot has more than %d%% of the image", int(100*s.Most))
 	case s.Left == nil:
-		return fmt.Sprintf("the laptop is still needed: it has sent %d %%", int(100*s.Sent))
+		return fmt.Sprintf("the laptop is still needed: it has uploaded %d%% of the release", int(100*s.Sent))
 	}
-	text := fmt.Sprintf("the laptop left after %s with %d %% sent", formatSince(s.Left, &s.Shipped), int(100*s.Sent))
+	text := fmt.Sprintf("the laptop left after %s with %d%% uploaded", formatSince(s.Left, &s.Shipped), int(100*s.Sent))
 	switch {
 	case len(s.Stranded) == 0:
-		return text + ", before its node said that it was safe"
+		return text + ", before its node reported that it was safe to leave"
 	case s.Stranded[0] == "":
-		text += ": nobody can finish"
+		text += ": no robot can finish the download"
 	default:
-		text += ": no robot of model " + format.Names(s.Stranded) + " can finish"
+		text += ": no robot of model " + format.Names(s.Stranded) + " can finish the download"
 	}
 	if s.Most < s.Sent/2 {
-		text += fmt.Sprintf("; no robot has more than %d %%", int(100*s.Most))
+		text += fmt.Sprintf("; no robot has more than %d%% of the image", int(100*s.Most))
 	} else if s.Sent >= 0.05 && s.CutOff == nil {
-		text += "; at that pace all would be out after about " + format.Seconds((*s.Left-s.Shipped)/min(s.Sent, s.Most))
+		text += "; at that rate the full upload would take about " + format.Seconds((*s.Left-s.Shipped)/min(s.Sent, s.Most))
 	}
 	return text
 }

@@ -36,9 +36,9 @@ func NewSeries(reports []*Report) *Series {
 }
 
 func (s *Series) text(b *strings.Builder) {
-	fmt.Fprintf(b, "%d runs, %d went wrong: with 95 %% confidence at most %.2f %% of seeds do\n", len(s.Runs), s.Failed, 100*s.UpperBound)
+	fmt.Fprintf(b, "%d runs, %d failed: the failure rate is at most %.2f%% (95%% confidence)\n", len(s.Runs), s.Failed, 100*s.UpperBound)
 	for _, f := range s.Spread() {
-		fmt.Fprintf(b, "  %-14s on every robot in %d of %d runs; last robot after p50 %s, p90 %s, worst %s\n", f.Release, f.Runs, len(s.Runs), format.Seconds(f.P50), format.Seconds(f.P90), format.Seconds(f.Worst))
+		fmt.Fprintf(b, "  %-14s reached all robots in %d of %d runs; time to the last robot: p50 %s, p90 %s, max %s\n", f.Release, f.Runs, len(s.Runs), format.Seconds(f.P50), format.Seconds(f.P90), format.Seconds(f.Worst))
 	}
 	s.textRanges(b)
 	for _, m := range s.missed() {
@@ -48,7 +48,7 @@ func (s *Series) text(b *strings.Builder) {
 	for _, r := range s.Runs {
 		worst = max(worst, r.OutOfService)
 	}
-	fmt.Fprintf(b, "  at most %d robots out of service at once in any run\n", worst)
+	fmt.Fprintf(b, "  at most %s out of service at once in any run\n", format.Count(worst, "robot"))
 }
 
 // textRanges writes, for each release, how long it took until the operator could safely leave. Each

@@ -47,7 +47,7 @@ func (r *Report) restartedNote(x *RolloutResult) []string {
 	if len(well) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, format.Names(well))}
+	return []string{fmt.Sprintf("%s also reached these robots, which restarted during the rollout: %s", x.Release, format.Names(well))}
 }
 
 // withDefaultSoak estimates how long a completed rollout would have taken with the default soak
@@ -70,7 +70,7 @@ func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 		last = max(last, s.At)
 	}
 	about := func(at float64) string { return roughly(max(at-x.began(), 0)) }
-	return []string{fmt.Sprintf("%s: this plan watches for %s in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about %s",
+	return []string{fmt.Sprintf("%s: this plan soaks for %s in total; with the default soak times, the last robot would be updated after about %s, and the rollout would complete after about %s",
 		x.Release, format.Seconds(all), about(last), about(x.ended()+usualAll-all))}
 }
 
@@ -127,7 +127,7 @@ func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	if first.Status != statusHeld {
 		first.Status, first.Reason = "stopped", ""
 	}
-	return []string{fmt.Sprintf("%s: all robots are back after %s; it was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), format.Reason(first.Reason))}
+	return []string{fmt.Sprintf("%s: all robots rolled back after %s; the rollout was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), format.Reason(first.Reason))}
 }
 
 // completionOf returns the Completion of a release, or the zero value.
@@ -164,7 +164,7 @@ func (r *Report) outcome(x *RolloutResult) string {
 	c := r.completionOf(x.Release)
 	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
 	if x.rolledBack() {
-		return fmt.Sprintf("is %s after %s, in %s; %d of %d robots had run it%s", x.Status, after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
+		return fmt.Sprintf("is %s after %s, in %s; it ran on %d of %d robots%s", format.Status(x.Status), after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
 	}
 	var text string
 	switch {
@@ -177,11 +177,11 @@ func (r *Report) outcome(x *RolloutResult) string {
 	}
 	switch x.Status {
 	case statusRunning:
-		return fmt.Sprintf("%s; when the run ends, after %s, its rollout is still in %s%s", text, after(r.Virtual), x.Stage, format.Reason(x.Reason))
+		return fmt.Sprintf("%s; the run ended after %s with the rollout still in %s%s", text, after(r.Virtual), x.Stage, format.Reason(x.Reason))
 	case statusHeld:
-		return fmt.Sprintf("%s; after %s its rollout waits for a person, in %s%s", text, after(x.ended()), x.Stage, format.Reason(x.Reason))
+		return fmt.Sprintf("%s; after %s the rollout is held for an operator in %s%s", text, after(x.ended()), x.Stage, format.Reason(x.Reason))
 	}
-	text += "; its rollout is over after " + after(x.ended())
+	text += "; the rollout ended after " + after(x.ended())
 	var late []string
 	for _, s := range r.firstCommits(x) {
 		if s.At > x.ended() {
@@ -205,7 +205,7 @@ func (x *RolloutResult) missing() (list []string) {
 		why := l.Why
 		hadTurn := slices.ContainsFunc(x.Steps, func(s Step) bool { return slices.Contains(s.Open, l.Robot) })
 		if why == WhyNotSwitched && !hadTurn && (x.Status == statusRunning || x.Status == statusHeld) {
-			why = "its turn has not come"
+			why = "waiting for a later batch"
 		} else if why == WhyNotSwitched && l.Says != "" {
 			why = strings.TrimLeft(strings.TrimPrefix(l.Says, l.Robot), ": ")
 		}
@@ -216,7 +216,7 @@ func (x *RolloutResult) missing() (list []string) {
 	}
 	for i, why := range reasons {
 		if i == shownReasons {
-			return append(list, fmt.Sprintf("%s is not on others for %d more reasons; --json has all", x.Release, len(reasons)-i))
+			return append(list, fmt.Sprintf("%s is missing on further robots for %s; use --json to see all", x.Release, format.Count(len(reasons)-i, "other reason")))
 		}
 		list = append(list, fmt.Sprintf("%s is not on %s: %s", x.Release, format.Names(robots[why]), why))
 	}

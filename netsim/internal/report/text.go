@@ -42,21 +42,21 @@ func (r *Report) replayLine(indent string) string {
 func (r *Report) text(b *strings.Builder) {
 	exact := "exact"
 	if !r.Exact {
-		exact = "not exact: another run may differ"
+		exact = "not exact: a rerun may differ"
 	}
-	fmt.Fprintf(b, "%s, seed %d: %d nodes, %s in %.1f s of real time (%.1f x), digest %.16s (%s)\n",
+	fmt.Fprintf(b, "%s, seed %d: %d nodes, %s simulated in %.1f s (%.1f x), digest %.16s (%s)\n",
 		r.Scenario, r.Seed, r.Nodes, format.Seconds(r.Virtual), r.Wall, r.Virtual/max(r.Wall, 0.001), r.Digest, exact)
 	if r.CPU > 0 {
-		fmt.Fprintf(b, "  %.1f s of a core (%.1f x), at most %d MiB\n", r.CPU, r.Virtual/r.CPU, r.Memory>>20)
+		fmt.Fprintf(b, "  CPU time %.1f s (%.1f x), peak memory %d MiB\n", r.CPU, r.Virtual/r.CPU, r.Memory>>20)
 	}
 	if r.Died != "" {
-		fmt.Fprintf(b, "DIED %s\n%s", r.Died, r.replayLine(""))
+		fmt.Fprintf(b, "CRASHED %s\n%s", r.Died, r.replayLine(""))
 		return
 	}
 	if len(r.Answers) > 0 {
 		fmt.Fprintf(b, "\n%s\n", strings.Join(r.Answers, "\n"))
 		if len(r.Rollouts) > 0 {
-			b.WriteString("(times count from the command that shipped it; they vary with the seed, and --runs 10 shows how much)\n")
+			b.WriteString("(Times are measured from the ship command. They vary with the seed; use --runs 10 to see the range.)\n")
 		}
 		b.WriteString("\n")
 	}
@@ -77,11 +77,11 @@ func (r *Report) text(b *strings.Builder) {
 	case !r.OK():
 		b.WriteString(r.replayLine(""))
 	case r.shortfall() != "":
-		fmt.Fprintf(b, "every promise held, and no expectation failed; but %s\n", r.shortfall())
+		fmt.Fprintf(b, "passed: all invariants held and no expectation failed, but %s\n", r.shortfall())
 	case len(r.Untold)+len(r.Idle) > 0:
-		b.WriteString("every promise held, and everything expected came; but not all that should have happened did\n")
+		b.WriteString("passed: all invariants held and all expectations were met, but some steps, faults or settings had no effect\n")
 	default:
-		b.WriteString("every promise held, and everything expected came\n")
+		b.WriteString("passed: all invariants held and all expectations were met\n")
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *Report) textBroken(b *strings.Builder) {
 			continue
 		}
 		said[v.Invariant] = append(before, v.Detail)
-		fmt.Fprintf(b, "BROKEN %s at %s: %s\n", v.Invariant, format.Seconds(v.At), v.Detail)
+		fmt.Fprintf(b, "VIOLATED %s at %s: %s\n", v.Invariant, format.Seconds(v.At), v.Detail)
 		if len(before) > 0 {
 			continue
 		}
@@ -142,7 +142,7 @@ func (r *Report) textUnmet(b *strings.Builder) {
 		return !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Robot == robot && l.Why == WhyOff })
 	}
 	if len(inactive) > 0 && !slices.ContainsFunc(inactive, isOn) && !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Why != WhyOff }) {
-		fmt.Fprintf(b, "hint: if robots that are off may be left behind, say so under expect: left_behind: %d\n", len(r.Behind))
+		fmt.Fprintf(b, "hint: to allow offline robots to miss the release, add this under expect: left_behind: %d\n", len(r.Behind))
 	}
 }
 
@@ -151,16 +151,16 @@ func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
 		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, format.Progress(x.Status, x.Stage), len(x.Touched), r.Robots, format.Reason(x.Reason))
 		if x.Flags != "" {
-			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
+			fmt.Fprintf(b, "    differences from the default plan: %s\n", x.Flags)
 		}
 	}
-	b.WriteString("\n  release      in the end   shipped   fetched       p50       p90      last   operator sent\n")
+	b.WriteString("\n  RELEASE          ROBOTS   SHIPPED  DOWNLOAD       P50       P90      LAST    UPLOADED\n")
 	for _, c := range r.Completion {
 		fmt.Fprintf(b, "  %-14s %8s %9s %9s %9s %9s %9s %9.2f x\n", c.Release, fmt.Sprintf("%d/%d", c.Robots, c.For),
 			formatSince(c.Shipped, nil), formatSince(c.Fetched, c.Shipped), formatSince(c.P50, c.Shipped), formatSince(c.P90, c.Shipped), formatSince(c.Last, c.Shipped), r.SeedSent[c.Release])
 	}
-	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start;\n" +
-		"  -: never so many. Robots that are off count, with what they have; operator sent: of the variant that it sent most)\n\n")
+	b.WriteString("  (DOWNLOAD: until the last robot had the image. P50, P90, LAST: until 50%, 90% and all of the robots had committed.\n" +
+		"  These times count from SHIPPED, or else from the start of the run; - means never. Offline robots are included.\n  UPLOADED: copies that the operator uploaded, of the most uploaded variant.)\n\n")
 }
 
 func (r *Report) textTraffic(b *strings.Builder) {
@@ -173,10 +173,10 @@ func (r *Report) textTraffic(b *strings.Builder) {
 	cells := slices.Clone(r.Cells)
 	slices.SortStableFunc(cells, func(x, y Cell) int { return int(1e6*y.Peak) - int(1e6*x.Peak) })
 	for _, c := range cells[:min(3, len(cells))] {
-		fmt.Fprintf(b, "  air: cell %s %d,%d busy %.0f %% of the run, %.0f %% at its fullest\n", c.Radio, c.X, c.Y, 100*c.Busy, 100*c.Peak)
+		fmt.Fprintf(b, "  airtime: cell %s %d,%d was %.0f%% busy on average, %.0f%% at peak\n", c.Radio, c.X, c.Y, 100*c.Busy, 100*c.Peak)
 	}
 	if len(cells) > 0 {
-		b.WriteString("  (a cell is a square of ground in which radios share their rate, counted x,y from [0, 0])\n")
+		b.WriteString("  (A cell is a square area in which radios share their bandwidth. Cells are numbered x,y from [0, 0].)\n")
 	}
 	b.WriteString("\n")
 }
@@ -191,10 +191,10 @@ func (r *Report) textVerdicts(b *strings.Builder) {
 		case Unchecked:
 			unchecked = append(unchecked, v.Invariant)
 		default:
-			fmt.Fprintf(b, "  %s BROKEN %d x; the promise: %s\n", v.Invariant, v.Times, v.Means)
+			fmt.Fprintf(b, "  %s VIOLATED %s; the invariant: %s\n", v.Invariant, format.Count(v.Times, "time"), v.Means)
 		}
 	}
-	fmt.Fprintf(b, "  %d of %d promises held (netsim help promises)", held, len(r.Verdicts))
+	fmt.Fprintf(b, "  %d of %d invariants held (see: netsim help invariants)", held, len(r.Verdicts))
 	if len(unchecked) > 0 {
 		fmt.Fprintf(b, "; not checked: %s", format.Names(unchecked))
 	}
@@ -204,12 +204,12 @@ func (r *Report) textVerdicts(b *strings.Builder) {
 func (r *Report) textBehind(b *strings.Builder) {
 	for i, l := range r.Behind {
 		if i == shownBehind {
-			fmt.Fprintf(b, "  and %d more robots left behind\n", len(r.Behind)-i)
+			fmt.Fprintf(b, "  and %s left behind\n", format.Count(len(r.Behind)-i, "more robot"))
 			break
 		}
 		says := ""
 		if l.Says != "" {
-			says = "; it says: " + l.Says
+			says = "; the robot reports: " + l.Says
 		}
 		does := fmt.Sprintf("runs %s, not %s", orNothing(l.Runs), l.Release)
 		if l.Why == WhyOff && l.Runs == "" {

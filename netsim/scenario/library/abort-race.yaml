@@ -1,5 +1,5 @@
 name: abort-race
-about: One operator resumes while the other takes the release back; the order that is certified first counts.
+about: One operator resumes a rollout while the other rolls it back; the command that is certified first wins.
 seed: 29
 duration: 15m
 fleet: [{name: cart, count: 8}]

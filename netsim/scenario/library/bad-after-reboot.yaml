@@ -1,5 +1,5 @@
 name: bad-after-reboot
-about: A release is well until the machine starts anew; a reboot during the soak shows it, and the canaries go back.
+about: A release is healthy until the robot reboots; a reboot during the soak reveals the fault, and the canaries roll back.
 seed: 20
 duration: 15m
 fleet: [{name: cart, count: 8}]

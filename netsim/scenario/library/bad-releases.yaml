@@ -1,5 +1,5 @@
 name: bad-releases
-about: Four releases fail, each in its own way; the canary meets each and no other robot does.
+about: Four releases fail in different ways; each fails on the canary and reaches no other robot.
 seed: 18
 duration: 25m
 fleet: [{name: cart, count: 8}]

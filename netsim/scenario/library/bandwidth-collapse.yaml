@@ -1,5 +1,5 @@
 name: bandwidth-collapse
-about: The links shrink to a hundredth in the middle of a download, and grow again.
+about: The bandwidth drops to 1% during a download, and then recovers.
 seed: 8
 duration: 15m
 fleet: [{name: cart, count: 8}]

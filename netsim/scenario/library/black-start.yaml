@@ -1,5 +1,5 @@
 name: black-start
-about: Every machine loses its power in the middle of a wave and starts again; the rollout goes on.
+about: Every machine loses power during a wave and restarts; the rollout continues.
 seed: 34
 duration: 20m
 fleet: [{name: cart, count: 12}]

@@ -1,5 +1,5 @@
 name: busy-wave
-about: No robot of the first wave can switch, because their programs were stopped, so the wave waits until the plan expires instead of passing without evidence.
+about: No robot of the first wave can update because their programs were stopped; the wave waits until the plan expires instead of passing without evidence.
 duration: 8m
 fleet: [{name: cart, count: 5}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 64KiB}]

@@ -1,5 +1,5 @@
 name: byzantine-tenth
-about: Two robots of twenty send wrong bytes; they are found, named and left out, and cost little.
+about: Two of twenty robots serve corrupt data; they are detected, reported and excluded, and cause little delay.
 seed: 22
 duration: 15m
 fleet: [{name: cart, count: 20}]

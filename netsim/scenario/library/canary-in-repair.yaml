@@ -1,5 +1,5 @@
 name: canary-in-repair
-about: A canary is switched off for repair before it has the release; it is skipped, another one goes first, and it catches up.
+about: A canary is shut down for repair before it has the release; the operator skips it, another robot becomes the canary, and the first catches up later.
 seed: 85
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: canary-reboots
-about: The only canary reboots just as its turn begins, and gets another turn when it is ready again, not ten minutes later.
+about: The only canary reboots just as its batch opens, and is retried as soon as it is ready instead of ten minutes later.
 duration: 6m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 64KiB}]

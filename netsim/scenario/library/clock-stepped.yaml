@@ -1,5 +1,5 @@
 name: clock-stepped
-about: NTP steps the clock of the canary by a day on trial, and that of a later robot back, and the release is not blamed.
+about: NTP steps the canary's clock forward by a day during its trial, and a later robot's clock backward; the release is not reported as failed.
 duration: 15m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]

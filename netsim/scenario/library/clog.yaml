@@ -1,5 +1,5 @@
 name: clog
-about: Packets of the voters are held back for a while, and all arrive at once, far too late.
+about: The voters' packets are held back for a while, and then arrive all at once, far too late.
 seed: 5
 duration: 12m
 fleet: [{name: cart, count: 8}]

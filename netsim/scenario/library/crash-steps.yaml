@@ -1,5 +1,5 @@
 name: crash-steps
-about: A node dies at each step of an update, once, and goes on where its record says.
+about: A node crashes once at each step of an update, and resumes from its saved state.
 seed: 11
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: cut-off
-about: Robots lose all others between the opening of their batch and their switch; none switches without a voter's word.
+about: Robots lose all connectivity after their batch opens and before they activate; none activates without a voter's permission.
 duration: 15m
 fleet: [{name: cart, count: 9, device: {hash: 64KiB}}]
 releases:

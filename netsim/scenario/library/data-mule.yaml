@@ -1,5 +1,5 @@
 name: data-mule
-about: Two groups never meet; one rover drives between them and carries release, orders and reports.
+about: Two groups are never in range of each other; one rover drives between them and relays the release, the swarm state and health reports.
 seed: 43
 duration: 45m
 world: {routing: none, profile: mesh}

@@ -1,5 +1,5 @@
 name: dies-after-arming
-about: One of two canaries loses power for good just after it has armed; it counts as lost although the install deadline is short, and no wave starts.
+about: One of two canaries loses power permanently just before it activates; it counts as lost although the install deadline is short, and no wave starts.
 duration: 8m
 fleet: [{name: cart, count: 7}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 64KiB}]

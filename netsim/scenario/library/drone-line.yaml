@@ -1,5 +1,5 @@
 name: drone-line
-about: Drones stand in a line, each hearing its neighbours only; the image walks down the line hop by hop.
+about: Drones form a line in which each reaches only its neighbours; the image travels along the line hop by hop.
 seed: 41
 duration: 30m
 world: {profile: mesh}

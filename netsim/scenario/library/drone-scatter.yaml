@@ -1,5 +1,5 @@
 name: drone-scatter
-about: Drones fly at random over a field, meet and part all the time, and the release finds its way.
+about: Drones fly randomly over a field, so links come and go all the time; the release still reaches them.
 seed: 42
 duration: 30m
 world: {area: [500, 500], profile: mesh}

@@ -1,5 +1,5 @@
 name: dusk-and-dawn
-about: The robots are switched off in the evening, some stay on, and in the morning the release goes on.
+about: Some robots are shut down in the evening while others stay online; the rollout continues in the morning.
 seed: 35
 duration: 30m
 fleet: [{name: rover, count: 12}]

@@ -1,5 +1,5 @@
 name: emergency-stop
-about: Somebody halts all robots in the middle of a wave, a part of them is cut off, and later it is cleared.
+about: An operator freezes updates during a wave while part of the swarm is unreachable, and later clears the freeze.
 seed: 44
 duration: 15m
 fleet: [{name: cart, count: 10}]

@@ -1,5 +1,5 @@
 name: flash-crowd
-about: Twelve new robots are switched on at the same moment and all want the same image.
+about: Twelve new robots are powered on at the same time, and all download the same image.
 seed: 37
 duration: 15m
 fleet:

@@ -1,5 +1,5 @@
 name: forged-gossip
-about: A stolen robot spreads false deaths, false health and stale orders; gossip is a hint, and no single robot's word stops or starts a release.
+about: A stolen robot spreads false failure notices, false health reports and stale swarm states; no single robot can stop or start a rollout.
 seed: 24
 duration: 15m
 fleet: [{name: cart, count: 10}]

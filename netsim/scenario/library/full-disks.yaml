@@ -1,5 +1,5 @@
 name: full-disks
-about: Two robots have no space for the image; they say so, with numbers, and follow when there is room.
+about: Two robots lack disk space for the image; they report how much they need, and update when space is free.
 seed: 16
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: half-moves-away
-about: Half of the rovers drive out of range for some minutes and come back with old software and old news.
+about: Half of the rovers drive out of range for a few minutes, and return with an old release and an outdated swarm state.
 seed: 36
 duration: 20m
 fleet:

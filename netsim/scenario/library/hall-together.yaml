@@ -1,5 +1,5 @@
 name: hall-together
-about: The robots of a hall cannot talk to each other across two releases; one of them is slow to be ready, and all switch at one moment.
+about: The robots of a hall must all run the same release; one of them is slow to become ready, and all activate at the same time.
 seed: 82
 duration: 20m
 fleet:

@@ -1,5 +1,5 @@
 name: hostile-voters
-about: One voter signs twice, a captured leader decides what no plan allows, and a stranger speaks raft; nothing unsigned runs.
+about: One voter signs conflicting states, a compromised leader proposes decisions that no plan allows, and a non-member sends Raft messages; no unsigned release runs.
 seed: 25
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: hotfix-fails
-about: A hotfix replaces a release that is still on its canary, and fails; the canary returns to the active release, not to the abandoned one.
+about: A hotfix replaces a release that is still on its canary, and fails; the canary rolls back to the active release, not to the replaced release.
 duration: 8m
 fleet: [{name: cart, count: 5}]
 releases:

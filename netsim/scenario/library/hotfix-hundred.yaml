@@ -1,5 +1,5 @@
 name: hotfix-hundred
-about: A release soaks on a hundred carts when a hotfix takes its place, and runs on its canaries within seconds.
+about: A hotfix replaces a release that is soaking on a hundred carts, and runs on its canaries within seconds.
 seed: 81
 duration: 15m
 fleet: [{name: cart, count: 100}]

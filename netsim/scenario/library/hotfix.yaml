@@ -1,5 +1,5 @@
 name: hotfix
-about: While a release is watched on all robots, a hotfix takes its place; the canaries have the one that it replaces, and nobody goes back.
+about: A hotfix replaces a release that is soaking on all robots; the canaries update directly from the replaced release, and no robot rolls back.
 seed: 80
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: hundred
-about: A hundred rovers along a kilometre of fields get 8 MiB over a radio mesh, in waves as small as the radio bears, each with its soak.
+about: A hundred rovers along a kilometre of fields download 8 MiB over a radio mesh, in waves that are sized for the radio, each with a soak time.
 seed: 100
 duration: 150m
 world: {profile: mesh}

@@ -1,5 +1,5 @@
 name: ill-later
-about: A release is well through its trial and the canary's soak, and ill from then on; the robots that kept it say so, and all go back.
+about: A release passes its trial and the canary soak, and then becomes unhealthy; the robots that committed it report the failure, and all roll back.
 seed: 65
 duration: 10m
 world: {profile: local}

@@ -1,5 +1,5 @@
 name: infinite-metric
-about: The filter of a release diverges and reports an infinite error, and the comparison holds the release at its canaries.
+about: A release's filter diverges and reports an infinite error; the metric comparison holds the rollout at the canary stage.
 seed: 81
 duration: 20m
 fleet: [{name: cart, count: 6}]

@@ -1,5 +1,5 @@
 name: inner-addresses
-about: Every machine has the same inner addresses and a default route that leads nowhere, and the shared network changes twice.
+about: Every machine has the same internal addresses and an unusable default route, and the shared network changes twice.
 seed: 63
 duration: 20m
 world: {inner_addresses: true}

@@ -1,5 +1,5 @@
 name: keys-rotated
-about: A robot is off while the operator's key is replaced three times and all clocks go on by two months; it comes back, and catches up alone.
+about: A robot is offline while the operator key is rotated three times and all clocks advance by two months; it returns and catches up without help.
 duration: 30m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]

@@ -1,5 +1,5 @@
 name: kill-the-leader
-about: Whoever leads dies every minute; the order says where to go on.
+about: The current leader crashes every minute; each new leader continues from the swarm state.
 seed: 30
 duration: 20m
 fleet: [{name: cart, count: 8}]

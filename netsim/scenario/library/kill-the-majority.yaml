@@ -1,5 +1,5 @@
 name: kill-the-majority
-about: Most voters die at once and come back minutes later; until then nothing new starts, and what runs stays.
+about: Most voters crash at once and return minutes later; meanwhile no new update starts, and the programs keep running.
 seed: 31
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: last-term
-about: A captured voter claims a term after which no election can come, and sends a snapshot that never ends; the others go on deciding, and after a night without power too.
+about: A compromised voter claims the highest possible Raft term and sends an endless snapshot; the other voters keep working, also after a night without power.
 seed: 41
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: late-and-twice
-about: Packets come late, twice and in another order; nothing is decided differently.
+about: Packets are delayed, duplicated and reordered; the swarm reaches the same decisions.
 seed: 9
 duration: 12m
 fleet: [{name: cart, count: 8}]

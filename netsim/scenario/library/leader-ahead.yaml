@@ -1,5 +1,5 @@
 name: leader-ahead
-about: The leader's clock jumps beyond the end of the plan; the others' time counts, and the rollout goes on.
+about: The leader's clock jumps past the plan's expiry; the other voters' clocks prevail, and the rollout continues.
 seed: 19
 duration: 12m
 fleet: [{name: cart, count: 8}]

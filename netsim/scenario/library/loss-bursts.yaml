@@ -1,5 +1,5 @@
 name: loss-bursts
-about: A fifth of the packets is lost, first evenly, then in bursts, as under a bad antenna.
+about: 20% of the packets are lost, first evenly and then in bursts, as with a bad antenna.
 seed: 7
 duration: 15m
 fleet: [{name: cart, count: 8}]

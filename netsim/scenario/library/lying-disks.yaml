@@ -1,5 +1,5 @@
 name: lying-disks
-about: Disks tear, lose and flip writes; what was not read back well does not run and is not passed on.
+about: Disks tear, lose and corrupt writes; data that fails verification is neither run nor served to peers.
 seed: 17
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: moving-voters
-about: Voters are swapped for others while robots switch, and one of the new ones dies.
+about: Voters are replaced while robots update, and one of the new voters crashes.
 seed: 33
 duration: 18m
 fleet: [{name: cart, count: 10}]

@@ -1,5 +1,5 @@
 name: narrow-dozen
-about: Twelve robots and a laptop share one radio of 200 kbit/s, and each may send 600 bytes a second beside images; the air still holds a small release, and the laptop sends it about once.
+about: Twelve robots and a laptop share a 200 kbit/s radio, with control traffic limited to 600 bytes per second each; a small release gets through, and the laptop uploads it about once.
 seed: 5
 duration: 60m
 world: {profile: narrow, control: 600B}

@@ -1,5 +1,5 @@
 name: narrow-radio
-about: Six robots and a laptop share one radio of 200 kbit/s, whose air holds a small release beside what keeps the swarm together, and the laptop sends it about once.
+about: Six robots and a laptop share a 200 kbit/s radio; a small release gets through alongside the control traffic, and the laptop uploads it about once.
 seed: 3
 duration: 60m
 world: {profile: narrow}

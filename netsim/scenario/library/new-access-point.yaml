@@ -1,5 +1,5 @@
 name: new-access-point
-about: All are switched off, and another access point gives every machine another address; nobody is where anybody remembers.
+about: All machines are shut down, and a new access point gives each a new address, so every remembered address is wrong.
 seed: 62
 duration: 20m
 fleet: [{name: rover, count: 8}]

@@ -1,5 +1,5 @@
 name: new-addresses
-about: Leases end while a release goes out; the leader, canaries and the laptop get other addresses, one after the other.
+about: DHCP leases expire during a rollout; the leader, the canaries and the laptop get new addresses, one after the other.
 seed: 61
 duration: 15m
 fleet: [{name: cart, count: 10}]

@@ -1,5 +1,5 @@
 name: new-genesis
-about: Half of the fleet drives away with the quorum for good; the operator begins a new generation with the rest.
+about: Half of the fleet leaves permanently and takes the quorum with it; the operator re-bootstraps the swarm with the remaining robots.
 seed: 32
 duration: 20m
 fleet: [{name: cart, count: 10}]

@@ -1,5 +1,5 @@
 name: no-inodes
-about: Two robots have disk space but too few inodes; they defer the release, and follow when inodes are free.
+about: Two robots have disk space but too few inodes; they defer the release, and update when inodes are free.
 seed: 17
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: off-as-a-wave-opens
-about: Everybody is switched off just as a wave opens, and comes back two minutes later.
+about: All machines are shut down just as a wave starts, and return two minutes later.
 seed: 3
 duration: 20m
 fleet: [{name: rover, count: 8}]

@@ -1,5 +1,5 @@
 name: off-when-planned
-about: Two robots are off when a release is planned, and a third is revoked on the way; the rollout finishes without them, status names the two, and they follow when they are back.
+about: Two robots are offline when a rollout is planned, and a third is revoked during it; the rollout completes with the two pending, and they update when they return.
 seed: 71
 duration: 25m
 fleet: [{name: cart, count: 9}]

@@ -1,5 +1,5 @@
 name: old-quorum-returns
-about: The quorum that was given up is switched on again after a new generation has begun; it decides nothing any more, and catches up.
+about: The old voters return after the swarm was re-bootstrapped without them; they make no more decisions, and catch up.
 seed: 49
 duration: 20m
 fleet: [{name: cart, count: 10}]

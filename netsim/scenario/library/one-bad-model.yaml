@@ -1,5 +1,5 @@
 name: one-bad-model
-about: A release is fine on all models but one; every model has a canary, so the swarm finds out at once.
+about: A release fails on only one model; every model has a canary, so the failure is detected immediately.
 seed: 19
 duration: 12m
 fleet:

@@ -1,5 +1,5 @@
 name: one-in-ten-fails
-about: The canaries are well, but some robots of the wave fail on the new release; the wave holds for a person, who takes it back.
+about: The canaries are healthy, but some robots of a wave fail on the new release; the rollout is held, and the operator rolls it back.
 seed: 21
 duration: 15m
 fleet: [{name: cart, count: 16}]

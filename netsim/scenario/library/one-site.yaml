@@ -1,5 +1,5 @@
 name: one-site
-about: Only the northern robots get a release, and the others keep theirs; the next one is for all.
+about: A release goes only to the northern robots while the others keep theirs; the next release goes to all robots.
 seed: 84
 duration: 20m
 fleet:

@@ -1,5 +1,5 @@
 name: one-way
-about: A wall of metal lets packets through in one direction only, and the leader stands behind it.
+about: A metal wall lets packets through in only one direction, and the leader is behind it.
 seed: 3
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: only-deciders-on
-about: All robots but those that decide are off when a release is planned, and stay off; the others get it all the same.
+about: All robots except the voters are offline when a rollout is planned, and stay offline; the voters are still updated.
 seed: 72
 duration: 45m
 fleet: [{name: cart, count: 9}]

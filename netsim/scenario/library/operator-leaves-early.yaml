@@ -1,5 +1,5 @@
 name: operator-leaves-early
-about: The laptop goes in the middle of the download and comes back minutes later; nothing bad happens meanwhile.
+about: The laptop goes offline during the download and returns minutes later, without causing a failure.
 seed: 27
 duration: 20m
 fleet: [{name: cart, count: 10}]

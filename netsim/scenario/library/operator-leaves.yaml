@@ -1,5 +1,5 @@
 name: operator-leaves
-about: The laptop is closed once it is safe and never comes back; the swarm carries the release to the end.
+about: The laptop goes offline permanently as soon as it is safe to leave; the swarm completes the rollout.
 seed: 26
 duration: 15m
 fleet: [{name: cart, count: 10}]

@@ -1,5 +1,5 @@
 name: orchard-rovers
-about: Rovers drive up and down the rows of an orchard; wet leaves swallow packets, and one row lies behind a shed.
+about: Rovers drive along the rows of an orchard; wet leaves cause packet loss, and one row is behind a shed.
 seed: 39
 duration: 30m
 world: {profile: mesh, voters: {prefer: base}}

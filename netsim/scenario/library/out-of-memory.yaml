@@ -1,5 +1,5 @@
 name: out-of-memory
-about: The kernel kills the new program at its memory limit again and again, and the swarm takes the release back.
+about: The kernel repeatedly kills the new program at its memory limit, and the swarm rolls the release back.
 duration: 15m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]

@@ -1,5 +1,5 @@
 name: partition
-about: The swarm splits while canaries soak; the smaller part starts nothing, and catches up after.
+about: The network is partitioned while the canaries soak; the minority starts no update, and catches up afterwards.
 seed: 2
 duration: 15m
 fleet: [{name: cart, count: 10}]

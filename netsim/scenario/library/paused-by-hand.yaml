@@ -1,5 +1,5 @@
 name: paused-by-hand
-about: A person pauses after the canaries, looks, goes on, and takes the release back after it is done.
+about: The operator pauses the rollout after the canaries, resumes it, and rolls the release back after the rollout has completed.
 seed: 46
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: pauses
-about: Slow robots fall silent for seconds, again and again, and are not taken for dead (Lifeguard's anomaly).
+about: Slow robots repeatedly stall for seconds, and are not declared offline (the anomaly from the Lifeguard paper).
 seed: 13
 duration: 12m
 fleet: [{name: cart, count: 16}]

@@ -1,5 +1,5 @@
 name: pinned
-about: Two robots are pinned to what a customer accepted; a rollout passes them by, and they catch up when the pins are gone.
+about: Two robots are pinned to a release that a customer accepted; a rollout skips them, and they catch up when they are unpinned.
 seed: 83
 duration: 20m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: power-cuts
-about: The power fails at the worst steps, with torn writes; each robot has the old or the new slot, whole.
+about: The power fails at the most critical steps, with torn writes; each robot ends with an intact old or new slot.
 seed: 12
 duration: 15m
 fleet: [{name: cart, count: 8}]

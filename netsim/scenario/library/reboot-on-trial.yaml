@@ -1,5 +1,5 @@
 name: reboot-on-trial
-about: A reboot kills the program of the canary half a second before its node, and the release is not blamed.
+about: A reboot kills the canary's program half a second before its node; the release is not reported as failed.
 duration: 15m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]

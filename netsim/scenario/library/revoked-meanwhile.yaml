@@ -1,5 +1,5 @@
 name: revoked-meanwhile
-about: A robot is stolen and revoked while three others are out of reach; they come back with the old gossip key, and belong to the swarm as before.
+about: A robot is stolen and revoked while three others are unreachable; those three return with the old gossip key, and remain members of the swarm.
 seed: 46
 duration: 30m
 fleet: [{name: cart, count: 9}]

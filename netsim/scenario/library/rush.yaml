@@ -1,5 +1,5 @@
 name: rush
-about: Navigation and maps roll out at once, a hotfix takes the place of the first, the leader dies and the swarm splits meanwhile.
+about: Navigation and maps roll out concurrently and a hotfix replaces the first rollout, while the leader crashes and the network is partitioned.
 seed: 86
 duration: 40m
 fleet: [{name: cart, count: 10}]

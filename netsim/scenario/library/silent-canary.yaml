@@ -1,5 +1,5 @@
 name: silent-canary
-about: Every robot that could be the canary is in the wrong hands and never switches; the stage tries again and again, and then holds and says why.
+about: Every possible canary is compromised and never activates the release; the stage retries several times, and then the rollout is held with a reason.
 seed: 48
 duration: 16m
 fleet: [{name: cart, count: 7}]

@@ -1,5 +1,5 @@
 name: slow-computers
-about: Half of the robots hash and write very slowly, and one more is throttled by heat.
+about: Half of the robots hash and write very slowly, and another robot is thermally throttled.
 seed: 14
 duration: 15m
 fleet:

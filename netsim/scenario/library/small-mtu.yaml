@@ -1,5 +1,5 @@
 name: small-mtu
-about: A tunnel swallows every packet above 600 bytes, and says nothing.
+about: A tunnel silently drops every packet larger than 600 bytes.
 seed: 10
 duration: 12m
 fleet: [{name: cart, count: 6}]

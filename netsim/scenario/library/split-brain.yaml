@@ -1,5 +1,5 @@
 name: split-brain
-about: The swarm is cut in two again and again, each time elsewhere, while somebody leads on both sides for a moment.
+about: The network is repeatedly split in two, each time differently, and both sides briefly have a leader.
 seed: 38
 duration: 20m
 fleet: [{name: cart, count: 9}]

@@ -1,5 +1,5 @@
 name: stalling-peers
-about: Some peers take requests and answer none, others offer what they do not have; nobody waits for them.
+about: Some peers accept requests but never respond, and others advertise data that they do not have; downloads do not wait for them.
 seed: 23
 duration: 15m
 fleet: [{name: cart, count: 12}]

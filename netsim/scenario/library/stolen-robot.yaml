@@ -1,5 +1,5 @@
 name: stolen-robot
-about: A voter is stolen and revoked during a rollout; it gets nothing more, and the rest goes on without it.
+about: A voter is stolen and revoked during a rollout; it receives no more data, and the rollout continues without it.
 seed: 45
 duration: 15m
 fleet: [{name: cart, count: 9}]

@@ -1,5 +1,5 @@
 name: stopped-by-hand
-about: A person stops the program of the canary for longer than its trial may take, and the release is not blamed.
+about: A person stops the canary's program for longer than its trial deadline; the release is not reported as failed.
 duration: 15m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]

@@ -1,5 +1,5 @@
 name: swizzle-clog
-about: Machines are clogged one by one and released in another order, the way that finds bugs in leaders.
+about: Machines have their traffic blocked one by one and unblocked in a different order, a pattern that exposes bugs in leader election.
 seed: 6
 duration: 12m
 fleet: [{name: cart, count: 8}]

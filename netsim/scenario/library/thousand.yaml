@@ -1,5 +1,5 @@
 name: thousand
-about: A thousand carts in a hall with good Wi-Fi get 256 KiB, wave after wave.
+about: A thousand carts in a hall with good Wi-Fi install a 256 KiB release in waves.
 seed: 1000
 duration: 2h
 world: {profile: mesh}

@@ -1,5 +1,5 @@
 name: three-hundred
-about: Three hundred carts in a hall with good Wi-Fi get 2 MiB, wave after wave.
+about: Three hundred carts in a hall with good Wi-Fi install a 2 MiB release in waves.
 seed: 300
 duration: 2h
 world: {profile: mesh}

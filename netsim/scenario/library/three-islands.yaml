@@ -1,5 +1,5 @@
 name: three-islands
-about: The field falls into three strips that do not hear each other for a while; nobody is taken for failed, and the release goes on.
+about: The network splits into three partitions for a while; no robot is counted as failed, and the rollout continues.
 seed: 4
 duration: 20m
 world: {area: [300, 100]}

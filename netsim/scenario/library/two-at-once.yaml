@@ -1,5 +1,5 @@
 name: two-at-once
-about: Two components roll out at the same time; the maps fail on their canaries and go back, and navigation reaches everybody.
+about: Two components roll out concurrently; the maps fail on their canaries and are rolled back, and navigation reaches all robots.
 seed: 81
 duration: 20m
 fleet: [{name: cart, count: 8}]

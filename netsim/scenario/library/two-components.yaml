@@ -1,5 +1,5 @@
 name: two-components
-about: Navigation and maps are released apart from each other, one after the other.
+about: Navigation and maps are released independently, one after the other.
 seed: 47
 duration: 18m
 fleet: [{name: cart, count: 8}]

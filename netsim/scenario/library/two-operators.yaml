@@ -1,5 +1,5 @@
 name: two-operators
-about: Two laptops ship at the same moment; one goes first, and the other is told.
+about: Two operators ship at the same time; one rollout starts, and the other operator is notified.
 seed: 28
 duration: 15m
 fleet: [{name: cart, count: 8}]

@@ -1,5 +1,5 @@
 name: voters-lose-power
-about: Voters lose power in the midst of elections and decisions; what they have promised they still know.
+about: Voters lose power during elections and decisions, and still remember their votes and signatures afterwards.
 seed: 20
 duration: 15m
 fleet: [{name: cart, count: 8}]

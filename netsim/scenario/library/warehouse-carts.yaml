@@ -1,5 +1,5 @@
 name: warehouse-carts
-about: Carts in a warehouse hang on access points through one switch; roaming cuts single carts off for seconds.
+about: Carts in a warehouse use access points behind one network switch; roaming disconnects individual carts for seconds.
 seed: 40
 duration: 15m
 world: {routing: star, hub: base-1}

@@ -1,5 +1,5 @@
 name: worse-metric
-about: One release drives worse and one stops measuring, and both start well; each is held at its canaries though the leader dies, and the third goes out.
+about: One release worsens a metric and another stops reporting one; both are held at the canary stage although the leader crashes, and a third release completes.
 seed: 80
 duration: 40m
 fleet: [{name: cart, count: 12}]
@@ -13,7 +13,7 @@ story:
   - {after: joined + 2m, ship: {version: "1.1", canary_min: 2, waves: [100%], soak: 2m, metrics: [path_error_m, speed_mps=-20%]}}
   - {after: held 1.1, rollback: {reason: it drives worse}}
   - {after: rolled-back 1.1 + 5m, ship: {version: "1.2", canary_min: 2, waves: [100%], soak: 2m, metrics: [path_error_m, speed_mps=-20%]}}
-  - {after: held 1.2, rollback: {reason: it says no speed}}
+  - {after: held 1.2, rollback: {reason: the speed metric is missing}}
   - {after: rolled-back 1.2, ship: {version: "1.3", canary_min: 2, waves: [100%], soak: 2m, metrics: [path_error_m, speed_mps=-20%]}}
 faults:
   - {when: committed 1.1 + 115s, pick: leader, crash: {restart: 30s}}

@@ -1,5 +1,5 @@
 name: wrong-clocks
-about: Clocks jump by months and run fast; updates go by monotonic time and the swarm's, not by the wall.
+about: Clocks jump by months and run fast; updates rely on monotonic time and the swarm's time instead of the local wall clock.
 seed: 15
 duration: 12m
 fleet: [{name: cart, count: 8}]
