@@ -20,13 +20,13 @@ const moreSeeds = 2
 func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, messages io.Writer) error {
 	all := netsim.Alternatives(s.Scenario, r)
 	if len(all) == 0 {
-		fmt.Fprintln(messages, "nothing to advise: no rollout has started, or none that a change could help")
+		fmt.Fprintln(messages, "no advice: no rollout started, or no change could improve the last rollout")
 		return nil
 	}
 	takes := func(runs int) time.Duration {
 		return time.Duration(math.Ceil(float64(runs)/float64(cap(e.slots)))*math.Ceil(r.Wall)) * time.Second
 	}
-	fmt.Fprintf(messages, "trying %d changes, %d at once: about %s, and up to %s more to try with other seeds those that make a difference\n",
+	fmt.Fprintf(messages, "simulating changes (%d in total, %d in parallel): about %s, plus up to %s to confirm the results with other seeds\n",
 		len(all), cap(e.slots), takes(len(all)), moreSeeds*takes(len(all)+1))
 	tried := make([]netsim.Tried, len(all))
 	var mu sync.Mutex
@@ -36,7 +36,7 @@ func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, message
 			mu.Lock()
 			defer mu.Unlock()
 			tried[i] = all[i].Compare(r, other)
-			fmt.Fprintf(messages, "  with seed %d, %s → %s\n", r.Seed, tried[i].Change, tried[i].Findings())
+			fmt.Fprintf(messages, "  seed %d: %s → %s\n", r.Seed, tried[i].Change, tried[i].Findings())
 		}
 		return other, err
 	})
@@ -65,7 +65,7 @@ func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []
 	if len(differ) == 0 {
 		return nil
 	}
-	fmt.Fprintf(messages, "%d of them differ so far, perhaps by chance: trying whether they do with seed %d\n", len(differ), seed)
+	fmt.Fprintf(messages, "changes with an effect so far: %d; rerunning them with seed %d to rule out chance\n", len(differ), seed)
 	again, err := e.runAll(len(runs), func(i int) (*netsim.Report, error) { return e.run(ctx, runs[i], runOptions{seed: seed}) })
 	if err != nil {
 		return err

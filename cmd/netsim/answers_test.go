@@ -73,7 +73,7 @@ func TestVotersCount(t *testing.T) {
 	r, _ = played(t, rest, "world: {voters: {count: 1, prefer: s-2}}")
 	require.Equal(t, []string{"s-2"}, r.Voters[len(r.Voters)-1].Voters)
 	r, _ = played(t, fourCarts, twoReleases, "world: {voters: {count: 7}}")
-	require.Contains(t, r.Idle[0], "world.voters.count is 7, and the swarm began with 4")
+	require.Contains(t, r.Idle[0], "world.voters.count is 7, but the swarm was bootstrapped with 4")
 }
 
 func TestAnExpectationChangesNothing(t *testing.T) {
@@ -95,29 +95,29 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	slowtest.Skip(t)
 	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
 		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
-	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d % sent: nobody can finish`, r.Answers[1])
+	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d% uploaded: no robot can finish the download`, r.Answers[1])
 	var messages strings.Builder
 	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, &messages))
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
-	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
-	require.Contains(t, b.String(), "no effect  a base node where the laptop stands")
-	require.Contains(t, messages.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
+	require.Regexp(t, `helps +keep the laptop online until it is safe to leave → the run ends with 4 of 4 robots updated instead of 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
+	require.Contains(t, b.String(), "no effect  add a base station at the laptop's position")
+	require.Contains(t, messages.String(), fmt.Sprintf("rerunning them with seed %d to rule out chance\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
-	require.NotContains(t, b.String(), "raise duration")
+	require.NotContains(t, b.String(), "increase duration")
 }
 
 func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
 	slowtest.Skip(t)
 	r, s := played(t, "fleet: [{name: r, count: 5}]", "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]", "duration: 12m",
 		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%]}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
-	require.Regexp(t, `b: for [45]m\d\ds it waited for robots that were off: r-5`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `b: the rollout waited [45]m\d\ds for offline robots: r-5`, strings.Join(r.Answers, "\n"))
 	all := netsim.Alternatives(s.Scenario, r)
 	require.True(t, slices.ContainsFunc(all, func(a netsim.Alternative) bool { return a.Change == "install_deadline: 1m" }), "what the hint says is tried")
 	skip := all[slices.IndexFunc(all, func(a netsim.Alternative) bool { return a.Change == "skip: r-5" })]
 	without, err := exactEngine(t).run(t.Context(), s.with(skip.Scenario), runOptions{seed: r.Seed})
 	require.NoError(t, err)
-	require.Regexp(t, `the rollout is over after \d+\.\d s, not 5m`, strings.Join(skip.Compare(r, without).Better, "\n"))
+	require.Regexp(t, `the rollout completes after \d+\.\d s instead of 5m`, strings.Join(skip.Compare(r, without).Better, "\n"))
 }
 
 func TestTheExampleOfTheHelp(t *testing.T) {
@@ -125,17 +125,17 @@ func TestTheExampleOfTheHelp(t *testing.T) {
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
 	require.Empty(t, r.Unmet)
-	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off\n1.1: for .* it waited for robots that were off: lift-2\n1.1: this plan watches for .*$`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: offline\n1.1: the rollout waited .* for offline robots: lift-2\n1.1: this plan soaks for .*$`, strings.Join(r.Answers, "\n"))
 	require.InDelta(t, 1.2, r.SeedSent["1.1"], 0.21, "though the laptop has left")
 	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
 }
 
 func TestWhoNeverJoinsIsToldWhy(t *testing.T) {
 	r, _ := played(t, twoReleases, "duration: 1m\noperators: [{name: o, radio: wifi-mesh}]", "fleet: [{name: wired}, {name: far, radio: wifi-mesh, place: {at: [900, 0]}}]")
-	require.Regexp(t, `^wired-1 never joined: radio lan does not hear.*\nfar-1 never joined: the nearest member is 900 m away.*$`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `^wired-1 never joined: radio lan cannot communicate.*\nfar-1 never joined: the nearest member is 900 m away.*$`, strings.Join(r.Answers, "\n"))
 }
 
 func TestPowerThatComesBackSwitchesNobodyOn(t *testing.T) {
 	r, _ := played(t, fourCarts, twoReleases, "faults: [{at: 40s, pick: r-4, switch_off: {}}, {at: 50s, pick: r, power_cut: {restart: 5s}}]")
-	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "a", Why: "it is off"}}, r.Behind)
+	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "a", Why: "offline"}}, r.Behind)
 }

@@ -44,36 +44,41 @@ expect: {active: "1.1"}
 // whyTheyDiffer is printed after the comparison, because the two sides are not expected to match
 // exactly.
 const whyTheyDiffer = `
-Waiting is the same on both sides: probes, watch times, elections, the time to be healthy.
-Real processes start, sync to a disk, ask their programs, and share the cores of this machine; simulated ones
-take the time of their links, and what hashing and flash take on their device, and
-nothing else. Who leads and who is killed when is chance on both sides.
+Health checks, soak times and election timeouts are the same in both runs.
+Real processes also spend time on startup, disk syncs and probes, and share this machine's CPU.
+The simulation models only the time for links, hashing and flash writes.
+In both runs, the choice of the leader and the timing of crashes are random.
 `
 
-func besideCommand() *cobra.Command {
+func calibrateCommand() *cobra.Command {
 	var seed uint64
 	var asJSON bool
 	var other string
 	cmd := &cobra.Command{
-		Use:   "beside FILE",
-		Short: "Show the times of a real rollout beside those of the same swarm in virtual time",
-		Long: `Read what starling demo --json has written, run a swarm of as many robots with the same
-images, plan and profile in virtual time, and print how long each took: a check of the
-simulator against real processes, and of what it leaves out.
+		Use:     "calibrate FILE",
+		Aliases: []string{"beside"},
+		Short:   "Compare a real rollout with its simulation",
+		Long: `Compare the timing of a real rollout with a simulation, to check how accurate
+the simulator is.
 
-With --scenario, FILE has real runs of that scenario's last rollout: when each robot came to
-each phase, in seconds since the command. Start, transfer and switch are compared, and the
-one that differs is named. Each robot needs "fetching", "staging" (it has the image) and
-"committed". The start varies most: "starts" may list more times of it alone, which count
-in its row only.
+By default, FILE is the output of "starling demo --json". netsim simulates a
+swarm with the same number of robots and the same images, plan and profile, and
+prints the real and the simulated times.
+
+With --scenario, FILE contains real measurements of that scenario's last
+rollout: the time at which each robot entered each phase, in seconds since the
+ship command. netsim compares the start, transfer and switch times, and reports
+which of them differ. Each robot needs the phases "fetching", "staging" (the
+download is complete) and "committed". The start time varies most, so the
+optional "starts" lists extra measurements of it. They affect only that row.
 
   {"schema": "starling.measured/v1", "starts": [0.38, 0.45], "runs": [[
     {"seconds": 0.4, "robot": "r01", "phase": "fetching"},
     {"seconds": 14.2, "robot": "r01", "phase": "staging"},
     {"seconds": 22.5, "robot": "r01", "phase": "committed"}]]}`,
 		Example: `  starling demo --json > demo.json
-  netsim beside demo.json
-  netsim beside real.json --scenario hall.yaml`,
+  netsim calibrate demo.json
+  netsim calibrate real.json --scenario hall.yaml`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if other != "" {
@@ -108,7 +113,7 @@ in its row only.
 				return err
 			}
 			if !r.OK() {
-				return fmt.Errorf("the simulated demo did not go well: %s", r.Why())
+				return fmt.Errorf("the simulation of the demo failed: %s", r.Why())
 			}
 			b := comparison{Robots: d.Robots, Real: measure(d.Phases), Simulated: measure(phases), RealSeconds: d.TotalSeconds, WallSeconds: r.Wall, VirtualSeconds: r.Virtual}
 			if asJSON {
@@ -117,9 +122,9 @@ in its row only.
 			return b.text(cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().Uint64Var(&seed, "seed", 1, "the seed of the simulated swarm")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
-	cmd.Flags().StringVar(&other, "scenario", "", "the `scenario` that FILE has real runs of")
+	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed of the simulation")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().StringVar(&other, "scenario", "", "compare FILE with this `scenario` instead of the demo")
 	return cmd
 }
 
@@ -148,7 +153,7 @@ func readDemo(path string) (*demo, error) {
 	}
 	var d demo
 	if err := json.Unmarshal(data, &d); err != nil || d.Schema != "starling.demo/v1" || d.Robots < 6 || len(d.Phases) == 0 {
-		return nil, usagef("%s is not what starling demo --json prints", path)
+		return nil, usagef("%s is not the output of \"starling demo --json\"", path)
 	}
 	return &d, nil
 }
@@ -229,18 +234,18 @@ type comparison struct {
 }
 
 func (b *comparison) text(out io.Writer) error {
-	fmt.Fprintf(out, "%d robots, 3 MiB each, profile local: seconds since the first robot began to fetch\n\n%-34s %8s %10s\n", b.Robots, "", "real", "simulated")
+	fmt.Fprintf(out, "%d robots, 3 MiB each, profile local. Times are seconds since the first download started.\n\n%-34s %8s %10s\n", b.Robots, "", "real", "simulated")
 	for _, l := range []struct {
 		what      string
 		real, sim float64
 	}{
-		{"both canaries have committed", b.Real.Canaries, b.Simulated.Canaries},
-		{"the first wave begins to switch", b.Real.WaveBegins, b.Simulated.WaveBegins},
-		{"the last robot has the image", b.Real.Fetched, b.Simulated.Fetched},
-		{"the last robot has committed", b.Real.Committed, b.Simulated.Committed},
+		{"both canaries committed", b.Real.Canaries, b.Simulated.Canaries},
+		{"first wave started updating", b.Real.WaveBegins, b.Simulated.WaveBegins},
+		{"last robot finished downloading", b.Real.Fetched, b.Simulated.Fetched},
+		{"last robot committed", b.Real.Committed, b.Simulated.Committed},
 	} {
 		fmt.Fprintf(out, "%-34s %7.1fs %9.1fs\n", l.what, l.real, l.sim)
 	}
-	_, err := fmt.Fprintf(out, "\nthe real demo took %.0f s; %s of virtual time took %.1f s\n%s", b.RealSeconds, time.Duration(b.VirtualSeconds*1e9).Round(time.Second), b.WallSeconds, whyTheyDiffer)
+	_, err := fmt.Fprintf(out, "\nThe real demo took %.0f s. Simulating %s of virtual time took %.1f s.\n%s", b.RealSeconds, time.Duration(b.VirtualSeconds*1e9).Round(time.Second), b.WallSeconds, whyTheyDiffer)
 	return err
 }

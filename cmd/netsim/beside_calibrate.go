@@ -71,11 +71,11 @@ var intervals = []struct {
 	name, about, check string
 	from, to           int
 }{
-	{"start", "the command, until a robot fetches", "the operator's start, and latencies", atCommand, atFirstFetch},
-	{"transfer", "until the last robot has the image", "rates, loss, the device's receive and flash, and the waves unless prefetch is all", atFirstFetch, atLastImage},
-	{"switch", "until the last robot has committed", "the plan's times, and the device's hash and switch", atLastImage, atLastCommit},
+	{"start", "from command to first download", "the operator's start setting and the link latencies", atCommand, atFirstFetch},
+	{"transfer", "until the last robot has the image", "the link rates and loss, device.receive, device.flash, and the waves (unless prefetch is all)", atFirstFetch, atLastImage},
+	{"switch", "until the last robot has committed", "the plan's soak and health check times, device.hash and device.switch", atLastImage, atLastCommit},
 	{"images", "start and transfer", "", atCommand, atLastImage},
-	{"all", "all three", "", atCommand, atLastCommit},
+	{"all", "start, transfer and switch", "", atCommand, atLastCommit},
 }
 
 // milestonesOf returns the milestones of one run. whole is false if a robot did not commit.
@@ -158,7 +158,7 @@ func readMeasured(path string) (runs [][numMilestones]float64, m *measured, err 
 		runs, err = m.milestones()
 	}
 	if err != nil {
-		return nil, nil, usagef("%s: %v; netsim beside --help shows the form of measured runs", path, err)
+		return nil, nil, usagef("%s: %v; for the file format, run: netsim calibrate --help", path, err)
 	}
 	return runs, m, nil
 }
@@ -170,24 +170,24 @@ func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 	odd := func(seconds float64) bool { return seconds <= 0 || seconds > year }
 	switch i := slices.IndexFunc(m.Starts, odd); {
 	case m.Schema != measuredSchema:
-		return nil, fmt.Errorf("its schema is %q, not %q", m.Schema, measuredSchema)
+		return nil, fmt.Errorf("invalid schema %q: expected %q", m.Schema, measuredSchema)
 	case len(m.Runs) == 0:
-		return nil, errors.New("it has no runs")
+		return nil, errors.New("the file contains no runs")
 	case i >= 0:
-		return nil, fmt.Errorf("start %d, %g, is no number of seconds after the command", i+1, m.Starts[i])
+		return nil, fmt.Errorf("start %d: invalid time %g: expected seconds since the command", i+1, m.Starts[i])
 	}
 	for i, run := range m.Runs {
 		for _, p := range run {
 			if p.Seconds != 0 && odd(p.Seconds) { // 0 occurs in logs with whole seconds
-				return nil, fmt.Errorf("in run %d, %g is no number of seconds after the command", i+1, p.Seconds)
+				return nil, fmt.Errorf("run %d: invalid time %g: expected seconds since the command", i+1, p.Seconds)
 			}
 			if !isPhase(p.Phase) {
-				return nil, fmt.Errorf("in run %d, %q is no phase", i+1, p.Phase)
+				return nil, fmt.Errorf("run %d: unknown phase %q", i+1, p.Phase)
 			}
 		}
 		at, whole := milestonesOf(run)
 		if !whole || !slices.IsSorted(at[:]) {
-			return nil, fmt.Errorf("in run %d not every robot goes from fetching to committed", i+1)
+			return nil, fmt.Errorf("run %d: every robot must go from phase fetching to phase committed", i+1)
 		}
 		runs = append(runs, at)
 	}
@@ -216,7 +216,7 @@ func calibrateScenario(ctx context.Context, name, path string, seed uint64, mess
 		return nil, err
 	}
 	if m.unknownKey != nil {
-		fmt.Fprintf(messages, "warning: %s: %s does not count; netsim beside --help shows the keys that do\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: "))
+		fmt.Fprintf(messages, "warning: %s: ignoring %s; for the valid keys, run: netsim calibrate --help\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: "))
 	}
 	s, err := open(name)
 	if err != nil {
@@ -239,7 +239,7 @@ func calibrateScenario(ctx context.Context, name, path string, seed uint64, mess
 			f.simulatedRobots = robotsIn(run)
 		}
 		if simulated[i], whole = milestonesOf(run); !whole {
-			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, human.ShellQuote(name), r.Seed)
+			return nil, usagef("no rollout of %s completes; to see why, run: netsim run %s --seed %d", s.Name, human.ShellQuote(name), r.Seed)
 		}
 		return r, nil
 	})
@@ -265,22 +265,22 @@ func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
 }
 
 func (f *calibration) text(out io.Writer) error {
-	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, typical of %d", f.Scenario, f.Runs), "real", "simulated")
+	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, typical times (runs: %d)", f.Scenario, f.Runs), "real", "simulated")
 	verdict := ""
 	if f.robots != f.simulatedRobots {
-		verdict = fmt.Sprintf("these are different swarms: the real runs have %d robots, the scenario has %d\n", f.robots, f.simulatedRobots)
+		verdict = fmt.Sprintf("the swarms differ in size: the real runs have %d robots, the scenario has %d\n", f.robots, f.simulatedRobots)
 	}
 	for i, p := range f.Parts {
 		s := intervals[i]
-		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f %%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))
+		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f%%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))
 		if p.Differs && s.check != "" {
 			spread := ""
 			if p.most-p.least > noise {
-				spread = fmt.Sprintf(" (real ones took %.1f to %.1f s)", p.least, p.most)
+				spread = fmt.Sprintf(" (real runs took %.1f to %.1f s)", p.least, p.most)
 			}
-			verdict += fmt.Sprintf("the %s differs, by %.1f s%s: look at %s\n", s.name, math.Abs(p.Simulated-p.Real), spread, s.check)
+			verdict += fmt.Sprintf("the %s time differs by %.1f s%s: check %s\n", s.name, math.Abs(p.Simulated-p.Real), spread, s.check)
 		}
 	}
-	_, err := io.WriteString(out, cmp.Or(verdict, fmt.Sprintf("every part is within %.0f %%, or %.1f s\n", 100*tolerance, noise)))
+	_, err := io.WriteString(out, cmp.Or(verdict, fmt.Sprintf("all times match within %.0f%% or %.1f s\n", 100*tolerance, noise)))
 	return err
 }

@@ -52,7 +52,7 @@ func TestBeside(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte(`{"schema": "starling.status/v1"}`), 0o600))
 	code, _, errs = play(t, "beside", path)
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, errs, "is not what starling demo --json prints")
+	require.Contains(t, errs, `is not the output of "starling demo --json"`)
 }
 
 func TestThePartThatDiffersIsNamed(t *testing.T) {
@@ -66,7 +66,7 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	var b strings.Builder
 	f := calibration{Parts: partsOf([][numMilestones]float64{at}, [][numMilestones]float64{{0, 2.5, 10.5, 15.5}}, nil)}
 	require.NoError(t, f.text(&b))
-	require.Regexp(t, `the start differs, by 2.0 s: .*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
+	require.Regexp(t, `the start time differs by 2.0 s: .*\nthe transfer time differs by 2.0 s.*\n$`, b.String(), "though the two cancel")
 	f.robots, f.simulatedRobots = robotsIn(run), 12
 	require.NoError(t, f.text(&b))
 	require.Contains(t, b.String(), "the real runs have 2 robots, the scenario has 12\n")
@@ -74,7 +74,7 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	parts := partsOf([][numMilestones]float64{at}, [][numMilestones]float64{at}, []float64{0.9, 0.7})
 	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true, least: 0.5, most: 0.9}, parts[0])
 	require.NoError(t, (&calibration{Parts: parts}).text(&b))
-	require.Contains(t, b.String(), "the start differs, by 0.2 s (real ones took 0.5 to 0.9 s): look at")
+	require.Contains(t, b.String(), "the start time differs by 0.2 s (real runs took 0.5 to 0.9 s): check")
 	for _, p := range parts[1:] {
 		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
 	}
@@ -89,20 +89,20 @@ func TestTypical(t *testing.T) {
 // TestMeasuredRunsAreChecked checks that the example in the help text is accepted and that invalid
 // variations are rejected.
 func TestMeasuredRunsAreChecked(t *testing.T) {
-	help := besideCommand().Long
+	help := calibrateCommand().Long
 	example := help[strings.Index(help, `{"schema"`):]
 	path := filepath.Join(t.TempDir(), "real.json")
 	for _, c := range []struct{ right, bent, says string }{
 		{"", "", ""},
 		{"0.4,", "0,", ""},
-		{"measured/v1", "demo/v1", `its schema is "starling.demo/v1"`},
-		{"0.45", "-0.45", "start 2, -0.45, is no number of seconds"},
-		{"0.45", "null", "start 2, 0, is no number of seconds"},
+		{"measured/v1", "demo/v1", `invalid schema "starling.demo/v1"`},
+		{"0.45", "-0.45", "start 2: invalid time -0.45"},
+		{"0.45", "null", "start 2: invalid time 0"},
 		{"0.45", `"soon"`, "starts"},
-		{"22.5", "1e300", "in run 1, 1e+300 is no number of seconds"},
-		{"staging", "stagign", `"stagign" is no phase`},
-		{"0.4,", "30,", "not every robot goes from fetching to committed"},
-		{"committed", "trial", "not every robot goes from fetching to committed"},
+		{"22.5", "1e300", "run 1: invalid time 1e+300"},
+		{"staging", "stagign", `unknown phase "stagign"`},
+		{"0.4,", "30,", "every robot must go from phase fetching to phase committed"},
+		{"committed", "trial", "every robot must go from phase fetching to phase committed"},
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(example, c.right, c.bent, 1)), 0o600))
 		if _, _, err := readMeasured(path); c.says == "" {
@@ -114,12 +114,12 @@ func TestMeasuredRunsAreChecked(t *testing.T) {
 }
 
 func TestAMisspeltKeyOfMeasuredRunsIsNamed(t *testing.T) {
-	help := besideCommand().Long
+	help := calibrateCommand().Long
 	example := help[strings.Index(help, `{"schema"`):]
 	path := filepath.Join(t.TempDir(), "real.json")
 	for key, warns := range map[string]bool{"starts": false, "start": true} {
 		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(example, "starts", key, 1)), 0o600))
 		_, _, errs := play(t, "beside", path, "--scenario", "none-such")
-		require.Equal(t, warns, strings.Contains(errs, `unknown field "start" does not count`), errs)
+		require.Equal(t, warns, strings.Contains(errs, `ignoring unknown field "start"`), errs)
 	}
 }

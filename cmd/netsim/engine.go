@@ -50,7 +50,7 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil || len(bytes.TrimSpace(dir)) == 0 {
-		return plainEngine(parallel, errors.New("its sources are not here: run it inside a clone, with Go, for runs that replay exactly"))
+		return plainEngine(parallel, errors.New("the netsim sources were not found; for exact replay, install Go and run netsim inside a clone of the repository"))
 	}
 	e := &engine{slots: slots(parallel)}
 	defer reportBuildProgress(os.Stderr)()
@@ -66,7 +66,7 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("build netsim anew for exact runs, in the user's cache directory: %w", err)
+		return nil, fmt.Errorf("rebuild netsim for exact replay in the user's cache directory: %w", err)
 	}
 	return e, nil
 }
@@ -84,7 +84,7 @@ func reportBuildProgress(w io.Writer) (done func()) {
 			case <-over:
 				return
 			case <-time.After(buildProgressInterval):
-				fmt.Fprintf(w, "netsim builds itself for exact runs, which takes minutes the first time: %s\n", took)
+				fmt.Fprintf(w, "building netsim for exact replay; the first build takes several minutes (%s elapsed)\n", took)
 			}
 		}
 	}()
@@ -171,7 +171,7 @@ func (f *crashError) stderrExcerpt() string {
 		return ""
 	}
 	if n := len(lines); n > shownStderr {
-		lines = append(lines[:shownStderr:shownStderr], fmt.Sprintf("… and %d more lines; netsim sweep --save keeps them", n-shownStderr))
+		lines = append(lines[:shownStderr:shownStderr], fmt.Sprintf("… and %d more lines; to save the full output, use netsim sweep --save", n-shownStderr))
 	}
 	return "\n" + strings.Join(lines, "\n")
 }
@@ -244,7 +244,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 	case err != nil:
 		return nil, &crashError{fmt.Sprintf("seed %d: %v", o.seed, err), stderr.String()}
 	case read != nil || report == nil:
-		return nil, &crashError{fmt.Sprintf("seed %d: its output ends early: %v", o.seed, read), stderr.String()}
+		return nil, &crashError{fmt.Sprintf("seed %d: the simulation's output is incomplete: %v", o.seed, read), stderr.String()}
 	}
 	report.Wall = time.Since(began).Seconds()
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {

@@ -57,7 +57,7 @@ func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
 	for _, args := range [][]string{{"run", bad}, {"run", bad, "--runs", "2"}, {"sweep", bad, "--seeds", "1"}, {"shrink", bad}} {
 		code, out, errs := play(t, args...)
 		require.Equal(t, exitError, code, args)
-		require.Contains(t, errs, "MiB left: what went wrong in this run may come of that")
+		require.Contains(t, errs, "MiB free, which may have caused this run to fail")
 		require.NotContains(t, out, "NOT MET")
 	}
 }
@@ -129,10 +129,10 @@ func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
 	for range 2 {
 		p.note(netsim.Note{Machine: "netsim", Kind: "fault", Text: "power_cut"})
 		for range 100 {
-			p.note(netsim.Note{Machine: "cart", Kind: "boot", Text: "starts again"})
+			p.note(netsim.Note{Machine: "cart", Kind: "boot", Text: "restarts"})
 		}
 	}
-	require.Equal(t, 2*shownBoots, strings.Count(out.String(), "starts again"))
+	require.Equal(t, 2*shownBoots, strings.Count(out.String(), "restarts"))
 	require.Equal(t, 2, strings.Count(out.String(), "--verbose"))
 }
 
@@ -149,7 +149,7 @@ func TestProgress(t *testing.T) {
 	p.beat(netsim.Beat{At: 10})
 	p.beat(netsim.Beat{At: 15})
 	p.stopped()
-	require.Regexp(t, `off\n10s  robots join  0\.\d x\nit had come to 15s  robots join  0\.\d x\n$`, out.String(), "a line a minute, and one at the end")
+	require.Regexp(t, `off\n10s  robots are joining  0\.\d x\ninterrupted at 15s  robots are joining  0\.\d x\n$`, out.String(), "a line a minute, and one at the end")
 
 	out = &printer{}
 	p = newProgress(out, 1, false, false)
@@ -157,15 +157,15 @@ func TestProgress(t *testing.T) {
 	p.note(netsim.Note{Kind: "order"})
 	p.beat(netsim.Beat{At: 65, Release: "1.1", Status: "running", Stage: "wave 1", Committed: 3, For: 12})
 	p.end()
-	require.Regexp(t, `^\r\x1b\[K1m5s  1\.1 running in wave 1, on 3 of 12  [\d.]+ x\r\x1b\[K$`, out.String())
+	require.Regexp(t, `^\r\x1b\[K1m5s  1\.1 running in wave 1, committed on 3 of 12 robots  [\d.]+ x\r\x1b\[K$`, out.String())
 	p.beat(netsim.Beat{At: 70, Release: "1.1", Status: "done", Stage: "done", Committed: 12, For: 12})
-	require.Contains(t, out.String(), "1.1 done, on 12 of 12")
+	require.Contains(t, out.String(), "1.1 completed, committed on 12 of 12 robots")
 
 	out = &printer{}
 	p = newProgress(out, 2, false, false)
 	p.done(&netsim.Report{})
 	p.done(&netsim.Report{Died: "x"})
-	require.Regexp(t, `^1 of 2 runs, 0 went wrong, 0 s\n2 of 2 runs, 1 went wrong, 0 s\n$`, out.String())
+	require.Regexp(t, `^1 of 2 runs finished, 0 failed, 0 s elapsed\n2 of 2 runs finished, 1 failed, 0 s elapsed\n$`, out.String())
 }
 
 func TestLinesOfAChild(t *testing.T) {

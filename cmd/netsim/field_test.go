@@ -20,7 +20,7 @@ func TestACanaryThatLosesPowerWhileSwitchingIsNamed(t *testing.T) {
 		"faults: [{when: trial b, pick: r-6, power_cut: {}}]")
 	require.False(t, slices.ContainsFunc(r.Switches, func(s netsim.Switch) bool { return s.Release == "b" && s.Did == netsim.Committed }), "%v", r.Switches)
 	hints := strings.Join(r.Hints, "\n")
-	require.Contains(t, hints, "r-6 fell silent while switching to b: the swarm cannot tell why, waits for --silence-deadline 2m")
+	require.Contains(t, hints, "r-6 stopped reporting while updating to b: the swarm cannot determine the cause, so it waits for --silence-deadline 2m")
 	require.NotRegexp(t, "--install-deadline|skip", hints, "neither helps")
 }
 
@@ -31,7 +31,7 @@ func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
 			"faults: [{when: armed b, pick: r-6, restart: {down: 4m}}]")
 		return r
 	}
-	require.Regexp(t, `b stood for [34]m\w* in canary, which needs r-6: .* another turn when it is ready`, strings.Join(play("").Hints, "\n"))
+	require.Regexp(t, `b was idle for [34]m\w* in canary, waiting for r-6: .* retried when it is ready`, strings.Join(play("").Hints, "\n"))
 	steps := play(", {at: 3m, skip: r-6}").Rollouts[0].Steps
 	require.Equal(t, "done", steps[len(steps)-1].Status)
 	require.Less(t, steps[len(steps)-1].At, 400.0, "skip helps")
@@ -42,7 +42,7 @@ func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
 	for watch, missed := range map[string]bool{"10s": true, "2m": false} {
 		r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, final_watch: "+watch+"}}]",
 			"faults: [{when: soak b + 1s, pick: r-6, new_address: {}}]")
-		require.Equal(t, missed, strings.Contains(strings.Join(r.Hints, "\n"), "faults[0] came only when the rollout was done"), watch)
+		require.Equal(t, missed, strings.Contains(strings.Join(r.Hints, "\n"), "faults[0] started only after the rollout had completed"), watch)
 	}
 }
 
@@ -54,8 +54,8 @@ func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 	require.Greater(t, len(r.Violations), 1)
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
-	require.Contains(t, b.String(), "does not see [far-1]; the best way to far-1 is from relay-1 and loses 93 % of its packets")
-	require.Less(t, strings.Count(b.String(), "\nBROKEN "), len(r.Violations), "what repeats is said once")
+	require.Contains(t, b.String(), "does not see [far-1]; the best link to far-1 is from relay-1 and loses 93% of its packets")
+	require.Less(t, strings.Count(b.String(), "\nVIOLATED "), len(r.Violations), "what repeats is said once")
 }
 
 // A handshake for every second report would add 80 bytes, and relaying each repeated report

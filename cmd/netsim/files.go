@@ -30,11 +30,11 @@ func checkWritable(paths ...string) error {
 			continue
 		}
 		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-			return usagef("%s is no plain file: name one to write to", path)
+			return usagef("cannot write %s: not a regular file", path)
 		}
 		f, err := os.CreateTemp(filepath.Dir(path), ".netsim.*")
 		if err != nil {
-			return usagef("%s cannot be written: %w", path, err)
+			return usagef("cannot write %s: %w", path, err)
 		}
 		if err := errors.Join(f.Close(), os.Remove(f.Name())); err != nil {
 			return err
@@ -51,7 +51,7 @@ func checkNotInput(path string, read ...string) error {
 	}
 	for _, name := range read {
 		if in, err := os.Stat(name); err == nil && os.SameFile(in, out) {
-			return usagef("%s is read by this command: name another file to write to", path)
+			return usagef("%s is an input of this command: choose another output file", path)
 		}
 	}
 	return nil

@@ -28,10 +28,10 @@ const goldenDemo = "../../netsim/testdata/demo.golden"
 
 // howLong matches the parts of a report that depend on the host rather than on the scenario and
 // seed.
-var howLong = regexp.MustCompile(` in [0-9.]+ s of real time \([0-9.]+ x\)|\n  [0-9.]+ s of a core [^\n]*`)
+var howLong = regexp.MustCompile(` in [0-9.]+ s \([0-9.]+ x\)|\n  CPU time [^\n]*`)
 
 // stages matches the rollout states in a transcript.
-var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( in (wave \d+|\w+))?`)
+var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( back)?( in (wave \d+|\w+))?`)
 
 // TestDemoIsAsEver runs the demo scenario in the exact build. Its rollouts must pass through the
 // stages of the golden transcript, and with -strict every event must match. Any change to the
@@ -93,7 +93,7 @@ func features() (list string) {
 // rollback, which may end before an order shows them.
 func stagePath(transcript []byte) []string {
 	all := slices.DeleteFunc(stages.FindAllString(string(transcript), -1), func(s string) bool {
-		return strings.Contains(s, ": reverting in ") || strings.HasSuffix(s, ": running in verify")
+		return strings.Contains(s, ": rolling back in ") || strings.HasSuffix(s, ": running in verify")
 	})
 	return slices.Compact(all)
 }

@@ -27,10 +27,12 @@ const queryTimeout = 30 * time.Second
 func initCommand() *cobra.Command {
 	var home, addr, out, component string
 	cmd := &cobra.Command{
-		Use: "init", Short: "Write a scenario of your living swarm", Args: exactArgs(0),
-		Long: `Ask the node on this machine for its swarm, and write a scenario in which that gets its next
-release: members by model and labels, who is off, the size of the images, and the links as
-the node has measured them since it started. Nothing in the swarm changes.`,
+		Use: "init", Short: "Generate a scenario from your running swarm", Args: exactArgs(0),
+		Long: `Generate a scenario in which your swarm installs its next release.
+
+The command queries the node on this machine for the members with their models
+and labels, the offline members, the image sizes, and the link rates measured
+since the node started. It changes nothing in the swarm.`,
 		Example: `  netsim init -o orchard.yaml
   netsim run orchard.yaml --advise`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,7 +42,7 @@ the node has measured them since it started. Nothing in the swarm changes.`,
 			}
 			l, err := readLiveSwarm(cmd.Context(), socket, component)
 			if err != nil {
-				return fmt.Errorf("ask the node at %s: %w; starling status says whether it runs", socket, err)
+				return fmt.Errorf("cannot query the node at %s: %w; to check that the node is running, run: starling status", socket, err)
 			}
 			text, err := l.scenario()
 			if err != nil {
@@ -53,22 +55,22 @@ the node has measured them since it started. Nothing in the swarm changes.`,
 			if err := writeNew(out, text); err != nil {
 				return err
 			}
-			_, err = plain.Fprintf(cmd.OutOrStdout(), "%s is written; its first lines say what is guessed\nnext: netsim run %s\n", out, human.ShellQuote(out))
+			_, err = plain.Fprintf(cmd.OutOrStdout(), "Wrote %s. The comments at the top list the estimated values.\nnext: netsim run %s\n", out, human.ShellQuote(out))
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&home, "dir", "", "the swarm's `directory` (default $STARLING_HOME, or this user's only one)")
-	f.StringVar(&addr, "addr", "", "the socket of any member's node, unix:`PATH`")
-	f.StringVarP(&out, "out", "o", "", "write to this new `file` (default standard output)")
-	f.StringVar(&component, "component", manifest.DefaultComponent, "the component whose images are the measure")
+	f.StringVar(&home, "dir", "", "swarm `directory` (default $STARLING_HOME, or your only swarm)")
+	f.StringVar(&addr, "addr", "", "API socket of any member's node, as unix:`PATH`")
+	f.StringVarP(&out, "out", "o", "", "write the scenario to this new `file` (default standard output)")
+	f.StringVar(&component, "component", manifest.DefaultComponent, "take the image sizes from this component")
 	return cmd
 }
 
 func writeNew(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return usagef("%s is there already: name another file, or remove it", path)
+		return usagef("%s already exists: choose another file, or remove it", path)
 	}
 	if err != nil {
 		return err
@@ -88,7 +90,7 @@ func socketOf(home, addr string) (string, error) {
 		_, err = os.Stat(filepath.Dir(key))
 	}
 	if err != nil {
-		return "", usagef("found no swarm, or several: name one with --dir or --addr; netsim help scenario says how to write one by hand")
+		return "", usagef("found no swarm, or more than one: select one with --dir or --addr; to write a scenario manually, see: netsim help scenario")
 	}
 	return filepath.Join(config.StateDir(cmp.Or(strings.TrimSuffix(key, keyFile), ".")), "api.sock"), nil
 }

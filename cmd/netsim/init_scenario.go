@@ -36,10 +36,10 @@ func (l *liveSwarm) note(format string, args ...any) {
 func (l *liveSwarm) scenario() ([]byte, error) {
 	profile := l.status.Transfer.Profile
 	radio := cmp.Or(map[string]string{gossip.Mesh.String(): "wifi-mesh", gossip.Narrow.String(): "xbee-900"}[profile], "lan")
-	l.note("netsim help scenario explains every key.")
-	l.note("Guessed: radio %s, from the profile; all stand on one spot. Watch times are brief: duration: 3d has those of the command line.", radio)
+	l.note("For all keys, see: netsim help scenario")
+	l.note("Estimated: radio %s, based on the profile. All machines are at one position. Soak times are short: set duration: 3d for the default soak times.", radio)
 	s := &scenario.Scenario{
-		Name: sanitizeName(l.status.Swarm, "swarm"), About: "The swarm gets its next release.", Duration: 6 * time.Hour,
+		Name: sanitizeName(l.status.Swarm, "swarm"), About: "The swarm installs its next release.", Duration: 6 * time.Hour,
 		World:     scenario.World{Profile: profile, Control: scenario.Bytes(l.status.Transfer.MaxControl)},
 		Operators: []scenario.Operator{{Name: "laptop", Radio: radio}},
 		Story:     []scenario.Step{{After: &scenario.Condition{Event: scenario.Joined, Delay: 3 * time.Minute}, Ship: &scenario.Ship{Version: "next"}}},
@@ -47,13 +47,13 @@ func (l *liveSwarm) scenario() ([]byte, error) {
 	}
 	groups := l.addFleet(s, radio)
 	if len(groups) == 0 {
-		return nil, errors.New("the swarm has no robots yet: starling invite lets them in; netsim help scenario says how to write one by hand")
+		return nil, errors.New("the swarm has no robots yet: add robots with starling invite; to write a scenario manually, see: netsim help scenario")
 	}
 	l.setRates(s, groups)
 	s.Releases = []scenario.Release{{Version: "now", Installed: true}, l.nextRelease(s, groups)}
 	s.Defaults()
 	if err := s.Validate(); err != nil {
-		return nil, fmt.Errorf("this swarm makes no scenario: %w", err)
+		return nil, fmt.Errorf("cannot generate a valid scenario from this swarm: %w", err)
 	}
 	return append([]byte(strings.Join(l.notes, "")), yaml.Encode(s)...), nil
 }
@@ -122,7 +122,7 @@ func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]nod
 		for _, m := range robots {
 			names = append(names, string(m.ID))
 		}
-		l.note("Group %s is %s.", s.Fleet[i].Name, strings.Join(names, " "))
+		l.note("Group %s: %s.", s.Fleet[i].Name, strings.Join(names, " "))
 	}
 	if len(voters) > 0 {
 		s.World.Voters = scenario.Voters{Count: len(voters), Prefer: new(scenario.Named(voters...))}
@@ -152,10 +152,10 @@ func (l *liveSwarm) setRates(s *scenario.Scenario, groups [][]node.NodeView) {
 		s.Operators[0].Up = max(s.Operators[0].Up, s.Fleet[i].Up)
 	}
 	if s.Operators[0].Up == 0 {
-		l.note("Not measured: the rates are the radio's. The node measures them while it sends an image.")
+		l.note("Not measured: the link rates are the radio's defaults. The node measures rates only while it uploads an image.")
 		return
 	}
-	l.note("Measured: up is the best rate that this node has seen to a group, or else to any; robots that fetched at once had shared it.")
+	l.note("Measured: up is the highest rate that this node has measured to the group, or else to any group. Concurrent downloads shared the link, so the real rate may be higher.")
 	for i := range s.Fleet {
 		s.Fleet[i].Up = cmp.Or(s.Fleet[i].Up, s.Operators[0].Up)
 	}
@@ -165,10 +165,10 @@ func (l *liveSwarm) setRates(s *scenario.Scenario, groups [][]node.NodeView) {
 func (l *liveSwarm) nextRelease(s *scenario.Scenario, groups [][]node.NodeView) scenario.Release {
 	r := scenario.Release{Version: "next"}
 	if l.newest == nil {
-		l.note("Guessed: an image of 1MiB, for this node has no release of %s. Give next its size.", l.component)
+		l.note("Estimated: an image size of 1MiB, because this node has no release of %s. Set the size of the release named next.", l.component)
 		return r
 	}
-	l.note("Release next is as large as %s, and all of it is new.", l.newest.Describe())
+	l.note("The release named next has the size of %s, and shares no data with the installed release.", l.newest.Describe())
 	size := func(v manifest.Variant) scenario.Bytes { return scenario.Bytes(min(v.Bytes>>10+1, 4<<20) << 10) }
 	for i, g := range s.Fleet {
 		at := slices.IndexFunc(l.newest.Variants, func(v manifest.Variant) bool { return v.Match["model"] == groups[i][0].Labels["model"] })

@@ -27,7 +27,7 @@ func TestAScenarioOfALivingSwarm(t *testing.T) {
 	require.NoError(t, err)
 	s, err := scenario.Parse("init", text)
 	require.NoError(t, err)
-	require.Contains(t, string(text), "# Group picker_2.1 is a b.\n")
+	require.Contains(t, string(text), "# Group picker_2.1: a b.\n")
 	require.Len(t, s.Machines(), 5)
 	g := s.Fleet[0]
 	require.Equal(t, []any{"wifi-mesh", "hall 1", scenario.Rate(2e6), scenario.Rate(1e6)}, []any{g.Radio, g.Labels["site"], g.Up, s.Fleet[1].Up})

@@ -35,7 +35,7 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 	}
 	data, err := bounded.ReadFile(path, "a key file", trust.MaxKeyBytes)
 	if err != nil {
-		return nil, fmt.Errorf("read the operator's key: %w", err)
+		return nil, fmt.Errorf("read the operator key: %w", err)
 	}
 	secret, err := k.secret(path)
 	if err != nil {
@@ -48,7 +48,7 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	if role != "operator" {
-		return nil, usagef("%s holds the key of the %s; a result is signed by the operator", path, role)
+		return nil, usagef("%s is the %s key, but the result must be signed with the operator key", path, role)
 	}
 	return key, nil
 }
@@ -65,7 +65,7 @@ func (k *keyring) find() (string, error) {
 	}
 	base, err := os.UserConfigDir()
 	if err != nil {
-		return "", usagef("no place to look for the operator's key (%v): name it with --key", err)
+		return "", usagef("cannot locate the operator key (%v): specify it with --key", err)
 	}
 	found, err := filepath.Glob(filepath.Join(base, "starling", "*", keyFile))
 	if err != nil {
@@ -75,9 +75,9 @@ func (k *keyring) find() (string, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return "", usagef("no operator's key in %s: name it with --key", filepath.Join(base, "starling"))
+		return "", usagef("no operator key found in %s: specify it with --key", filepath.Join(base, "starling"))
 	}
-	return "", usagef("there are %d operator's keys: choose one with --key: %s", len(found), strings.Join(found, " "))
+	return "", usagef("found %d operator keys; select one with --key: %s", len(found), strings.Join(found, " "))
 }
 
 // secret returns the passphrase for the key at path.
@@ -93,7 +93,7 @@ func (k *keyring) secret(path string) ([]byte, error) {
 		return []byte(p), nil
 	}
 	if in := int(os.Stdin.Fd()); term.IsTerminal(in) {
-		fmt.Fprintf(os.Stderr, "Passphrase of %s: ", path)
+		fmt.Fprintf(os.Stderr, "Passphrase for %s: ", path)
 		p, err := term.ReadPassword(in)
 		fmt.Fprintln(os.Stderr)
 		if err != nil {
@@ -101,5 +101,5 @@ func (k *keyring) secret(path string) ([]byte, error) {
 		}
 		return p, nil
 	}
-	return nil, usagef("the key is sealed under a passphrase, and there is no terminal to ask on: set STARLING_PASSPHRASE, or name a file with --passphrase-file")
+	return nil, usagef("the key is encrypted, and there is no terminal to prompt for the passphrase: set STARLING_PASSPHRASE or use --passphrase-file")
 }

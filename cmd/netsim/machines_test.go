@@ -51,11 +51,11 @@ func TestClocksAndDisksGoWrong(t *testing.T) {
 		r, said := tell(t, e, s)
 		digests = append(digests, r.Digest)
 
-		require.Equal(t, []string{"10 shows 2027-03-28 06:00:10", "180 shows 2027-03-28 06:03:01"}, said["cart-1 clock"])
+		require.Equal(t, []string{"10 set to 2027-03-28 06:00:10", "180 set to 2027-03-28 06:03:01"}, said["cart-1 clock"])
 		// The fast clock counted 55 s in 50 s.
-		require.Equal(t, []string{"10 shows 2026-06-01 06:00:10", "180 shows 2026-06-01 06:03:06"}, said["cart-2 clock"])
-		require.Regexp(t, `^150 has spoilt [1-9]\d* of \d+ writes$`, said["cart-4 disk"][0])
-		require.Regexp(t, `^5 forgets writes to \d+ files and \d+ names`, said["cart-5 disk"][0])
+		require.Equal(t, []string{"10 set to 2026-06-01 06:00:10", "180 set to 2026-06-01 06:03:06"}, said["cart-2 clock"])
+		require.Regexp(t, `^150 corrupted [1-9]\d* of \d+ writes$`, said["cart-4 disk"][0])
+		require.Regexp(t, `^5 loses writes to \d+ files and \d+ directory entries`, said["cart-5 disk"][0])
 		require.Empty(t, said["cart-6 disk"], "a machine that is switched off in order forgets nothing")
 	}
 	require.Equal(t, digests[0], digests[1])

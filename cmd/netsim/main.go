@@ -33,7 +33,7 @@ const (
 var scenarioHelp string
 
 // errRunsFailed indicates that at least one run failed. The details have already been printed.
-var errRunsFailed = errors.New("not everything went as it should")
+var errRunsFailed = errors.New("at least one run failed")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -41,23 +41,34 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
+// Help lists the commands in the order in which they are added, which is the order of use.
+func init() { cobra.EnableCommandSorting = false }
+
 // rootCommand returns the command tree.
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "netsim",
-		Short: "Run swarms in virtual time, under faults, replayed exactly from a seed",
-		Long: `netsim runs whole Starling nodes on a network in memory, in virtual time. A scenario
-is a YAML file: robots, radios, releases, what operators do, what goes wrong, and what
-is expected: see netsim help scenario. The same scenario and seed give the same run.
+		Short: "Simulate swarms in virtual time, with faults and exact replay",
+		Long: `netsim runs complete Starling nodes on an in-memory network, in virtual time.
 
-Exit codes: 0 all went as it should; 10 a promise was broken or something expected did
-not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 Ctrl-C.`,
+A scenario is a YAML file that describes robots, radios, releases, operator
+actions, faults and the expected result. The same scenario and random seed
+give the same run. For the file format, see "netsim help scenario".
+
+Exit codes:
+  0    all runs passed
+  1    the simulation could not be run
+  2    invalid command line or scenario
+  10   an invariant was violated, or an expectation was not met
+  130  interrupted with Ctrl-C`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(&cobra.Command{Use: "scenario", Short: "How to write a scenario: every key", Long: scenarioHelp})
-	root.AddCommand(&cobra.Command{Use: "promises", Short: "What every run is held against", Long: promisesHelp()})
-	root.AddCommand(initCommand(), runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
+	root.AddCommand(&cobra.Command{Use: "scenario", Short: "Reference of the scenario file format", Long: scenarioHelp})
+	root.AddCommand(&cobra.Command{Use: "invariants", Aliases: []string{"promises"}, Short: "The invariants that every run checks", Long: invariantsHelp()})
+	root.AddCommand(lsCommand(), initCommand(), runCommand(), rehearseCommand(), sweepCommand(), shrinkCommand(), replayCommand(), calibrateCommand(), childCommand())
+	// Aliases are former names, which keep working but are not shown.
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if gt (len .Aliases) 0}}", "{{if false}}", 1))
 	for _, cmd := range root.Commands() {
 		flagrules.Apply(cmd.Flags(), nil, func(warning string) { root.PrintErrln("netsim: warning:", warning) })
 	}
@@ -66,15 +77,15 @@ not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 C
 	return root
 }
 
-// promisesHelp returns the help text that lists every invariant.
-func promisesHelp() string {
+// invariantsHelp returns the help text that lists every invariant.
+func invariantsHelp() string {
 	text := map[bool]string{}
 	for _, i := range scenario.Invariants() {
 		text[i.Live] += fmt.Sprintf("  %-28s %s\n", i.Name, i.Means)
 	}
-	return "Every run is held against these promises, from what really happened and not from what nodes say.\n" +
-		"A broken one makes the exit code 10; expect: {except: NAME} in a scenario leaves one out.\n\nAt every step:\n" + text[false] +
-		"\nAt last, among robots that reach each other, after the faults:\n" + text[true]
+	return "Every run checks these invariants against the real state of the simulated swarm,\nnot against the status that the nodes report. A violation causes exit code 10.\n" +
+		"To skip an invariant, add expect: {except: NAME} to the scenario.\n\nSafety (must always hold):\n" + text[false] +
+		"\nLiveness (must eventually hold among connected robots, after the faults have ended):\n" + text[true]
 }
 
 // run executes one command line and returns the exit code.
@@ -88,7 +99,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case err == nil:
 		return 0
 	case ctx.Err() != nil:
-		fmt.Fprintln(stderr, "netsim: stopped")
+		fmt.Fprintln(stderr, "netsim: interrupted")
 		return exitInterrupted
 	case errors.Is(err, errRunsFailed):
 		return exitBroken
@@ -109,7 +120,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func exactArgs(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
-			return usagef("want netsim %s; netsim %s --help says more", cmd.Use, cmd.Name())
+			return usagef("usage: netsim %s; for details, run: netsim %s --help", cmd.Use, cmd.Name())
 		}
 		return nil
 	}
@@ -118,7 +129,7 @@ func exactArgs(n int) cobra.PositionalArgs {
 // noArgs rejects any argument as an unknown command.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usagef("no command %q; netsim --help lists them", args[0])
+		return usagef("unknown command %q; to list the commands, run: netsim --help", args[0])
 	}
 	return nil
 }
@@ -135,7 +146,7 @@ type scenarioInfo struct {
 func lsCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List the scenarios that come with netsim", Args: exactArgs(0),
+		Use: "ls", Short: "List the built-in scenarios", Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list := []scenarioInfo{}
 			for _, e := range scenario.Library() {
@@ -153,6 +164,6 @@ func lsCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
 	return cmd
 }

@@ -125,13 +125,13 @@ func TestRun(t *testing.T) {
 	code, out, errs := play(t, "run", path, "--html", page)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "tiny, seed 3: 4 nodes")
-	require.Contains(t, out, "every promise held")
+	require.Contains(t, out, "all invariants held")
 	require.Regexp(t, `1\.1 +3/3`, out)
 	require.Contains(t, errs, "runs are not exact: this is a test")
-	require.Regexp(t, `swarm +order +rollout 1 of 1\.1: done`, errs)
+	require.Regexp(t, `swarm +order +rollout 1 of 1\.1: completed`, errs)
 	data, err := os.ReadFile(page)
 	require.NoError(t, err)
-	require.Contains(t, string(data), "Every promise held")
+	require.Contains(t, string(data), "All invariants held")
 }
 
 func TestTheHelpHasEveryPromise(t *testing.T) {
@@ -185,12 +185,12 @@ func TestSweep(t *testing.T) {
 	good, bad, save := file(t), file(t, "tiny", "worse", `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), t.TempDir()
 	code, out, errs := play(t, "sweep", good, bad, "--seeds", "1", "--seed", "3", "--save", save)
 	require.Equal(t, exitBroken, code, errs)
-	require.Contains(t, out, "worse seed 3: expected, and not so: max_out_of_service")
-	require.Regexp(t, `(?m)^tiny +1 +0 +95\.00 % +- +\d+\.\d x$`, out)
-	require.Regexp(t, `(?m)^worse +1 +1 +100\.00 % +3 +\d+\.\d x$`, out)
+	require.Contains(t, out, "worse seed 3: expectation not met: max_out_of_service")
+	require.Regexp(t, `(?m)^tiny +1 +0 +95\.00% +- +\d+\.\d x$`, out)
+	require.Regexp(t, `(?m)^worse +1 +1 +100\.00% +3 +\d+\.\d x$`, out)
 	require.Contains(t, out, "  replay: netsim run "+bad+" --seed 3 -v\n")
-	require.Regexp(t, `(?m)^\d+s  1 runs, \d went wrong; the last was (tiny|worse) seed 3$`, errs)
-	require.Regexp(t, `(?m)^all +2 +1$`, out)
+	require.Regexp(t, `(?m)^\d+s  1 finished, \d failed; latest run: (tiny|worse) seed 3$`, errs)
+	require.Regexp(t, `(?m)^total +2 +1$`, out)
 	again, err := open(filepath.Join(save, "worse-3.yaml"))
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), again.Seed)
@@ -200,10 +200,10 @@ func TestSweep(t *testing.T) {
 		if code == 0 || limit > time.Minute {
 			break
 		}
-		require.Contains(t, errs, "no run came to its end in the time of --for")
+		require.Contains(t, errs, "no run finished within the time limit")
 	}
 	require.Zero(t, code, errs)
-	require.Regexp(t, `(?m)^all +\d+ +0$`, out)
+	require.Regexp(t, `(?m)^total +\d+ +0$`, out)
 
 	code, out, _ = play(t, "sweep", good, "--seeds", "1", "--json")
 	require.Zero(t, code)
@@ -229,7 +229,7 @@ func TestShrink(t *testing.T) {
 
 	code, _, errs = play(t, "shrink", file(t))
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, errs, "nothing to shrink")
+	require.Contains(t, errs, "no failure to shrink")
 }
 
 // An expectation fails trivially without the story or enough time. Shrinking must keep both, and
@@ -273,13 +273,13 @@ func TestAdviceThatIsStoppedLeavesTheReport(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	told := func(text string) {
-		if strings.HasPrefix(text, "trying ") {
+		if strings.HasPrefix(text, "simulating changes ") {
 			stop()
 		}
 	}
 	code, out, errs := command(t, ctx, told, "run", file(t), "--advise")
 	require.Equal(t, exitInterrupted, code, errs)
-	require.Contains(t, out, "every promise held")
+	require.Contains(t, out, "all invariants held")
 }
 
 // Two files with the same scenario name run separately, and a file that is given twice runs once.
@@ -289,7 +289,7 @@ func TestSweepOfScenariosWithOneName(t *testing.T) {
 	require.Equal(t, exitBroken, code, errs)
 	require.Regexp(t, `(?m)^`+a+` +1 +0 `, out)
 	require.Regexp(t, `(?m)^`+b+` +1 +1 `, out)
-	require.Regexp(t, `(?m)^all +2 +1$`, out)
+	require.Regexp(t, `(?m)^total +2 +1$`, out)
 	_, err := os.Stat(filepath.Join(save, strings.ReplaceAll(b, "/", "_")+"-3.yaml"))
 	require.NoError(t, err)
 }
@@ -298,7 +298,7 @@ func TestSweepOfScenariosWithOneName(t *testing.T) {
 func TestSweepOfNothing(t *testing.T) {
 	code, _, errs := play(t, "sweep", file(t), "--for", "1ms")
 	require.Equal(t, exitError, code)
-	require.Contains(t, errs, "no run came to its end")
+	require.Contains(t, errs, "no run finished")
 }
 
 // Ctrl-C stops the child processes and leaves nothing on the RAM disk.
@@ -311,15 +311,15 @@ func TestInterrupt(t *testing.T) {
 			ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond) // usually in the middle of a run
 			defer stop()
 			told := func(text string) {
-				if strings.Contains(text, "leads since") {
+				if strings.Contains(text, "leader ") {
 					stop()
 				}
 			}
 			code, out, errs := command(t, ctx, told, append(args, file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`))...)
 			require.Equal(t, exitInterrupted, code, errs)
-			require.True(t, strings.HasSuffix(errs, "netsim: stopped\n"), errs)
+			require.True(t, strings.HasSuffix(errs, "netsim: interrupted\n"), errs)
 			if name == "sweep" {
-				require.Regexp(t, `(?m)^all +0 +0$`, out, "what came to an end is counted")
+				require.Regexp(t, `(?m)^total +0 +0$`, out, "what came to an end is counted")
 			}
 		})
 	}
@@ -331,25 +331,25 @@ func TestMistakes(t *testing.T) {
 	for _, c := range []struct {
 		args, says string
 	}{
-		{"run", "want netsim run SCENARIO"},
-		{"run nothing-like-it", "netsim ls lists it"},
+		{"run", "usage: netsim run SCENARIO"},
+		{"run nothing-like-it", "run: netsim ls"},
 		{"run " + broken, "duraton"},
-		{"run " + path + " --runs 0", "want 1 or more"},
-		{"run " + path + " --runs 2 --trace x", "are for one run"},
+		{"run " + path + " --runs 0", "must be at least 1"},
+		{"run " + path + " --runs 2 --trace x", "require a single run"},
 		{"run " + path + " --sed 4", "unknown flag: --sed"},
-		{"run " + path + " --seed 0", "seeds begin at 1"},
-		{"run " + path + " --html /nowhere/at/all/x.html", "/nowhere/at/all/x.html cannot be written"},
+		{"run " + path + " --seed 0", "--seed 0: must be at least 1"},
+		{"run " + path + " --html /nowhere/at/all/x.html", "cannot write /nowhere/at/all/x.html"},
 		{"run " + t.TempDir(), "is a directory"},
-		{"sweep " + path + " --seeds -1", "--seeds -1: want 0"},
-		{"sweep " + path + " --seed 0", "seeds begin at 1"},
-		{"sweep " + path + " --for -2s", "want a time above 0"},
-		{"shrink " + path + " --for 0s", "want a time above 0"},
-		{"shrink " + path + " -o " + t.TempDir(), "no plain file"},
-		{"replay " + path + " --seed 0", "seeds begin at 1"},
-		{"replay " + path + " --times 1", "want 2 or more"},
-		{"rehearse --plan x", "want --plan FILE, --release FILE and --swarm FILE"},
+		{"sweep " + path + " --seeds -1", "--seeds -1: must be 0"},
+		{"sweep " + path + " --seed 0", "--seed 0: must be at least 1"},
+		{"sweep " + path + " --for -2s", "must be greater than 0"},
+		{"shrink " + path + " --for 0s", "must be greater than 0"},
+		{"shrink " + path + " -o " + t.TempDir(), "not a regular file"},
+		{"replay " + path + " --seed 0", "--seed 0: must be at least 1"},
+		{"replay " + path + " --times 1", "must be at least 2"},
+		{"rehearse --plan x", "--plan, --release and --swarm are required"},
 		{"rehearse --plan x --release nothing.star --swarm demo", "nothing.star"},
-		{"simulate", `no command "simulate"`},
+		{"simulate", `unknown command "simulate"`},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			code, out, errs := play(t, strings.Fields(c.args)...)
@@ -389,4 +389,17 @@ func TestReplayIsExact(t *testing.T) {
 	require.True(t, r.Exact)
 	require.Equal(t, 3, r.Equal, r.Differ)
 	require.Zero(t, code, errs)
+}
+
+func TestFormerNamesWorkButAreNotInTheHelp(t *testing.T) {
+	for former, name := range map[string]string{"beside": "calibrate", "promises": "invariants"} {
+		_, want, _ := play(t, "help", name)
+		code, out, _ := play(t, "help", former)
+		require.Zero(t, code)
+		require.Equal(t, want, out)
+		require.NotContains(t, out, former)
+		_, out, _ = play(t, "--help")
+		require.Contains(t, out, name)
+		require.NotContains(t, out, former)
+	}
 }

@@ -67,13 +67,13 @@ func (p *progress) note(n netsim.Note) {
 		case "fault", "fault-hits", "fault-over", "groups":
 			p.boots, n.Text = 0, nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
 		case "order":
-			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", the turn of [", 1)
+			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", updating [", 1)
 			n.Text = nameList.ReplaceAllStringFunc(n.Text, shortList)
 		case "boot":
 			if p.boots++; p.boots > shownBoots+1 {
 				return
 			} else if p.boots > shownBoots {
-				n.Text = "too; --verbose shows any others"
+				n.Text = "also started; use --verbose to see the other machines"
 			}
 		}
 	}
@@ -104,9 +104,9 @@ func (p *progress) beat(b netsim.Beat) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	text := "robots join"
+	text := "robots are joining"
 	if b.Release != "" {
-		text = fmt.Sprintf("%s %s, on %d of %d", b.Release, b.Standing(), b.Committed, b.For)
+		text = fmt.Sprintf("%s %s, committed on %d of %d robots", b.Release, b.Standing(), b.Committed, b.For)
 	}
 	p.status = fmt.Sprintf("%s  %s  %.1f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
 	if p.live {
@@ -122,7 +122,7 @@ func (p *progress) stopped() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.clear(); p.status != "" {
-		fmt.Fprintln(p.out, "it had come to", p.status)
+		fmt.Fprintln(p.out, "interrupted at", p.status)
 	}
 }
 
@@ -137,7 +137,7 @@ func (p *progress) done(r *netsim.Report) {
 	if p.quiet || p.runs == 1 {
 		return
 	}
-	text := fmt.Sprintf("%d of %d runs, %d went wrong, %.0f s", p.completed, p.runs, p.failed, time.Since(p.began).Seconds())
+	text := fmt.Sprintf("%d of %d runs finished, %d failed, %.0f s elapsed", p.completed, p.runs, p.failed, time.Since(p.began).Seconds())
 	if p.live {
 		p.replace(text)
 	} else {

@@ -40,7 +40,7 @@ type recording struct {
 func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 	f, err := os.Create(path)
 	if err != nil {
-		return nil, usagef("%s cannot be written: %w", path, err)
+		return nil, usagef("cannot write %s: %w", path, err)
 	}
 	r := &recording{
 		file: f, converter: noteConverter{story: s.Story, firstOperator: s.Operators[0].Name},
@@ -50,7 +50,7 @@ func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 		err = r.recorder.Flush()
 	}
 	if err != nil {
-		return nil, usagef("%s cannot be written: %w", path, errors.Join(err, f.Close()))
+		return nil, usagef("cannot write %s: %w", path, errors.Join(err, f.Close()))
 	}
 	return r, nil
 }
@@ -101,7 +101,7 @@ func (r *recording) add(g *snapshot) error {
 	case g.Over:
 		f = &viewmodel.Frame{Time: g.Time.UTC().Truncate(time.Millisecond), Head: r.frame.Head, Members: r.frame.Members}
 	default:
-		f = viewmodel.MarkStale(r.frame, g.Time, "no operator's laptop and no deciding robot is on")
+		f = viewmodel.MarkStale(r.frame, g.Time, "all operator laptops and voters are offline")
 	}
 	c := viewmodel.Diff(r.frame, f)
 	c.Events = r.converter.events(g.Notes)
@@ -115,7 +115,7 @@ func (r *recording) add(g *snapshot) error {
 	}
 	c.Events = append(c.Events, viewmodel.DeriveEvents(r.frame, f)...)
 	if g.Over {
-		c.Events = append(c.Events, viewmodel.Event{Time: f.Time, Kind: kindStory, Text: "the run is over"})
+		c.Events = append(c.Events, viewmodel.Event{Time: f.Time, Kind: kindStory, Text: "the simulation ended"})
 	}
 	r.frame = f
 	if err := r.recorder.Add(c); err != nil || time.Since(r.flushed) < flushEvery {
@@ -186,12 +186,12 @@ func (r *recording) end(messages io.Writer, verdict error) error {
 		if errors.Is(verdict, errRunsFailed) { // already printed, and it would suppress this error
 			verdict = nil
 		}
-		return errors.Join(verdict, fmt.Errorf("the recording %s is not whole: %w", path, err))
+		return errors.Join(verdict, fmt.Errorf("the recording %s is incomplete: %w", path, err))
 	}
 	if r.frame == nil {
-		plain.Fprintf(messages, "%s is empty: the run ended before the swarm was founded\n", path)
+		plain.Fprintf(messages, "%s is empty: the run ended before the swarm was bootstrapped\n", path)
 		return verdict
 	}
-	plain.Fprintf(messages, "to look at this run: starling ui %s\n", human.ShellQuote(path))
+	plain.Fprintf(messages, "to view this run: starling ui %s\n", human.ShellQuote(path))
 	return verdict
 }

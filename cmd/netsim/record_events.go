@@ -32,20 +32,20 @@ func (t *noteConverter) events(notes []netsim.Note) (out []viewmodel.Event) {
 		case "fault":
 			e.Text, e.Member = describeFault(n.Text)
 		case "fault-hits":
-			e.Text, e.Member = n.Machine+" falls "+n.Text, n.Machine
+			e.Text, e.Member = n.Machine+" fails "+n.Text, n.Machine
 		case "fault-over":
 			e.Text, e.Member = describeFault(n.Text)
-			e.Text, e.Mark = e.Text+" is over", viewmodel.Done
+			e.Text, e.Mark = e.Text+" ended", viewmodel.Done
 		case "groups":
-			e.Text = "the network is cut into " + strings.NewReplacer("] [", " | ", " ", ", ", "[", "", "]", "").Replace(n.Text)
+			e.Text = "the network is partitioned into " + strings.NewReplacer("] [", " | ", " ", ", ", "[", "", "]", "").Replace(n.Text)
 		case "boot":
 			e.Text, e.Member, e.Mark = n.Machine+" "+n.Text, n.Machine, viewmodel.Done
 		case "violation":
-			e.Kind, e.Text = kindPromise, "a promise is broken: "+n.Text
+			e.Kind, e.Text = kindPromise, "invariant violated: "+n.Text
 		case "step":
 			e.Kind, e.Member, e.Mark, e.Text = kindStory, n.Machine, "", n.Machine+": "+t.step(n.Machine, n.Text)
 		case "gave-up":
-			e.Kind, e.Member, e.Text = kindStory, n.Machine, n.Machine+" gives up: "+t.step(n.Machine, n.Text)
+			e.Kind, e.Member, e.Text = kindStory, n.Machine, n.Machine+" abandons the step: "+t.step(n.Machine, n.Text)
 		case "step-failed":
 			if n.Text == t.failed {
 				continue

@@ -111,7 +111,7 @@ func (o *observer) send(g *snapshot) {
 		return
 	}
 	if err := o.out.Encode(g); err != nil {
-		o.err = fmt.Errorf("hand over the recording: %w", err)
+		o.err = fmt.Errorf("send the recording to the parent process: %w", err)
 	}
 }
 
@@ -213,7 +213,7 @@ func (o *observer) queryMembers(l *viewmodel.Responses, all []netsim.Watched, ro
 		a := o.known[m.Name]
 		a.node, a.lastQueried, a.busy = m.Node, now, false
 		if m.Node == nil {
-			l.OwnErrors[m.Name] = m.Name + " is off"
+			l.OwnErrors[m.Name] = m.Name + " is offline"
 			continue
 		}
 		own, err := m.Node.Own(cancelledCtx, "")

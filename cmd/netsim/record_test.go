@@ -72,7 +72,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	_, end := h.Span()
 	require.Equal(t, netsim.Start.Add(8*time.Minute), end)
 	for query, want := range map[string]int{
-		"story laptop: ship 1.1": 1, "story halt (lunch)": 1, "freeze frozen lunch": 1, "fault power cut cart-3": 1, "fault starts again": 4,
+		"story laptop: ship 1.1": 1, "story halt (lunch)": 1, "freeze frozen lunch": 1, "fault power cut cart-3": 1, "fault restarts": 4,
 		"gap in place of laptop": 1, "gap nothing is seen": 1, "gap seen again": 1,
 	} {
 		found, total := h.Search(query, end, 10)
@@ -97,7 +97,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "null")
 
-	require.Equal(t, "laptop is off", frameAt(t, h, 5*time.Minute+50*time.Second).Member("laptop").OwnError)
+	require.Equal(t, "laptop is offline", frameAt(t, h, 5*time.Minute+50*time.Second).Member("laptop").OwnError)
 	require.NotEmpty(t, frameAt(t, h, 6*time.Minute+10*time.Second).Head.StaleReason)
 
 	var moving, resting int
@@ -143,7 +143,7 @@ func TestAStoppedRunLeavesItsRecording(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	code, _, errs := command(t, ctx, func(text string) {
-		if strings.Contains(text, "of 1.1: done") {
+		if strings.Contains(text, "of 1.1: completed") {
 			stop()
 		}
 	}, "run", path, "-v", "--record", rec)
@@ -156,10 +156,10 @@ func TestAStoppedRunLeavesItsRecording(t *testing.T) {
 func TestWhatCannotBeRecordedIsSaidBefore(t *testing.T) {
 	path, rec := morningFiles(t)
 	for want, args := range map[string][]string{
-		"cannot be written":       {"--record", filepath.Join(rec, "below.rec")},
-		"is no plain file":        {"--record", filepath.Dir(rec)},
-		"is read by this command": {"--record", path},
-		"is for one run":          {"--record", rec, "--runs", "2"},
+		"cannot write":                {"--record", filepath.Join(rec, "below.rec")},
+		"not a regular file":          {"--record", filepath.Dir(rec)},
+		"is an input of this command": {"--record", path},
+		"requires a single run":       {"--record", rec, "--runs", "2"},
 	} {
 		code, out, errs := play(t, append([]string{"run", path}, args...)...)
 		require.Equal(t, exitUsage, code, args)
@@ -177,6 +177,6 @@ func TestARecordingThatIsNotWholeIsAnError(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, r.file.Close()) // makes further writes fail
 	err = r.end(&printer{}, errRunsFailed)
-	require.ErrorContains(t, err, "is not whole")
+	require.ErrorContains(t, err, "is incomplete")
 	require.NotErrorIs(t, err, errRunsFailed, "or nothing would be printed")
 }

@@ -28,19 +28,24 @@ func rehearseCommand() *cobra.Command {
 	o := &rehearseOptions{}
 	cmd := &cobra.Command{
 		Use:   "rehearse --plan FILE --release FILE --swarm FILE",
-		Short: "Run an operator's plan on a model of their swarm, and sign what came of it",
-		Long: `Run the very plan that starling rollout plan -o has signed, for the very release, on a
-scenario that models your swarm: its robots and models, radios and places, and what
-usually goes wrong there. Its releases stand for what runs now and for the new one;
-image sizes come from the release.
+		Short: "Simulate a signed rollout plan and sign the result",
+		Long: `Simulate a rollout with the plan that "starling rollout plan -o" signed, and
+with the release of that plan.
 
-If all runs go well, -o writes the result, signed with the operator's key. A rollout of
-this release whose plan asks for a simulation waits for it: starling report submit FILE.
-A rehearsal judges the plan and the network, not the release's own code: for that, run
-your own simulator, and starling report sign.
+--swarm is a scenario that models your swarm: its robots, models, radios,
+positions and typical faults. Its releases stand for the active release and
+the new release. The image sizes come from the real release.
 
---forecast writes how fast robots got the release in these runs. starling ui --forecast
-draws that as a band under the real rollout of the same plan.`,
+If all runs pass, -o writes the result, signed with the operator key. A rollout
+whose plan requires a simulation (--sim) waits until you submit this result
+with "starling report submit FILE".
+
+A rehearsal tests the plan and the network, not the release's code. To test the
+code, run your own simulator, and sign its result with "starling report sign".
+
+--forecast saves how quickly the robots were updated in these runs.
+"starling ui --forecast" shows that range behind the progress of the real
+rollout of the same plan.`,
 		Example: `  starling rollout plan 1.5.0 --sim -o nav.plan
   netsim rehearse --plan nav.plan --release nav-1.5.0.star --swarm orchard.yaml -o sim.report
   starling rollout start --plan nav.plan
@@ -49,26 +54,26 @@ draws that as a band under the real rollout of the same plan.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.plan, "plan", "", "the signed plan, a `file`")
-	f.StringVar(&o.release, "release", "", "the signed release, a .star `file`")
-	f.StringVar(&o.swarm, "swarm", "", "a model of the swarm: a scenario's `file`, or one of the library")
-	f.StringVarP(&o.out, "out", "o", "", "if all goes well, sign the result and write it to this `file`, and all runs to FILE.json")
-	f.StringVar(&o.html, "html", "", "write a report for a browser to this `file`")
+	f.StringVar(&o.plan, "plan", "", "signed plan `file`")
+	f.StringVar(&o.release, "release", "", "signed release `file` (.star)")
+	f.StringVar(&o.swarm, "swarm", "", "scenario that models your swarm: a `file` or a built-in name")
+	f.StringVarP(&o.out, "out", "o", "", "if all runs pass, write the signed result to this `file`, and the runs to FILE.json")
+	f.StringVar(&o.html, "html", "", "write an HTML report to this `file`")
 	f.StringVar(&o.forecast, "forecast", "", "write a forecast for starling ui to this `file`")
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the first run (default the scenario's)")
-	f.IntVar(&o.runs, "runs", 20, "so many runs, with this seed and those after it")
-	f.IntVar(&o.parallel, "parallel", 0, "so many at once (default one for each core)")
-	f.BoolVar(&o.asJSON, "json", false, "print one JSON object")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "show everything that happens, of a single run")
-	f.StringVar(&o.keys.file, "key", "", "the operator's key, a `file` (default that of --dir)")
-	f.StringVar(&o.keys.home, "dir", "", "the swarm's `directory` (default $STARLING_HOME, or your only one)")
-	f.StringVar(&o.keys.passphrase, "passphrase-file", "", "read the key's passphrase from this `file` (default $STARLING_PASSPHRASE, or ask)")
+	f.Uint64Var(&o.seed, "seed", 0, "random seed of the first run (default from the scenario)")
+	f.IntVar(&o.runs, "runs", 20, "number of runs, with consecutive seeds")
+	f.IntVar(&o.parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
+	f.BoolVar(&o.asJSON, "json", false, "print the result as JSON")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every event (only with --runs 1)")
+	f.StringVar(&o.keys.file, "key", "", "operator key `file` (default the key in --dir)")
+	f.StringVar(&o.keys.home, "dir", "", "swarm `directory` (default $STARLING_HOME, or your only swarm)")
+	f.StringVar(&o.keys.passphrase, "passphrase-file", "", "read the key's passphrase from this `file` (default $STARLING_PASSPHRASE, or prompt)")
 	return cmd
 }
 
 func (o *rehearseOptions) run(cmd *cobra.Command) error {
 	if o.plan == "" || o.release == "" || o.swarm == "" || o.runs < 1 {
-		return usagef("want --plan FILE, --release FILE and --swarm FILE, and 1 or more --runs")
+		return usagef("--plan, --release and --swarm are required, and --runs must be at least 1")
 	}
 	sub, err := netsim.OpenSubject(o.plan, o.release)
 	if err != nil {
@@ -135,8 +140,8 @@ func (o *rehearseOptions) replayCommand() string {
 
 func (o *rehearseOptions) show(out io.Writer, sub *netsim.Subject, reports []*netsim.Report) error {
 	if !o.asJSON {
-		plain.Fprintf(out, "rehearsal of %s %s → %s, plan %s: %s\n", sub.Plan.Component, cmp.Or(sub.Plan.From.Version, "nothing"), sub.Release.Version,
-			sub.Name(), netsim.RehearsalJudges)
+		plain.Fprintf(out, "rehearsal of %s %s → %s, plan %s: tests the plan and the network, not the release's code\n", sub.Plan.Component, cmp.Or(sub.Plan.From.Version, "nothing"), sub.Release.Version,
+			sub.Name())
 	}
 	return show(out, reports, o.asJSON)
 }
@@ -148,7 +153,7 @@ func (o *rehearseOptions) signer(sub *netsim.Subject) (ed25519.PrivateKey, error
 		return nil, err
 	}
 	if !sub.MaySign(key) {
-		return nil, usagef("this operator's key may not sign results for %s: its trust root gives that role to others", sub.Release.Version)
+		return nil, usagef("this operator key is not authorized to sign results for %s: the release's trust metadata lists other keys for that role", sub.Release.Version)
 	}
 	return key, nil
 }
@@ -165,7 +170,7 @@ func (o *rehearseOptions) sign(cmd *cobra.Command, sub *netsim.Subject, key ed25
 	if err := writeFile(o.out, report); err != nil {
 		return err
 	}
-	_, err = plain.Fprintf(cmd.ErrOrStderr(), "%s is the simulation result that a rollout of %s (%s) waits for; all runs are in %s.json\nnext: starling report submit %s\n",
+	_, err = plain.Fprintf(cmd.ErrOrStderr(), "Wrote %s, the signed simulation result for %s (%s). Details of all runs are in %s.json\nnext: starling report submit %s\n",
 		o.out, sub.Release.Version, sub.Release.Digest().Short(), o.out, human.ShellQuote(o.out))
 	return err
 }

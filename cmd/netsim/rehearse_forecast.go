@@ -29,7 +29,7 @@ func writeForecast(messages io.Writer, path string, sub *netsim.Subject, reports
 		}
 	}
 	if len(runs) == 0 {
-		_, err := plain.Fprintf(messages, "%s is not written: the rollout got under way in no run\n", path)
+		_, err := plain.Fprintf(messages, "%s was not written: the rollout did not start in any run\n", path)
 		return err
 	}
 	// Rollouts identify a plan by the digest of its signed content, without the signatures.
@@ -40,7 +40,7 @@ func writeForecast(messages io.Writer, path string, sub *netsim.Subject, reports
 	if err := writeFile(path, append(data, '\n')); err != nil {
 		return err
 	}
-	_, err = plain.Fprintf(messages, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
+	_, err = plain.Fprintf(messages, "to compare the real rollout with these runs: starling ui --forecast %s\n", human.ShellQuote(path))
 	return err
 }
 

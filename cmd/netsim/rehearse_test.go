@@ -90,8 +90,8 @@ func TestRehearse(t *testing.T) {
 	require.Zero(t, code, errs)
 	require.Contains(t, stdout, "rehearsal of app 1.9 → 2.0, plan ")
 	require.Contains(t, stdout, netsim.RehearsalJudges)
-	require.Contains(t, stdout, "2 runs, 0 went wrong: with 95 % confidence at most 77.64 % of seeds do")
-	require.Contains(t, stdout, "2.0            on every robot in 2 of 2 runs")
+	require.Contains(t, stdout, "2 runs, 0 failed: the failure rate is at most 77.64% (95% confidence)")
+	require.Contains(t, stdout, "2.0            reached all robots in 2 of 2 runs")
 	require.Contains(t, errs, "next: starling report submit "+out)
 
 	data, err := os.ReadFile(out)
@@ -121,10 +121,10 @@ func TestRehearseSignsNothing(t *testing.T) {
 	require.NoFileExists(t, out)
 
 	for says, more := range map[string][]string{
-		"no such file":   {"--key", filepath.Join(d.home, "nothing")},
-		"role to others": {"--dir", newOperatorFiles(t).home},
-		"passphrase":     {"--passphrase-file", path},
-		"not signed by":  {"--release", newOperatorFiles(t).star},
+		"no such file":             {"--key", filepath.Join(d.home, "nothing")},
+		"other keys for that role": {"--dir", newOperatorFiles(t).home},
+		"passphrase":               {"--passphrase-file", path},
+		"not signed by":            {"--release", newOperatorFiles(t).star},
 	} {
 		code, _, errs := play(t, d.args(append([]string{"--swarm", path, "-o", out}, more...)...)...)
 		require.NotZero(t, code, says)

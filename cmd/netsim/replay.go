@@ -19,9 +19,10 @@ func replayCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "replay SCENARIO",
-		Short: "Run a scenario again and again with one seed, and compare the runs event for event",
-		Long: `Run a scenario several times with the same seed. All runs must be equal, packet for
-packet; if two are not, the first event in which they differ is shown.`,
+		Short: "Check that runs with the same seed are identical",
+		Long: `Run a scenario several times with the same seed, and check that all runs are
+identical, packet for packet. If two runs differ, the first differing event is
+printed.`,
 		Example: "  netsim replay demo --seed 7 --times 10",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,7 +31,7 @@ packet; if two are not, the first event in which they differ is shown.`,
 				return err
 			}
 			if times < 2 {
-				return usagef("--times %d: want 2 or more", times)
+				return usagef("invalid --times %d: must be at least 2", times)
 			}
 			if seed, err = startSeed(cmd, seed, s.Seed); err != nil {
 				return err
@@ -42,10 +43,10 @@ packet; if two are not, the first event in which they differ is shown.`,
 			return e.replay(cmd, s, seed, times, asJSON)
 		},
 	}
-	cmd.Flags().Uint64Var(&seed, "seed", 0, "the seed (default the scenario's)")
-	cmd.Flags().IntVar(&times, "times", 2, "how often")
-	cmd.Flags().IntVar(&parallel, "parallel", 0, "so many at once (default one for each core)")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
+	cmd.Flags().Uint64Var(&seed, "seed", 0, "random seed (default from the scenario)")
+	cmd.Flags().IntVar(&times, "times", 2, "number of runs")
+	cmd.Flags().IntVar(&parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -85,7 +86,7 @@ func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, as
 		if err != nil {
 			return err
 		}
-		out.Differ = append(out.Differ, fmt.Sprintf("run %d is another one than run 1: %s", i+2, d))
+		out.Differ = append(out.Differ, fmt.Sprintf("run %d differs from run 1: %s", i+2, d))
 	}
 	out.Exact = out.Exact && out.Equal == times
 	if err := out.show(cmd.OutOrStdout(), asJSON); err != nil {
@@ -104,7 +105,7 @@ func (r *replayResult) show(w io.Writer, asJSON bool) error {
 	for _, d := range r.Differ {
 		fmt.Fprintln(w, d)
 	}
-	_, err := fmt.Fprintf(w, "%s seed %d: %d of %d runs are equal, digest %.16s, exact %t\n", r.Scenario, r.Seed, r.Equal, r.Runs, r.Digest, r.Exact)
+	_, err := fmt.Fprintf(w, "%s seed %d: %d of %d runs are identical, digest %.16s, exact %t\n", r.Scenario, r.Seed, r.Equal, r.Runs, r.Digest, r.Exact)
 	return err
 }
 
@@ -121,7 +122,7 @@ func difference(a, b string) (string, error) {
 	defer fb.Close()
 	d, err := exact.Compare(fa, fb, 5)
 	if err != nil || d == nil {
-		return "in packets only", err
+		return "the events are identical, but the packets differ", err
 	}
 	return d.String(), nil
 }

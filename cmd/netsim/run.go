@@ -22,13 +22,16 @@ func runCommand() *cobra.Command {
 	var html, record string
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO",
-		Short: "Run a scenario, and judge it",
-		Long: `Run a scenario, a file or one of the library (netsim ls), and judge it. With --runs it
-is run with so many seeds, and what is shown is how many went wrong, and the share of
-all seeds that do at most, with 95 % confidence.
+		Short: "Run a scenario and check the result",
+		Long: `Run a scenario, and check its expectations and the invariants. SCENARIO is a
+file or the name of a built-in scenario (see "netsim ls").
 
---record keeps one run for starling ui, which plays it with a slider: the swarm as the
-operator's laptop sees it, or a deciding robot while that is off, with faults and story.`,
+With --runs, the scenario runs once per seed. The report shows the number of
+failed runs and an upper bound on the failure rate, at 95% confidence.
+
+--record saves one run for playback in "starling ui". The recording shows the
+faults, the operators' steps, and the swarm as seen by the operator's laptop,
+or by a voter while the laptop is offline.`,
 		Example: `  netsim run demo
   netsim run field.yaml --seed 7 -v
   netsim run field.yaml --advise
@@ -41,16 +44,16 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 				return err
 			}
 			if runs < 1 {
-				return usagef("--runs %d: want 1 or more", runs)
+				return usagef("invalid --runs %d: must be at least 1", runs)
 			}
 			if runs > 1 && o.trace+o.log+o.profile != "" {
-				return usagef("--profile, --trace and --log are for one run: choose its --seed")
+				return usagef("--profile, --trace and --log require a single run: remove --runs, and select the run with --seed")
 			}
 			if runs > 1 && advise {
-				return usagef("--advise is for one run: choose its --seed")
+				return usagef("--advise requires a single run: remove --runs, and select the run with --seed")
 			}
 			if runs > 1 && record != "" {
-				return usagef("--record is for one run: choose its --seed")
+				return usagef("--record requires a single run: remove --runs, and select the run with --seed")
 			}
 			if err := errors.Join(checkWritable(html, record), checkNotInput(record, args[0])); err != nil {
 				return err
@@ -88,17 +91,17 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 		},
 	}
 	f := cmd.Flags()
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the first run (default the scenario's)")
-	f.IntVar(&runs, "runs", 1, "so many runs, with this seed and those after it")
-	f.IntVar(&parallel, "parallel", 0, "so many at once (default one for each core)")
-	f.BoolVar(&asJSON, "json", false, "print one JSON object: of the run, or with --runs of all")
-	f.BoolVarP(&verbose, "verbose", "v", false, "show everything that happens")
-	f.BoolVar(&advise, "advise", false, "run it again with changes that could make its last rollout sooner or safer, and say which do")
-	f.StringVar(&html, "html", "", "write a report for a browser to this `file`")
+	f.Uint64Var(&o.seed, "seed", 0, "random seed of the first run (default from the scenario)")
+	f.IntVar(&runs, "runs", 1, "number of runs, with consecutive seeds")
+	f.IntVar(&parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
+	f.BoolVar(&asJSON, "json", false, "print the result as JSON (with --runs, one object for all runs)")
+	f.BoolVarP(&verbose, "verbose", "v", false, "print every event")
+	f.BoolVar(&advise, "advise", false, "simulate changes that could make the last rollout faster or safer, and report which ones help")
+	f.StringVar(&html, "html", "", "write an HTML report to this `file`")
 	f.StringVar(&record, "record", "", "write a recording for starling ui to this `file`")
-	f.StringVar(&o.trace, "trace", "", "record every event to this `file`")
-	f.StringVar(&o.log, "log", "", "write what the nodes log to this `file`")
-	f.StringVar(&o.profile, "profile", "", "write where the simulation's own time goes to this `file`, and its memory to FILE.heap, for go tool pprof")
+	f.StringVar(&o.trace, "trace", "", "write a trace of every event to this `file`")
+	f.StringVar(&o.log, "log", "", "write the logs of all nodes to this `file`")
+	f.StringVar(&o.profile, "profile", "", "write the simulator's CPU profile to this `file` and its heap profile to FILE.heap, for go tool pprof")
 	return cmd
 }
 

@@ -19,12 +19,14 @@ func shrinkCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
-		Short: "Find the smallest scenario that still goes wrong in the same way",
-		Long: `Leave out faults, steps, robots, time and sizes as long as the same promise is broken
-with the same seed, and print the smallest scenario found, also after Ctrl-C.
-Where no promise is broken, but something expected did not come, only faults, robots and
-sizes are left out, and the story must come as far as before: without its steps, or
-without the time, nothing could come.`,
+		Short: "Reduce a failing scenario to a minimal one",
+		Long: `Remove faults, steps and robots from a failing scenario, and reduce its duration
+and sizes, for as long as the same seed violates the same invariant. The
+smallest scenario found is printed, also after Ctrl-C.
+
+If the failure is an unmet expectation, only faults, robots and sizes are
+reduced, and the story must progress as far as before. Removing steps or time
+would make the expectation fail for a different reason.`,
 		Example: "  netsim shrink split-brain --seed 41 -o small.yaml",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -33,7 +35,7 @@ without the time, nothing could come.`,
 				return err
 			}
 			if budget <= 0 {
-				return usagef("--for %s: want a time above 0", budget)
+				return usagef("invalid --for %s: must be greater than 0", budget)
 			}
 			if err := checkWritable(out); err != nil {
 				return err
@@ -62,9 +64,9 @@ without the time, nothing could come.`,
 		},
 	}
 	f := cmd.Flags()
-	f.Uint64Var(&seed, "seed", 0, "the seed (default the scenario's)")
-	f.Var((*human.Flag)(&budget), "for", "end after so much real time")
-	f.IntVar(&parallel, "parallel", 0, "so many at once (default one for each core)")
+	f.Uint64Var(&seed, "seed", 0, "random seed (default from the scenario)")
+	f.Var((*human.Flag)(&budget), "for", "stop after this much real time")
+	f.IntVar(&parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
 	f.StringVarP(&out, "out", "o", "", "write the scenario to this `file`")
 	return cmd
 }
@@ -96,7 +98,7 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	case err != nil:
 		return nil, err
 	case h.kind == "":
-		return nil, usagef("%s with seed %d goes well: there is nothing to shrink", s.Name, h.seed)
+		return nil, usagef("%s passes with seed %d: there is no failure to shrink", s.Name, h.seed)
 	}
 	h.once = time.Since(began)
 	h.logf("fails: %s; %s", h.kind, sizeOf(s))
@@ -105,7 +107,7 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	for {
 		smaller := h.step(inTime, s)
 		if smaller == nil {
-			h.logf("%d candidates tried", h.tried)
+			h.logf("candidates tried: %d", h.tried)
 			return s, ctx.Err()
 		}
 		s = smaller
@@ -172,7 +174,7 @@ func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind str
 	case ctx.Err() != nil:
 		return "", false, nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return "takes too long", false, nil
+		return "times out", false, nil
 	case errors.As(err, &died):
 		return err.Error(), false, nil
 	case err != nil:
@@ -183,5 +185,5 @@ func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind str
 
 func sizeOf(s *scenario.Scenario) string {
 	m := s.Measure()
-	return fmt.Sprintf("%d faults, %d steps, %d machines, %v", m.Faults, m.Steps, m.Machines, m.Duration)
+	return fmt.Sprintf("faults: %d, steps: %d, machines: %d, duration: %v", m.Faults, m.Steps, m.Machines, m.Duration)
 }

@@ -29,7 +29,7 @@ func open(name string) (source, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		s, inLibrary := scenario.Open(name)
 		if inLibrary != nil {
-			return source{}, usagef("no file %s, and no such scenario in the library; netsim ls lists it", name)
+			return source{}, usagef("%s is neither a file nor a built-in scenario; to list the built-in scenarios, run: netsim ls", name)
 		}
 		return source{Scenario: s, name: name}, nil
 	}
@@ -97,7 +97,7 @@ func (s source) copyTraces(dir string) error {
 			continue
 		}
 		if s.files == nil {
-			return usagef("%s names the trace %s, and no directory to find it in", s.Name, name)
+			return usagef("scenario %s refers to the trace file %s, but has no directory to read it from", s.Name, name)
 		}
 		f, err := s.files.Open(name)
 		if err != nil {
@@ -130,7 +130,7 @@ func startSeed(cmd *cobra.Command, given, own uint64) (uint64, error) {
 	case given != 0:
 		return given, nil
 	case cmd.Flags().Changed("seed"):
-		return 0, usagef("--seed 0: seeds begin at 1")
+		return 0, usagef("invalid --seed 0: must be at least 1")
 	}
 	return own, nil
 }

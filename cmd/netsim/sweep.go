@@ -26,13 +26,16 @@ func sweepCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "sweep [SCENARIO...]",
-		Short: "Run many seeds of many scenarios",
-		Long: `Run scenarios with one seed after the other: those that are named, or the whole
-library but for swarms of more than 60 machines.
-Ends after --seeds of each, or when --for is over; with --for alone it goes on until then.
-Every scenario and seed that goes wrong is printed at once as the command that runs it
-again, and with --save written down as a scenario file. The table at the end, also after
-Ctrl-C, counts the runs that came to an end.`,
+		Short: "Run many scenarios with many seeds",
+		Long: `Run the named scenarios with consecutive seeds. Without arguments, run all
+built-in scenarios that have at most 60 machines.
+
+The sweep stops after --seeds runs of each scenario, or after the time limit of
+--for. If only --for is set, the number of seeds is unlimited.
+
+Each failure is printed immediately, with the command that replays it. --save
+also writes the failed scenario to a file. A table of the finished runs is
+printed at the end, also after Ctrl-C.`,
 		Example: `  netsim sweep --seeds 20
   netsim sweep split-brain demo --for 2h --save failures
   netsim sweep --for 8h --seed 1000 --json > night.json`,
@@ -84,27 +87,27 @@ Ctrl-C, counts the runs that came to an end.`,
 		},
 	}
 	f := cmd.Flags()
-	f.Uint64Var(&first, "seed", 1, "the first seed")
-	f.IntVar(&seeds, "seeds", 10, "so many seeds of each scenario; 0, or none with --for, is without end")
-	f.Var((*human.Flag)(&lasts), "for", "end after so much real time; 0 is when the seeds are done")
-	f.IntVar(&parallel, "parallel", 0, "so many at once (default one for each core)")
-	f.BoolVar(&asJSON, "json", false, "print one JSON object at the end")
-	f.StringVar(&save, "save", "", "write scenarios that went wrong to this `directory`")
+	f.Uint64Var(&first, "seed", 1, "first random seed")
+	f.IntVar(&seeds, "seeds", 10, "number of seeds per scenario; unlimited if 0, or if only --for is set")
+	f.Var((*human.Flag)(&lasts), "for", "stop after this much real time; 0 means no time limit")
+	f.IntVar(&parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
+	f.BoolVar(&asJSON, "json", false, "print the result as JSON at the end")
+	f.StringVar(&save, "save", "", "save failed scenarios in this `directory`")
 	return cmd
 }
 
 // errTimeOver is the cancellation cause when the time given by --for has passed.
-var errTimeOver = errors.New("the time of --for is over")
+var errTimeOver = errors.New("the time limit of --for was reached")
 
 // validateSweepFlags returns a usage error if a flag is out of range.
 func validateSweepFlags(seeds int, lasts time.Duration, first uint64) error {
 	switch {
 	case seeds < 0:
-		return usagef("--seeds %d: want 0, which is without end, or more", seeds)
+		return usagef("invalid --seeds %d: must be 0 (unlimited) or greater", seeds)
 	case lasts < 0:
-		return usagef("--for %s: want a time above 0", lasts)
+		return usagef("invalid --for %s: must be greater than 0", lasts)
 	case first == 0:
-		return usagef("--seed 0: seeds begin at 1")
+		return usagef("invalid --seed 0: must be at least 1")
 	}
 	return nil
 }
@@ -180,7 +183,7 @@ func (w *sweep) record(s source, seed uint64, r *netsim.Report, err error) {
 	if what != "" {
 		w.reportFailure(s, seed, what, err)
 	}
-	w.p.sweepStatus(fmt.Sprintf("%d runs, %d went wrong; the last was %s seed %d", w.runs, len(w.failures), s.label(), seed))
+	w.p.sweepStatus(fmt.Sprintf("%d finished, %d failed; latest run: %s seed %d", w.runs, len(w.failures), s.label(), seed))
 }
 
 // reportFailure prints a failed run, and saves it if --save is set. The caller must hold w.mu.
@@ -191,7 +194,7 @@ func (w *sweep) reportFailure(s source, seed uint64, what string, err error) {
 	plain.Fprintf(w.out, "%s seed %d: %s\n  replay: %s\n", s.label(), seed, plain.Lines(what), f.Replay)
 	if w.save != "" {
 		if err := saveFailure(w.save, s, seed, what, err); err != nil {
-			plain.Fprintf(w.out, "  not saved: %v\n", err)
+			plain.Fprintf(w.out, "  cannot save the scenario: %v\n", err)
 		}
 	}
 }
@@ -204,7 +207,7 @@ func (w *sweep) verdict() error {
 	case len(w.failures) > 0:
 		return errRunsFailed
 	case w.runs == 0:
-		return errors.New("no run came to its end in the time of --for: give it more")
+		return errors.New("no run finished within the time limit: increase --for")
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (w *sweep) end(out io.Writer, list []source) error {
 // probability that a run fails (Clopper-Pearson, 95 %). If none of n runs failed, the bound is
 // about 3/n.
 func (s *sweepSummary) table(out io.Writer) error {
-	if _, err := fmt.Fprintf(out, "%-22s %6s %6s %15s %11s %8s\n", "scenario", "runs", "wrong", "at most (95 %)", "first seed", "speed"); err != nil {
+	if _, err := fmt.Fprintf(out, "%-22s %6s %6s %16s %11s %8s\n", "SCENARIO", "RUNS", "FAILED", "MAX FAILURE RATE", "FAILED SEED", "SPEED"); err != nil {
 		return err
 	}
 	for _, x := range s.Scenarios {
@@ -79,8 +79,8 @@ func (s *sweepSummary) table(out io.Writer) error {
 		if x.Failed > 0 {
 			first = strconv.FormatUint(x.FirstSeed, 10)
 		}
-		fmt.Fprintf(out, "%-22s %6d %6d %13.2f %% %11s %6.1f x\n", x.Scenario, x.Runs, x.Failed, 100*x.UpperBound, first, x.Virtual/max(x.Wall, 0.001))
+		fmt.Fprintf(out, "%-22s %6d %6d %15.2f%% %11s %6.1f x\n", x.Scenario, x.Runs, x.Failed, 100*x.UpperBound, first, x.Virtual/max(x.Wall, 0.001))
 	}
-	_, err := fmt.Fprintf(out, "%-22s %6d %6d\n", "all", s.Runs, s.Failed)
+	_, err := fmt.Fprintf(out, "%-22s %6d %6d\n(MAX FAILURE RATE is an upper bound at 95%% confidence. SPEED is virtual time per real time.)\n", "total", s.Runs, s.Failed)
 	return err
 }

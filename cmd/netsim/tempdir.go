@@ -94,5 +94,5 @@ func checkDiskSpace(dir string) error {
 	if free >= minFreeAfterRun {
 		return nil
 	}
-	return fmt.Errorf("%s has only %d MiB left: what went wrong in this run may come of that; make room there, or run fewer at once with --parallel", dir, free>>20)
+	return fmt.Errorf("%s has only %d MiB free, which may have caused this run to fail: free up disk space, or lower --parallel", dir, free>>20)
 }
