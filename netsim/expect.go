@@ -146,10 +146,10 @@ func (w *World) unmetUntouched() (list []string) {
 func (w *World) unmetOutcome() (list []string) {
 	e, o := w.expect, w.observer.order()
 	if e.Holds != "" && !w.holds() {
-		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, describeRollout(o)))
+		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, w.describeRollout(o)))
 	}
 	if e.Says != "" && (o == nil || o.Rollout == nil || !o.Rollout.Status.Final() || !w.reasonContains(o.Rollout, e.Says)) {
-		list = append(list, fmt.Sprintf("says %q: %s", e.Says, describeRollout(o)))
+		list = append(list, fmt.Sprintf("says %q: %s", e.Says, w.describeRollout(o)))
 	}
 	return list
 }
@@ -167,11 +167,11 @@ func (w *World) reasonContains(r *order.Rollout, text string) bool {
 }
 
 // describeRollout describes the status of the last rollout.
-func describeRollout(o *order.Order) string {
+func (w *World) describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
-	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, format.Status(o.Rollout.Status.String()), format.Reason(o.Rollout.Reason))
+	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, format.Status(o.Rollout.Status.String()), format.Reason(w.nameRobots(o.Rollout.Reason)))
 }
 
 // outcomes records the facts that expectations need and that are visible only during the run. The

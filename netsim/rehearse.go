@@ -19,7 +19,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// RehearsalJudges is the disclaimer that is shown with every result of a rehearsal.
+// RehearsalJudges is the disclaimer in the signed result of a rehearsal. The result enters the
+// replicated log, so its summary keeps this wording.
 const RehearsalJudges = "it judges the plan and the network, not the release's own code"
 
 // ErrRehearsal is wrapped by errors about a plan, release and scenario that do not match.

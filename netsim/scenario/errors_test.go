@@ -26,18 +26,18 @@ const invited = "story: [{at: 1m, invite: {groups: new}}]\n"
 // one, the expected error includes the line and column.
 var wrong = []struct{ name, line, want string }{
 	{"unknown key", `^sede: 4`, `unknown field "sede"; did you mean seed?`},
-	{"wrong type", `seed: ^many`, `want a whole number from 0, got "many"`},
-	{"routing", `world: {routing: ^flood}`, `"flood": want none, mesh or star`},
+	{"wrong type", `seed: ^many`, `expected a non-negative whole number, got "many"`},
+	{"routing", `world: {routing: ^flood}`, `"flood": expected none, mesh or star`},
 	{"star without hub", `world: ^{routing: star}`, `routing: star requires hub, the name of the central machine`},
 	{"hub without star", `world: {hub: ^cart-1}`, `hub requires routing: star, but routing is mesh`},
-	{"voters", `world: {voters: {count: ^9}}`, `9 is out of bounds: want 1 to 7`},
+	{"voters", `world: {voters: {count: ^9}}`, `9 is out of range: expected 1 to 7`},
 	{"idle link", `world: {links: [^{from: cart-1, to: all}]}`, `this link has no effect: set latency, jitter, rate, queue, loss or mtu`},
 	{"link of truth", `world: {links: [^{from: leader, to: all, loss: 1%}]}`, `the endpoints of a link must be fixed: select them by name, kind or label instead of "leader"`},
 	{"rate", `world: {links: [{from: cart-1, to: all, rate: ^2000}]}`, `"2000" is not a rate: write 2Mbit/s, 250kbit/s or 200KiB/s`},
 	{"operators", `operators: ^[]`, `found 0 operators: expected 1 or 2`},
 	{"operator's name", `operators: [{name: ^leader}]`, `"leader" is a reserved word in selectors: choose another name`},
 	{"two of a name", "operators: [{name: cart-2}]", `4:16: duplicate machine name "cart-2"`},
-	{"base radio", `base: {count: 1, radio: ^bluetooth}`, `"bluetooth": want lan, wifi-mesh, tactical, lte, satellite or xbee-900`},
+	{"base radio", `base: {count: 1, radio: ^bluetooth}`, `"bluetooth": expected lan, wifi-mesh, tactical, lte, satellite or xbee-900`},
 	{"two places", `base: {count: 1, place: ^{at: [0, 0], circle: {center: [0, 0], radius: 1}}}`, `at and circle: a group can have only one kind of place`},
 	{"point", `operators: [{name: o, at: ^[1]}]`, `expected a point of 2 or 3 numbers, [x, y] or [x, y, z], found 1`},
 
@@ -68,7 +68,7 @@ var wrong = []struct{ name, line, want string }{
 	{"fine time", `story: [{ship: {version: "1.1", soak: ^1500ms}}]`, `a duration in a plan must be a whole number of seconds`},
 	{"deadlines", `story: [{ship: ^{version: "1.1", min_healthy: 2m, silence_deadline: 4m}}]`, `healthy_deadline 1m must exceed min_healthy 2m`},
 	{"no batch", `story: [{ship: {version: "1.1", batch: ^0}}]`, `expected a percentage or a number greater than 0`},
-	{"on fail", `story: [{ship: {version: "1.1", on_wave_fail: ^pray}}]`, `"pray": want revert or hold`},
+	{"on fail", `story: [{ship: {version: "1.1", on_wave_fail: ^pray}}]`, `"pray": expected revert or hold`},
 	{"first by chance", `story: [{ship: {version: "1.1", first: ^random 2}}]`, `"random 2" is a random selection: select machines by name`},
 	{"first and together", `story: [{ship: {version: "1.1", first: ^cart-1, together: cart-1 cart-2}}]`, `cart-1 cannot be in both "first" and "together": robots that update together go last`},
 	{"first and left out", `story: [{ship: {version: "1.1", first: ^cart-1, only: cart-2}}]`, `cart-1 is not part of the rollout: "only" excludes it`},
@@ -112,7 +112,7 @@ var wrong = []struct{ name, line, want string }{
 	{"release on a laptop", `faults: [{at: 1m, for: 1m, pick: operator, behave: ^{as: crash-at-start}}]`, `this fault applies only to robots, but "operator" is not a robot`},
 	{"right clock", `faults: [{at: 1m, pick: all, clock: ^{}}]`, `the clock fault has no effect: set jump or drift_ppm`},
 	{"nowhere", `faults: [{at: 1m, pick: all, move: ^{}}]`, `move needs exactly one of "to" and "by"`},
-	{"lie", `faults: [{from: 1m, pick: all, lie: {how: ^fibs}}]`, `"fibs": want corrupt, stall, false-have, stale-certificate, forged-membership, forged-health, lying-voter, captured-leader, last-term or stranger-raft`},
+	{"lie", `faults: [{from: 1m, pick: all, lie: {how: ^fibs}}]`, `"fibs": expected corrupt, stall, false-have, stale-certificate, forged-membership, forged-health, lying-voter, captured-leader, last-term or stranger-raft`},
 	{"picked stranger", `faults: [{from: 1m, pick: ^all, lie: {how: stranger-raft}}]`, `lie applies to the whole swarm: remove pick`},
 	{"alone in a race", `faults: [{at: 1m, race: ^[ship 1.1, rollback 1.1]}]`, `2 commands for 1 operator: a race has at most one command per operator`},
 	{"racing verb", `faults: [{at: 1m, race: ^jump 1.1}]`, `unknown command "jump" in a race: expected one of ship, publish, pause, resume, rollback, renew`},
@@ -172,8 +172,8 @@ func TestASizeWithoutItsUnitIsToldSo(t *testing.T) {
 		_, err := Parse("x.yaml", []byte(strings.Replace(base, `"1.1"}`, `"1.1", size: `+size+"}", 1)+invited))
 		return err
 	}
-	require.ErrorContains(t, sized("20"), "20B is out of bounds: want 1KiB to 4GiB; "+hint)
-	require.ErrorContains(t, sized("5GiB"), "out of bounds")
+	require.ErrorContains(t, sized("20"), "20B is out of range: expected 1KiB to 4GiB; "+hint)
+	require.ErrorContains(t, sized("5GiB"), "out of range")
 	require.NotContains(t, sized("5GiB").Error(), hint)
 }
 
