@@ -18,32 +18,32 @@ import (
 // operator's node or a base station raises alerts for the whole swarm. A robot raises alerts only
 // about itself, and only if it has an alert channel.
 type Alerts struct {
-	// Command is a command to run for each message, as a list of words. It receives JSON on its
-	// standard input.
+	// Command is a command to run for each alert, as a list of arguments. It receives the alert as
+	// JSON on standard input.
 	Command []string `yaml:"command"`
-	// Webhook is a URL to which each message is posted.
+	// Webhook is the URL to which each alert is sent in a POST request.
 	Webhook string `yaml:"webhook"`
 	// WebhookFormat is the format of the webhook's messages: json, slack, discord, teams or ntfy. The
 	// default is json, unless the URL is a well-known address of one of these services.
 	WebhookFormat string `yaml:"webhook_format"`
 	// WebhookHeaders are request headers for the webhook, such as "Authorization: Bearer TOKEN".
 	WebhookHeaders Variables `yaml:"webhook_headers" legacy:"verbatim"`
-	// Disable lists the rules to turn off: silent, battery, disk, threshold, held, quorum, lies,
-	// trust, program, rollback, withdrawn, frozen, node, or all.
+	// Disable lists the alert rules to turn off: silent, battery, disk, threshold, held, quorum,
+	// lies, trust, program, rollback, withdrawn, frozen, node, or all.
 	Disable []string `yaml:"disable"`
-	// Ignore lists the names of robots that cause no alerts.
+	// Ignore lists the names of robots for which no alerts are sent.
 	Ignore []string `yaml:"ignore"`
-	// SilentFor is how long a robot must be silent before an alert is sent. The default is 10m.
+	// SilentFor is how long a robot must be offline before an alert is sent. The default is 10m.
 	SilentFor time.Duration `yaml:"silent_for"`
-	// HeldFor is how long a rollout must be held before an alert is sent. By default it is sent at
-	// once.
+	// HeldFor is how long a rollout must be held before an alert is sent. By default the alert is
+	// sent immediately.
 	HeldFor time.Duration `yaml:"held_for"`
-	// QuorumFor is how long the swarm must be unable to lose another voter before an alert is sent.
-	// The default is 2m.
+	// QuorumFor is how long the quorum must be at risk before an alert is sent. It is at risk if the
+	// swarm cannot afford to lose another voter. The default is 2m.
 	QuorumFor time.Duration `yaml:"quorum_for"`
-	// BatteryBelow is the charge below which a battery counts as low. The default is 15%.
+	// BatteryBelow is the battery charge below which an alert is sent. The default is 15%.
 	BatteryBelow AlertLevel `yaml:"battery_below"`
-	// DiskAbove is the usage above which a disk counts as full. The default is 95%.
+	// DiskAbove is the disk usage above which an alert is sent. The default is 95%.
 	DiskAbove AlertLevel `yaml:"disk_above"`
 	// AskEvery is the shortest interval at which each robot is polled for its battery, disk and
 	// thresholds. The default is 5m.
@@ -71,7 +71,7 @@ func (l *AlertLevel) UnmarshalText(text []byte) error {
 		return err
 	}
 	if f <= 0 || f >= 100 {
-		return fmt.Errorf("%q: want more than 0%% and less than 100%%; disable switches a rule off", text)
+		return fmt.Errorf("%q: expected a percentage above 0%% and below 100%%; to turn a rule off, list it in alerts.disable", text)
 	}
 	*l = AlertLevel(f)
 	return nil
@@ -107,32 +107,32 @@ func (a *Alerts) resolve(base string) {
 
 func (a *Alerts) faults() (all faults) {
 	if len(a.Command) > 0 && strings.TrimSpace(a.Command[0]) == "" {
-		all.bad("alerts/command", "alerts.command begins with an empty word: write the program first, such as [/usr/local/bin/page]")
+		all.bad("alerts/command", "alerts.command: the first element is empty: expected a program, such as [/usr/local/bin/page]")
 	}
 	if u, err := url.Parse(a.Webhook); a.Webhook != "" && (err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https") {
-		all.bad("alerts/webhook", "alerts.webhook: want a URL that begins with https:// or http://")
+		all.bad("alerts/webhook", "alerts.webhook: expected a URL that starts with https:// or http://")
 	}
 	if a.WebhookFormat != "" && !slices.Contains(webhookFormats, a.WebhookFormat) {
-		all.bad("alerts/webhook_format", "alerts.webhook_format %q: want one of %s", a.WebhookFormat, strings.Join(webhookFormats, ", "))
+		all.bad("alerts/webhook_format", "alerts.webhook_format %q: expected one of %s", a.WebhookFormat, strings.Join(webhookFormats, ", "))
 	}
 	for name, value := range a.WebhookHeaders {
 		if name == "" || strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" || strings.ContainsAny(value, "\r\n\x00") {
-			all.bad("alerts/webhook_headers/"+name, "alerts.webhook_headers %q: want a name of letters, digits and -, and a value of one line", name)
+			all.bad("alerts/webhook_headers/"+name, "alerts.webhook_headers %q: expected a header name of letters, digits and -, and a single-line value", name)
 		}
 	}
 	for i, rule := range a.Disable {
 		if !slices.Contains(alertRules, rule) {
-			all.bad("alerts/disable/"+strconv.Itoa(i), "alerts.disable %q: want some of %s", rule, strings.Join(alertRules, ", "))
+			all.bad("alerts/disable/"+strconv.Itoa(i), "alerts.disable %q: unknown rule: expected one of %s", rule, strings.Join(alertRules, ", "))
 		}
 	}
 	for i, name := range a.Ignore {
 		if !manifest.ValidName(name) {
-			all.bad("alerts/ignore/"+strconv.Itoa(i), "alerts.ignore %q: want the name of a robot, as starling node ls shows it", name)
+			all.bad("alerts/ignore/"+strconv.Itoa(i), "alerts.ignore %q: expected a robot name, as listed by starling node ls", name)
 		}
 	}
 	for key, d := range map[string]time.Duration{"silent_for": a.SilentFor, "held_for": a.HeldFor, "quorum_for": a.QuorumFor, "ask_every": a.AskEvery, "quiet_time": a.QuietTime} {
 		if d < 0 || d > 30*24*time.Hour {
-			all.bad("alerts/"+key, "alerts.%s %s: want a time from zero to 30 days", key, d)
+			all.bad("alerts/"+key, "alerts.%s %s: expected a duration between 0 and 30 days", key, d)
 		}
 	}
 	return all

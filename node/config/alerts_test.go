@@ -41,19 +41,19 @@ func TestPrometheusIsSwitchedOn(t *testing.T) {
 
 func TestMistakesInAlertsShowTheirLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"alerts: {webhook: hook.test/a}":                 "begins with https://",
-		"alerts: {webhook_format: irc}":                  "want one of json, slack, discord, teams, ntfy",
+		"alerts: {webhook: hook.test/a}":                 "starts with https://",
+		"alerts: {webhook_format: irc}":                  "expected one of json, slack, discord, teams, ntfy",
 		"alerts: {command: page me}":                     "write [page, me]",
-		`alerts: {command: [""]}`:                        "empty word",
-		"alerts: {disable: [batery]}":                    "want some of silent, battery",
-		"alerts: {ignore: [r01 r02]}":                    "want the name of a robot",
+		`alerts: {command: [""]}`:                        "first element is empty",
+		"alerts: {disable: [batery]}":                    "expected one of silent, battery",
+		"alerts: {ignore: [r01 r02]}":                    "expected a robot name",
 		"alerts: {battery_below: 0.15}":                  "has no %",
-		"alerts: {disk_above: 100%}":                     "less than 100%",
+		"alerts: {disk_above: 100%}":                     "below 100%",
 		"alerts: {silent_for: 10}":                       "write",
-		"alerts: {ask_every: 1000h}":                     "to 30 days",
+		"alerts: {ask_every: 1000h}":                     "and 30 days",
 		"alerts: {silent_fro: 1m}":                       "did you mean silent_for?",
-		`alerts: {webhook_headers: {"Bad Name": value}}`: "want a name of letters",
-		"prometheus: {listen: 9100}":                     "want host:port",
+		`alerts: {webhook_headers: {"Bad Name": value}}`: "expected a header name of letters",
+		"prometheus: {listen: 9100}":                     "expected HOST:PORT",
 		"prometheus: {port: 9100}":                       "unknown field",
 		"prometheus: 127.0.0.1:9100":                     "prometheus: {listen:",
 	} {

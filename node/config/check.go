@@ -36,22 +36,22 @@ func (c *Config) Validate() error {
 
 func (c *Config) faults() (all faults) {
 	if c.Dir == "" {
-		all.bad("", "dir is missing: say where the node keeps its state, such as dir: /var/lib/starling")
+		all.bad("", "dir is missing: set the node's state directory, such as dir: /var/lib/starling")
 	}
 	if c.Name != "" && !manifest.ValidName(c.Name) {
-		all.bad("name", "name %q: want 1 to 32 of a-z 0-9 . - _%s", c.Name, lowerCaseHint(c.Name))
+		all.bad("name", "name %q: expected 1 to 32 characters from a-z 0-9 . - _%s", c.Name, lowerCaseHint(c.Name))
 	}
 	for key, addr := range map[string]string{"gossip": c.Listen.Gossip, "bulk": c.Listen.Bulk, "control": c.Listen.Control} {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
 			hint := ""
 			if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
-				hint = ": write \":" + addr + "\""
+				hint = "; use \":" + addr + "\""
 			}
-			all.bad("listen/"+key, "listen.%s %q: want host:port or :port%s", key, addr, hint)
+			all.bad("listen/"+key, "listen.%s %q: expected HOST:PORT or :PORT%s", key, addr, hint)
 		}
 	}
 	if !slices.Contains([]string{"lan", "mesh", "narrow", "local"}, c.Profile) {
-		all.bad("profile", "profile %q: want lan, mesh, narrow or local", c.Profile)
+		all.bad("profile", "profile %q: expected lan, mesh, narrow or local", c.Profile)
 	}
 	all = append(all, c.Measure.faults()...)
 	if err := c.Store.check(); err != nil {
@@ -69,7 +69,7 @@ func (c *Config) faults() (all faults) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		if !manifest.ValidName(name) {
-			all.bad("components/"+name, "component %q: want 1 to 32 of a-z 0-9 . - _%s", name, lowerCaseHint(name))
+			all.bad("components/"+name, "component %q: expected 1 to 32 characters from a-z 0-9 . - _%s", name, lowerCaseHint(name))
 		}
 		comp := c.Components[name]
 		for _, f := range comp.faults() {
@@ -83,10 +83,10 @@ func (c *Config) faults() (all faults) {
 // program that embeds a node may use its own logger and ignore these settings.
 func (l Log) faults() (all faults) {
 	if new(slog.Level).UnmarshalText([]byte(l.Level)) != nil {
-		all.bad("log/level", "log.level %q: want debug, info, warn or error", l.Level)
+		all.bad("log/level", "log.level %q: expected debug, info, warn or error", l.Level)
 	}
 	if l.Format != "text" && l.Format != "json" {
-		all.bad("log/format", "log.format %q: want text or json", l.Format)
+		all.bad("log/format", "log.format %q: expected text or json", l.Format)
 	}
 	return all
 }
@@ -94,7 +94,7 @@ func (l Log) faults() (all faults) {
 // lowerCaseHint suggests the lower-case form of name, if that is valid.
 func lowerCaseHint(name string) string {
 	if small := strings.ToLower(name); manifest.ValidName(small) {
-		return ": write " + small
+		return "; use " + small
 	}
 	return ""
 }
@@ -104,26 +104,26 @@ func (c *Component) faults() (all faults) {
 	case "dirslot":
 	case "data":
 		if len(c.Run) > 0 || c.Unit != "" {
-			all.bad("driver", "driver data runs nothing: leave out run and unit, or the driver")
+			all.bad("driver", "driver data runs no program: remove run and unit, or choose another driver")
 		}
 	case "exec":
 		if c.Script == "" {
-			all.bad("driver", "driver exec needs script")
+			all.bad("driver", "driver exec requires the key script")
 		}
 	default:
-		all.bad("driver", "driver %q: want dirslot, data or exec", c.Driver)
+		all.bad("driver", "driver %q: expected dirslot, data or exec", c.Driver)
 	}
 	if len(c.Service) > 0 && (c.Driver != "dirslot" || c.Unit != "") {
-		all.bad("service", "service is for a program that the node itself runs: a unit has properties of its own (systemctl edit)")
+		all.bad("service", "service requires driver dirslot without a unit; set the properties of a unit with systemctl edit")
 	}
 	if len(c.Reload) > 0 && c.Driver != "data" {
-		all.bad("reload", "reload is for driver data: other programs are started anew")
+		all.bad("reload", "reload requires driver data; the other drivers restart the program instead")
 	}
 	if c.RestoreData && (c.Driver != "dirslot" || c.Unit != "") {
-		all.bad("restore_data", "restore_data is for a program that the node itself runs: nobody else has $STARLING_DATA")
+		all.bad("restore_data", "restore_data requires driver dirslot without a unit")
 	}
 	if c.Gate.Mode != "" && c.Gate.Mode != "permit" && c.Gate.Mode != "hold" {
-		all.bad("gate/mode", "gate.mode %q: want permit or hold", c.Gate.Mode)
+		all.bad("gate/mode", "gate.mode %q: expected permit or hold", c.Gate.Mode)
 	}
 	for _, err := range []error{c.checkTrial(), c.checkRun()} {
 		if err != nil {

@@ -60,7 +60,7 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	}
 	keep := func(key string, path *string, former string) {
 		if *path != former && !exists(*path) && exists(former) {
-			kept.bad(key, "an earlier version read this path as %q, which stays in use: write that path", former)
+			kept.bad(key, "an earlier version of Starling read this path as %q, which is still in use: change the value to that path", former)
 			*path = former
 		}
 	}
@@ -82,7 +82,7 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 			keep("components/"+name+"/hooks", &comp.Hooks, former.Hooks)
 			c.Components[name] = comp
 		} else if exists(filepath.Join(c.Dir, "state", name)) {
-			kept.bad("components", "an earlier version read a component's name as %q, which stays in use: write that name", name)
+			kept.bad("components", "an earlier version of Starling read a component name as %q, which is still in use: change the key to that name", name)
 			c.Components = legacy.Components
 		}
 	}
@@ -96,7 +96,7 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 func (c *Config) keepAddresses(legacy *Config) (kept faults) {
 	keep := func(key string, value *string, former string) {
 		if *value != former && string(human.Text([]byte(*value))) == former {
-			kept.bad(key, "%q contains an invisible character: write %q", *value, former)
+			kept.bad(key, "%q contains an invisible character: use %q", *value, former)
 			*value = former
 		}
 	}

@@ -58,7 +58,7 @@ func TestNamesAndStateOfEarlierReleasesAreKept(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, former, c.Dir)
 	require.Equal(t, Variables{"A": "010"}, c.Components["1.1"].Env)
-	require.ErrorContains(t, c.Tolerated(), "stays in use")
+	require.ErrorContains(t, c.Tolerated(), "is still in use")
 
 	c, err = Load(configFile(t, "dir: x\nname: '010'\n"), nil)
 	require.NoError(t, err)

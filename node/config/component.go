@@ -17,23 +17,23 @@ import (
 // faulty. Unset values use their defaults, and times are rounded up to whole seconds.
 func (c *Component) checkTrial() error {
 	if c.MinHealthy < 0 || c.HealthyDeadline < 0 || c.Grace < 0 {
-		return errors.New("no time may be negative")
+		return errors.New("min_healthy, healthy_deadline and grace must not be negative")
 	}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
 	seconds := func(d time.Duration) time.Duration { return (d + time.Second - 1) / time.Second }
 	if seconds(end) <= seconds(least) {
-		return fmt.Errorf("healthy_deadline %s%s must exceed min_healthy %s%s, or no release can ever prove itself in time", end, ifDefault(c.HealthyDeadline), least, ifDefault(c.MinHealthy))
+		return fmt.Errorf("healthy_deadline %s%s must exceed min_healthy %s%s, otherwise every release is rolled back", end, ifDefault(c.HealthyDeadline), least, ifDefault(c.MinHealthy))
 	}
 	for _, p := range c.Probes {
 		if p.StartAfter >= end {
-			return fmt.Errorf("probe %q: start_after %s must be below healthy_deadline %s%s, or a release that never comes up is found out by nobody", p.Name, p.StartAfter, end, ifDefault(c.HealthyDeadline))
+			return fmt.Errorf("probe %q: start_after %s must be less than healthy_deadline %s%s, otherwise the probe cannot detect a release that fails to start", p.Name, p.StartAfter, end, ifDefault(c.HealthyDeadline))
 		}
 	}
 	return nil
 }
 
-func ifDefault(said time.Duration) string {
-	if said == 0 {
+func ifDefault(configured time.Duration) string {
+	if configured == 0 {
 		return " (the default)"
 	}
 	return ""
@@ -42,7 +42,7 @@ func ifDefault(said time.Duration) string {
 // checkRun rejects a run command whose relative path leads outside the release's directory.
 func (c *Component) checkRun() error {
 	if len(c.Run) > 0 && !filepath.IsAbs(c.Run[0]) && !filepath.IsLocal(c.Run[0]) {
-		return fmt.Errorf("run %q: want a path within the release, or an absolute one", c.Run[0])
+		return fmt.Errorf("run %q: expected a path inside the release, or an absolute path", c.Run[0])
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (c *Config) checkShared() (errs []error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		unit := c.Components[name].Unit
 		if other := units[unit]; unit != "" && other != "" {
-			errs = append(errs, fmt.Errorf("%s and %s have the same unit %s, and would take it from each other", other, name, unit))
+			errs = append(errs, fmt.Errorf("%s and %s both use the unit %s: give each component its own unit", other, name, unit))
 		}
 		units[unit] = name
 	}
@@ -70,7 +70,7 @@ func (c *Config) absolute() error {
 			}
 			var err error
 			if *p, err = filepath.Abs(*p); err != nil {
-				return fmt.Errorf("config: where components.%s lies: %w", name, err)
+				return fmt.Errorf("config: resolve the paths of components.%s: %w", name, err)
 			}
 		}
 		c.Components[name] = comp

@@ -20,9 +20,10 @@ var ErrConfig = errors.New("config")
 // Config is the configuration of a node. The zero value with Dir set describes a robot that has not
 // joined a swarm yet.
 type Config struct {
-	// Dir is the directory for all state: the key, orders, records and slots. Its disk must persist
-	// synced data. Relative paths in the file are relative to the file's directory. If "starling
-	// join" created the directory, the state is in its subdirectory node.
+	// Dir is the state directory (required). It holds the node's key, the swarm state, the update
+	// records and the installed releases. Its disk must keep synced data across a power cut. If
+	// "starling join" created the directory, the state is in the subdirectory "node". All relative
+	// paths in the configuration are resolved against the directory of the configuration file.
 	Dir string `yaml:"dir"`
 	// Swarm is the name of the swarm. If it is set, it must match the invite.
 	Swarm string `yaml:"swarm"`
@@ -33,19 +34,20 @@ type Config struct {
 	Join string `yaml:"join"`
 	// Listen holds the addresses to listen on.
 	Listen Listen `yaml:"listen"`
-	// Advertise is the host at which other members reach this robot. By default it is an address
-	// through which a member has connected.
+	// Advertise is the IP address, without a port, at which other members reach this robot. By
+	// default the node detects it.
 	Advertise string `yaml:"advertise"`
-	// Profile selects the timers for the kind of network: "lan" (default), "mesh", "narrow" or
-	// "local".
+	// Profile selects the timeouts and intervals for the type of network: "lan" (default; wired or
+	// good Wi-Fi), "mesh" (a lossy radio mesh), "narrow" (a shared radio below 1 Mbit/s) or "local"
+	// (all nodes on one machine). All members of a swarm must use the same profile.
 	Profile string `yaml:"profile"`
-	// Components are the parts of the robot's software, by name. The default is one component "app"
-	// with default settings.
+	// Components are the separately updated parts of the robot's software, by name. The default is
+	// one component "app" with default settings.
 	Components map[string]Component `yaml:"components"`
 	// Measure configures metric sources and thresholds.
 	Measure Measure `yaml:"measure"`
-	// Reserve is disk space that images never use, so that the node can always write its own
-	// records. The default is 64 MiB.
+	// Reserve is the disk space that downloads always leave free, so that the node can still write
+	// its own state. The default is 64 MiB.
 	Reserve Bytes `yaml:"reserve"`
 	// Store limits the image cache, which holds imported images and delta packs.
 	Store Store `yaml:"store"`
@@ -55,16 +57,16 @@ type Config struct {
 	Network Network `yaml:"network"`
 	// Alerts configures alert rules and channels.
 	Alerts Alerts `yaml:"alerts"`
-	// Scraped lets Prometheus scrape this node.
+	// Scraped configures the Prometheus endpoint of this node.
 	Scraped Prometheus `yaml:"prometheus" toggle:"enabled" example:"listen: HOST:PORT"`
-	// API is the Unix socket of the local API. The default is api.sock in Dir.
+	// API is the path of the Unix socket for the local API. The default is api.sock in Dir.
 	API string `yaml:"api"`
 	// APIGroup is a Unix group that may use the parts of the local API that the robot's program
-	// needs: reading the status, the update lock and the conditions. By default only the socket's
-	// owner has access.
+	// needs: the status (read-only), the update lock and the download conditions. By default only
+	// the socket's owner has access.
 	APIGroup string `yaml:"api_group"`
-	// Base makes this machine a base station, which runs no program but can vote and uploads images
-	// to robots.
+	// Base makes this machine a base station if true. A base station runs no program, but it can be
+	// a voter and it uploads releases to robots.
 	Base bool `yaml:"base"`
 	// Log sets the log level and format.
 	Log Log `yaml:"log"`
@@ -77,36 +79,38 @@ type Config struct {
 // Listen holds the node's listen addresses in the form HOST:PORT or :PORT. With port 0, the node
 // picks a free port once and keeps using it.
 type Listen struct {
-	Gossip  string `yaml:"gossip"`  // membership, UDP and TCP; default ":7946"
-	Bulk    string `yaml:"bulk"`    // images and metadata, TCP; default ":7947"
-	Control string `yaml:"control"` // decisions, reports, the freeze of updates, TCP; default ":7948"
+	Gossip  string `yaml:"gossip"`  // the address for membership gossip (UDP and TCP); the default is ":7946"
+	Bulk    string `yaml:"bulk"`    // the address for image and metadata transfers (TCP); the default is ":7947"
+	Control string `yaml:"control"` // the address for Raft, health reports and freezes (TCP); the default is ":7948"
 }
 
 // A Component configures how one part of the robot's software is installed and monitored.
 type Component struct {
-	// Driver is "dirslot" (default), "data" for files without a program, such as models and maps,
-	// or "exec".
+	// Driver selects how releases are installed. "dirslot" (default) runs a program, a container or
+	// a compose file from A/B slots. "data" installs files without a program, such as models and
+	// maps. "exec" delegates to your own driver script.
 	Driver string `yaml:"driver"`
-	// Dir is the directory for the slots. The default is slots/NAME in the node's Dir.
+	// Dir is the directory for the component's two slots, which each hold one release. The default
+	// is slots/NAME in the node's Dir.
 	Dir string `yaml:"dir"`
-	// Run is the program's command, as a list of words, relative to the slot. It overrides the
-	// release's command.
+	// Run is the program's command, as a list of arguments. A relative path starts in the release's
+	// directory. It overrides the release's command.
 	Run []string `yaml:"run"`
 	// Unit is the systemd unit that runs the program. "starling adopt" sets it.
 	Unit string `yaml:"unit"`
-	// Script is the driver script of driver "exec".
+	// Script is the path of the driver script. It is required for driver "exec".
 	Script string `yaml:"script"`
-	// Can lists the capabilities that the script offers to releases that require them: atomic (a
-	// switch survives a power cut), ab (the previous release stays intact), reboot (a switch needs
-	// a reboot).
+	// Can lists the capabilities of the driver script, which a release may require: "atomic"
+	// (activation is safe against a power cut), "ab" (the previous release stays intact) and
+	// "reboot" (activation needs a reboot).
 	Can []string `yaml:"can"`
-	// Reload is a command, as a list of words, for driver "data". It notifies the programs that use
-	// the files after the link current has changed.
+	// Reload is a command for driver "data", as a list of arguments. It runs after the symlink
+	// "current" has changed, to notify the programs that use the files.
 	Reload []string `yaml:"reload"`
 	// Env holds environment variables specific to this machine, for the program and its probes,
 	// such as "LIDAR: /dev/ttyUSB1". They override the release's variables.
 	Env Variables `yaml:"env" legacy:"verbatim"`
-	// Limits restrict the program's resources.
+	// Limits are the program's resource limits.
 	Limits Limits `yaml:"limits"`
 	// User is the account that runs the program, instead of root or the release's user.
 	User string `yaml:"user"`
@@ -121,46 +125,46 @@ type Component struct {
 	Service map[string]string `yaml:"service"`
 	// Container configures releases that are container images.
 	Container Container `yaml:"container"`
-	// RestoreData copies $STARLING_DATA before another release starts, and restores the copy on a
-	// rollback. It needs disk space for the copy.
+	// RestoreData backs up $STARLING_DATA before another release starts, and restores the backup on
+	// a rollback. The backup needs disk space. The default is false.
 	RestoreData bool `yaml:"restore_data"`
-	// Hooks is a directory of hook scripts, in the hooks.d layout.
+	// Hooks is a directory of hook scripts. It has one subdirectory for each hook point, with
+	// executables named like quiesce/10-park.
 	Hooks string `yaml:"hooks"`
-	// Grace is how long the program has to stop before it is killed. The default is 10s.
+	// Grace is the time between the stop signal and SIGKILL. The default is 10s.
 	Grace time.Duration `yaml:"grace"`
-	// StopSignal is the signal that requests the program to stop: SIGTERM, SIGINT, SIGHUP, SIGQUIT,
-	// SIGUSR1 or SIGUSR2. It overrides the release's. The default is SIGINT for ROS launchers and
-	// recorders, and otherwise SIGTERM.
+	// StopSignal is the signal that stops the program: SIGTERM, SIGINT, SIGHUP, SIGQUIT,
+	// SIGUSR1 or SIGUSR2. It overrides the release's stop signal. The default is SIGINT for ROS
+	// launchers and recorders, and otherwise SIGTERM.
 	StopSignal string `yaml:"stop_signal"`
-	// MinHealthy is how long a release on trial must run without a failed probe before it is
-	// committed. The default is 1m, or 1s for driver "data". It applies only where no rollout plan
-	// does: to the first install, and to a robot that catches up.
+	// MinHealthy is how long a new release must run without a failed probe before the robot commits
+	// (keeps) it. The default is 1m, or 1s for driver "data". It applies only to updates outside a
+	// rollout: the first install, and a robot that catches up later. A rollout uses its own plan.
 	MinHealthy time.Duration `yaml:"min_healthy"`
-	// HealthyDeadline is how long after its start a release on trial is rolled back if it has not
-	// become healthy. The default is 15m. It must exceed MinHealthy.
+	// HealthyDeadline is the time that a new release has to become healthy, counted from its start.
+	// After that it is rolled back. The default is 15m. It must exceed MinHealthy.
 	HealthyDeadline time.Duration `yaml:"healthy_deadline"`
 	// Probes are health checks, in addition to those of the release. Without any probes, the
-	// program counts as healthy while it runs.
+	// program is considered healthy while it runs.
 	Probes []Probe `yaml:"probes"`
-	// Gate is the update lock, with which the application controls when the robot may switch
-	// releases.
+	// Gate is the update lock, with which the application controls when the robot may activate a
+	// release.
 	Gate Gate `yaml:"gate"`
 }
 
 // Container configures how this machine runs releases that are container images.
 type Container struct {
-	// Engine is "podman", "docker" or the path of such a program. The default is the first of them
-	// that is installed.
+	// Engine is the container engine: "podman", "docker" or the path of either. By default the node
+	// selects an installed engine.
 	Engine string `yaml:"engine"`
-	// Options are extra arguments for the engine's run command, as a list of words, such as
-	// "--ipc=host".
+	// Options are extra arguments for the engine's run command, as a list, such as [--ipc=host].
 	Options []string `yaml:"options"`
 }
 
 // A Probe is a periodic health check of the program. Exactly one of Exec, HTTP and File is set.
 type Probe struct {
 	Name string   `yaml:"name"` // the probe's name in reports and messages
-	Exec []string `yaml:"exec"` // a command, as a list of words; exit code 0 means healthy
+	Exec []string `yaml:"exec"` // a command, as a list of arguments; exit code 0 means healthy
 	HTTP string   `yaml:"http"` // a URL; a 2xx response means healthy
 	File string   `yaml:"file"` // a file that must exist; a relative path starts at $STARLING_DATA
 	// Contains is text that File must contain.
@@ -172,15 +176,15 @@ type Probe struct {
 	// FailAfter is the number of consecutive failed checks after which the program is unhealthy.
 	// The default is 3.
 	FailAfter int `yaml:"fail_after"`
-	// StartAfter is how long the program has to start up. Failed checks during this time are
-	// ignored.
+	// StartAfter is the program's startup period. Failed checks are ignored until it has passed or
+	// a check has succeeded. The default is 0.
 	StartAfter time.Duration `yaml:"start_after"`
 }
 
-// A Gate is the robot's update lock: see "starling lock".
+// Gate configures the robot's update lock. The application operates it with "starling lock".
 type Gate struct {
-	// Mode is "permit" (the robot switches only while the application permits it), "hold" (it
-	// switches unless the application holds the lock) or empty (it may always switch).
+	// Mode selects when the robot may activate a release: "permit" (only while the application
+	// permits it) or "hold" (unless the application holds the lock). By default there is no lock.
 	Mode string `yaml:"mode"`
 }
 

@@ -87,7 +87,7 @@ func TestFaultsAreReportedTogether(t *testing.T) {
 	c.resolve(".")
 	c.Listen.Bulk = "7947"
 	err := c.Validate()
-	for _, want := range []string{"dir is missing", "profile", "listen.bulk", "needs script", "gate.mode", "probe 1"} {
+	for _, want := range []string{"dir is missing", "profile", "listen.bulk", "requires the key script", "gate.mode", "probe 1"} {
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -103,7 +103,7 @@ func TestTransfer(t *testing.T) {
 	c.Transfer.OnlyWhen = append(c.Transfer.OnlyWhen, "flying")
 	c.Transfer.Interfaces = []string{""}
 	err = c.Validate()
-	for _, want := range []string{"no component has an update lock", `"flying": want charging, still or idle`, "an empty name"} {
+	for _, want := range []string{"no component has an update lock", `"flying": expected charging, still or idle`, "a name is empty"} {
 		require.ErrorContains(t, err, want)
 	}
 	_, err = Parse([]byte("dir: x\nupload: 2MiB\n"))
@@ -128,8 +128,8 @@ func TestCongestionControl(t *testing.T) {
 	for value, want := range map[string]string{
 		"cubik":     "did you mean cubic?",
 		"tcp_bbr":   "did you mean bbr?",
-		"off":       `transfer.congestion_control "off": want auto, system, or a Linux algorithm`,
-		"bbr cubic": "want auto, system",
+		"off":       `transfer.congestion_control "off": expected auto, system, or a Linux algorithm`,
+		"bbr cubic": "expected auto, system",
 	} {
 		_, err := load(value)
 		require.ErrorIs(t, err, ErrConfig, value)

@@ -15,7 +15,7 @@ import (
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	out, err := yamlfile.Set(data, value, path...)
 	if err != nil {
-		return nil, fmt.Errorf("%w: write %s: %s yourself: %w", ErrConfig, strings.Join(path, "."), value, err)
+		return nil, fmt.Errorf("%w: cannot edit the file automatically; set %s: %s manually: %w", ErrConfig, strings.Join(path, "."), value, err)
 	}
 	return out, nil
 }

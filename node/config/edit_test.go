@@ -50,7 +50,7 @@ func TestSetLeavesAloneWhatItCannotChangeSafely(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			out, err := Set([]byte(text), "nav.service", "components", "app", "unit")
 			require.ErrorIs(t, err, ErrConfig)
-			require.ErrorContains(t, err, "write components.app.unit: nav.service yourself")
+			require.ErrorContains(t, err, "set components.app.unit: nav.service manually")
 			require.Nil(t, out)
 		})
 	}

@@ -63,7 +63,7 @@ func unusedVariables(env []string) (all faults) {
 		if !inSection || slices.Contains(known, name) {
 			continue
 		}
-		hint := "variables set only single values outside components, so use the file"
+		hint := "set it in the configuration file; environment variables can only set scalar keys outside components"
 		if near := human.Nearest(name, known); near != "" {
 			hint = "did you mean " + near + "?"
 		}

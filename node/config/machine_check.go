@@ -44,7 +44,7 @@ func (c *Config) checkMachine() (faults, []string) {
 	m.checkAPI()
 	m.checkDir("dir", c.Dir)
 	if disk := localfs.Size(nearestExisting(c.Dir)); disk > 0 && uint64(c.Reserve) >= disk {
-		m.bad("reserve", "%s is not less than the size of the disk, so no release could be downloaded: reserve less", c.Reserve)
+		m.bad("reserve", "%s is at least the size of the disk, so no release could be downloaded: set a smaller value", c.Reserve)
 	}
 	for i, s := range c.Measure.Sources {
 		m.checkCommand(fmt.Sprintf("measure/sources/%d/exec", i), s.Exec)
@@ -58,7 +58,7 @@ func (c *Config) checkMachine() (faults, []string) {
 		m.checkIgnoredKeys(at, &comp)
 		m.checkProgram(at, &comp)
 		if other, taken := dirs[comp.Dir]; taken && (comp.Driver == "exec" && c.Components[other].Driver == "exec" || filepath.Base(comp.Dir) == other) {
-			m.bad(at+"dir", "component %s uses this directory too: give each component its own", other)
+			m.bad(at+"dir", "component %s uses this directory too: give each component its own directory", other)
 		}
 		dirs[comp.Dir] = name
 	}
@@ -92,7 +92,7 @@ func (m *machineCheck) checkListeners() {
 		}
 		l := listener{at: a[0], host: host}
 		if l.port, err = net.LookupPort("tcp", service); err != nil {
-			m.bad(l.at, "%q is not a port: want a number from 0 to 65535", service)
+			m.bad(l.at, "invalid port %q: expected a number from 0 to 65535", service)
 			continue
 		}
 		for _, other := range seen {
@@ -111,7 +111,7 @@ func (m *machineCheck) checkListeners() {
 		}
 	}
 	if ip, err := netip.ParseAddr(m.Advertise); m.Advertise != "" && (err != nil || ip.IsUnspecified() || ip.IsMulticast()) {
-		m.bad("advertise", "%q: want the IP address at which other members reach this machine, without a port", m.Advertise)
+		m.bad("advertise", "%q: expected the IP address at which other members reach this machine, without a port", m.Advertise)
 	}
 }
 
@@ -133,9 +133,9 @@ func (m *machineCheck) checkInterfaces() {
 func (m *machineCheck) checkAPI() {
 	path := strings.TrimPrefix(m.API, "unix:")
 	if len(path) > maxSocketPath {
-		m.bad("api", "the socket's path has %d bytes and the limit is %d: set a shorter one, such as api: /run/starling.sock", len(path), maxSocketPath)
+		m.bad("api", "the socket path is %d bytes long and the limit is %d: set a shorter path, such as api: /run/starling.sock", len(path), maxSocketPath)
 	} else if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket || errors.Is(err, unix.ENOTDIR) && filepath.Dir(path) != m.Dir {
-		m.bad("api", "cannot create a socket at %s, because a file is in the way: move the file, or set another path", path)
+		m.bad("api", "cannot create a socket at %s, because a file blocks that path: move the file, or set another path", path)
 	}
 	if _, err := user.LookupGroup(m.APIGroup); m.APIGroup != "" && err != nil {
 		m.bad("api_group", "group %s does not exist: sudo groupadd --system %s", m.APIGroup, human.ShellQuote(m.APIGroup))
@@ -156,9 +156,9 @@ func (m *machineCheck) checkDir(at, dir string) {
 	switch info, err := os.Stat(dir); {
 	case err != nil:
 	case !info.IsDir():
-		m.bad(at, "%s is a file: name a directory", dir)
+		m.bad(at, "%s is a file: expected a directory", dir)
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
-		m.bad(at, "%s is on a read-only file system: remount it, or name a directory on a writable one", dir)
+		m.bad(at, "%s is on a read-only file system: remount it, or choose a writable directory", dir)
 	case unix.Access(dir, unix.W_OK) != nil:
 		m.warn(at, "this user cannot write to %s, so the node must run as another user", dir)
 	}
@@ -231,11 +231,11 @@ func (m *machineCheck) checkProgram(at string, c *Component) {
 		m.checkUnit(at+"unit", c.Unit)
 	}
 	if len(c.Service) > 0 && !exists(systemdRuns) {
-		m.warn(at+"service", "these properties have no effect, because systemd does not run this machine")
+		m.warn(at+"service", "these properties have no effect, because this machine does not use systemd")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Service)) {
 		if !propertyName.MatchString(name) {
-			m.bad(at+"service/"+name, "not a property of systemd: write names as in systemd.exec(5), such as LimitRTPRIO")
+			m.bad(at+"service/"+name, "invalid systemd property: expected a name from systemd.exec(5), such as LimitRTPRIO")
 		}
 	}
 	m.checkAccount(at, c)
@@ -261,7 +261,7 @@ const systemdRuns = "/run/systemd/system"
 
 func (m *machineCheck) checkUnit(at, unit string) {
 	if !exists(systemdRuns) {
-		m.bad(at, "systemd does not run this machine, so it cannot start %s: remove the key", unit)
+		m.bad(at, "cannot start %s, because this machine does not use systemd: remove this key", unit)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), systemctlTimeout)
@@ -274,6 +274,6 @@ func (m *machineCheck) checkUnit(at, unit string) {
 	case "masked": // the documented way to keep a program stopped
 		m.warn(at, "%s is masked, so no release can start: sudo systemctl unmask %s", unit, human.ShellQuote(unit))
 	default:
-		m.bad(at, "systemd cannot load %s (%s): correct the name, or see: systemctl status %s", unit, state, human.ShellQuote(unit))
+		m.bad(at, "systemd cannot load %s (%s): correct the name, or run: systemctl status %s", unit, state, human.ShellQuote(unit))
 	}
 }

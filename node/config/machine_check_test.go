@@ -14,14 +14,14 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "robot.yaml")
 	for yaml, want := range map[string]string{
-		`listen: {gossip: ":70000"}`:                                  `listen.gossip: "70000" is not a port`,
+		`listen: {gossip: ":70000"}`:                                  `listen.gossip: invalid port "70000"`,
 		`listen: {bulk: "127.0.0.1:7946"}`:                            "port 7946 is also used by listen.gossip",
 		`prometheus: {listen: ":7948"}`:                               "port 7948 is also used by listen.control",
 		`listen: {control: "192.0.2.1:7948"}`:                         "cannot listen on 192.0.2.1",
 		`advertise: "10.0.0.7:7946"`:                                  "without a port",
 		`transfer: {interfaces: [wlan99]}`:                            "no interface wlan99",
-		"api: " + strings.Repeat("x", 104):                            "set a shorter one",
-		`api: robot.yaml`:                                             "a file is in the way",
+		"api: " + strings.Repeat("x", 104):                            "set a shorter path",
+		`api: robot.yaml`:                                             "a file blocks that path",
 		`api_group: no-such-group`:                                    "groupadd",
 		`reserve: 900TiB`:                                             "size of the disk",
 		`measure: {sources: [{name: a, exec: [no-such-program]}]}`:    "measure.sources.0.exec: cannot run",
@@ -37,9 +37,9 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 		`components: {app: {container: {engine: no-such-program}}}`:   "components.app.container.engine: cannot run",
 		`components: {app: {probes: [{name: p, file: ~/ready}]}}`:     "~ is not expanded",
 		`components: {app: {probes: [{name: p, file: $HOME/ready}]}}`: "$HOME is not expanded",
-		`components: {app: {run: ["sh run"]}}`:                        "write [sh, run]",
-		`components: {app: {run: ["./run --fast"]}}`:                  "write [./run, --fast]",
-		`components: {app: {service: {nice: "5"}}}`:                   "not a property of systemd",
+		`components: {app: {run: ["sh run"]}}`:                        "use [sh, run]",
+		`components: {app: {run: ["./run --fast"]}}`:                  "use [./run, --fast]",
+		`components: {app: {service: {nice: "5"}}}`:                   "invalid systemd property",
 		`components: {a: {driver: exec, script: /bin/sh, dir: x}, b: {driver: exec, script: /bin/sh, dir: x}}`: "component a uses this directory too",
 	} {
 		require.NoError(t, os.WriteFile(file, []byte("dir: state\n"+yaml+"\n"), 0o600))
@@ -66,5 +66,5 @@ func TestStopSignalSpellings(t *testing.T) {
 		require.Equal(t, "SIGINT", s.StopSignal)
 	}
 	_, err := ParseRelease("release.yaml", []byte("stop_signal: SIGSTOP"))
-	require.ErrorContains(t, err, "want one of SIGTERM, SIGINT")
+	require.ErrorContains(t, err, "expected one of SIGTERM, SIGINT")
 }

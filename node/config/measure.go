@@ -32,14 +32,14 @@ type Measure struct {
 // A Source provides metrics as Prometheus text, a JSON object or a single number. Exactly one of
 // Exec, HTTP and File is set.
 type Source struct {
-	Name string   `yaml:"name"` // the source's name in messages; also names the metric of a single number
-	HTTP string   `yaml:"http"` // a URL, such as that of an exporter
-	File string   `yaml:"file"` // a file; each rewrite counts as a new reading
-	Exec []string `yaml:"exec"` // a command that prints the values, as a list of words
+	Name string   `yaml:"name"` // the source's name in messages, and the metric name if the source is a single number
+	HTTP string   `yaml:"http"` // a URL to read, such as the endpoint of a Prometheus exporter
+	File string   `yaml:"file"` // a file to read; each time it is rewritten, its values are a new sample
+	Exec []string `yaml:"exec"` // a command that prints the values, as a list of arguments
 	// Pick defines at most 32 metrics by name and expression, such as "replans:
 	// sum(replans_total)". Without it, each number becomes a metric under its own name.
 	Pick    map[string]string `yaml:"pick"`
-	Every   time.Duration     `yaml:"every"`   // the interval between readings; the default is measure.every
+	Every   time.Duration     `yaml:"every"`   // the interval between samples; the default is measure.every
 	Timeout time.Duration     `yaml:"timeout"` // how long to wait for a response; the default is 5s
 	// MaxAge is how long File may stay unchanged before the status shows a warning. The default is
 	// 5m, or three intervals if that is longer.
@@ -49,13 +49,13 @@ type Source struct {
 // A Threshold is a limit for a metric. It is breached when the metric has been continuously too
 // high or too low for a given time.
 type Threshold struct {
-	Name   string        `yaml:"name"`   // its name in alerts; the default is the metric and the bound
+	Name   string        `yaml:"name"`   // the threshold's name in alerts; the default is the metric and the bound
 	Metric string        `yaml:"metric"` // the name of the metric to check
-	Above  Bound         `yaml:"above"`  // the upper bound: 80, 0.5, 15% (which means 15) or 2GiB
-	Below  Bound         `yaml:"below"`  // the lower bound
-	For    time.Duration `yaml:"for"`    // how long a breach or a recovery must last; by default one value is enough
-	// Then is "alert" (the default) or "fail". With "fail", a breach also counts as a failed probe,
-	// so a release on trial is rolled back.
+	Above  Bound         `yaml:"above"`  // the upper bound, such as 80, 0.5, 15% (which means 15) or 2GiB
+	Below  Bound         `yaml:"below"`  // the lower bound, in the same format as Above
+	For    time.Duration `yaml:"for"`    // how long a breach or a recovery must last; by default one sample is enough
+	// Then is the action on a breach: "alert" (default) or "fail". With "fail", a breach is also
+	// treated as a failed probe, so a release on trial is rolled back.
 	Then string `yaml:"then"`
 }
 
@@ -78,7 +78,7 @@ func (b *Bound) UnmarshalText(text []byte) error {
 		return err
 	}
 	if err != nil || math.Abs(n) > math.MaxFloat32 {
-		return fmt.Errorf("%q: want a number in the metric's own unit, such as 80 or 0.5, or a size such as 2GiB", text)
+		return fmt.Errorf("%q: expected a number in the metric's unit, such as 80 or 0.5, or a size such as 2GiB", text)
 	}
 	*b = Bound{n, true}
 	return nil
@@ -142,7 +142,7 @@ func (m *Measure) faults() (all faults) {
 			if err := pick.Check(metric, s.Pick[metric]); err != nil {
 				bad(at+"pick/"+metric, "source %q: %v", s.Name, err)
 			} else if other, twice := from[metric]; twice {
-				bad(at+"pick/"+metric, "sources %q and %q both give %s: call one of the metrics otherwise", other, s.Name, metric)
+				bad(at+"pick/"+metric, "sources %q and %q both define the metric %s: rename one of the metrics", other, s.Name, metric)
 			}
 			from[metric] = s.Name
 		}
@@ -153,7 +153,7 @@ func (m *Measure) faults() (all faults) {
 			bad(at+"metric", "%v", err)
 		}
 		if !slices.Contains([]string{"", "alert", "fail"}, human.Word(t.Then)) {
-			bad(at+"then", "then %q: want alert or fail", t.Then)
+			bad(at+"then", "then %q: expected alert or fail", t.Then)
 		}
 	}
 	return all

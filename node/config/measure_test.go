@@ -57,23 +57,23 @@ func TestMeasureOfARobotAndOfARelease(t *testing.T) {
 
 func TestMeasureThatCannotBe(t *testing.T) {
 	for keys, want := range map[string]string{
-		`every: 1ms`:                                                   "want 100ms or more",
+		`every: 1ms`:                                                   "expected 100ms or more",
 		`sources: [{name: a}]`:                                         "one of exec, http, file",
-		`sources: [{name: a, http: ":9100"}]`:                          "write http://127.0.0.1:9100",
-		`sources: [{name: a, exec: [cat /sys/x]}]`:                     "write [cat, /sys/x]",
+		`sources: [{name: a, http: ":9100"}]`:                          "use http://127.0.0.1:9100",
+		`sources: [{name: a, exec: [cat /sys/x]}]`:                     "use [cat, /sys/x]",
 		`sources: [{name: a, file: f}, {name: a, file: g}]`:            "two sources are called",
-		`sources: [{name: a, exec: [b], max_age: 1s}]`:                 "max_age is about a file",
-		`sources: [{name: a, file: f, pick: {m: "sum(x"}}]`:            "m: a ) is missing",
-		`thresholds: [{metric: m}]`:                                    "want a metric, and above or below",
-		`thresholds: [{metric: m, above: hot}]`:                        "want a number",
-		`thresholds: [{metric: m, above: .nan}]`:                       "want a number",
+		`sources: [{name: a, exec: [b], max_age: 1s}]`:                 "max_age applies only to a file source",
+		`sources: [{name: a, file: f, pick: {m: "sum(x"}}]`:            "m: missing closing parenthesis",
+		`thresholds: [{metric: m}]`:                                    "expected a metric, and above or below",
+		`thresholds: [{metric: m, above: hot}]`:                        "expected a number",
+		`thresholds: [{metric: m, above: .nan}]`:                       "expected a number",
 		`thresholds: [{metric: m, above: "1,500"}]`:                    "may separate thousands",
 		`thresholds: [{metric: m, above: 0,5}]`:                        "with a point",
 		`thresholds: [{metric: m, above: 1, below: 2}]`:                "swap them",
-		`thresholds: [{metric: m-1, above: 1}]`:                        "letters, digits and _",
-		`thresholds: [{metric: m, above: 1, then: x}]`:                 "want alert or fail",
+		`thresholds: [{metric: m-1, above: 1}]`:                        "letters, digits and underscores",
+		`thresholds: [{metric: m, above: 1, then: x}]`:                 "expected alert or fail",
 		`thresholds: [{metric: m, abvoe: 1}]`:                          "did you mean above?",
-		`thresholds: [{metric: m, above: 1}, {metric: m, above: 1.0}]`: "a name of its own",
+		`thresholds: [{metric: m, above: 1}, {metric: m, above: 1.0}]`: "a unique name",
 	} {
 		_, err := ParseRelease("release.yaml", []byte("measure:\n  "+keys+"\n"))
 		require.ErrorContains(t, err, want, keys)

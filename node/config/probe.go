@@ -37,10 +37,10 @@ func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	warnings := []string{yet}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
 	if p.Every > end-least {
-		warnings = append(warnings, fmt.Sprintf("every %s leaves one question in a trial of %s, asked as the program starts: write a shorter time", p.Every, end))
+		warnings = append(warnings, fmt.Sprintf("with every: %s, the probe runs only once in a trial of %s, when the program starts: set a shorter interval", p.Every, end))
 	}
 	if p.Timeout >= end {
-		warnings = append(warnings, fmt.Sprintf("timeout %s is longer than a trial of %s: who waits so long does not see that a program hangs", p.Timeout, end))
+		warnings = append(warnings, fmt.Sprintf("timeout %s is not shorter than the trial (%s), so the probe cannot detect a hung program: set a shorter timeout", p.Timeout, end))
 	}
 	return key, never, strings.TrimPrefix(strings.Join(warnings, "; "), "; ")
 }
@@ -49,9 +49,9 @@ func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 func (p *Probe) diagnoseStatic() (key, never string) {
 	switch {
 	case p.File == "" && (p.Contains != "" || p.MaxAge != 0):
-		return "file", "contains and max_age are about a file: name it with file, in a probe of its own"
+		return "file", "contains and max_age require the key file: move them to a separate file probe"
 	case p.MaxAge < 0:
-		return "max_age", "no file is younger than nothing: write how old it may be, such as max_age: 10s"
+		return "max_age", "max_age is negative: set the maximum age of the file, such as max_age: 10s"
 	case p.HTTP != "":
 		return "http", p.urlProblem()
 	}
@@ -70,7 +70,7 @@ func isUnsplit(name string) bool {
 }
 
 func unsplitCommandProblem(argv []string) string {
-	return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", argv[0], strings.Join(append(strings.Fields(argv[0]), argv[1:]...), ", "))
+	return fmt.Sprintf("%q is a single string, but a command is a list of arguments: use [%s]", argv[0], strings.Join(append(strings.Fields(argv[0]), argv[1:]...), ", "))
 }
 
 // shellReference matches a leading tilde and references to variables.
@@ -80,7 +80,7 @@ var shellReference = regexp.MustCompile(`^~|\$\{?([A-Z][A-Z0-9_]+)\}?`)
 func (p *Probe) expansionProblem() string {
 	for _, m := range shellReference.FindAllStringSubmatch(p.File, -1) {
 		if !slices.Contains([]string{"STARLING_DATA", "STARLING_CACHE", "STARLING_SLOT", "STARLING_COMPONENT"}, m[1]) {
-			return m[0] + " is not expanded: write an absolute path, or a path relative to $STARLING_DATA"
+			return m[0] + " is not expanded: use an absolute path, or a path relative to $STARLING_DATA"
 		}
 	}
 	return ""
@@ -104,9 +104,9 @@ func (p *Probe) urlProblem() string {
 	case good(p.HTTP):
 		return ""
 	case !strings.HasPrefix(p.HTTP, "http") && !strings.Contains(p.HTTP, "://") && good(whole):
-		return fmt.Sprintf("%q does not start with http://: write %s", p.HTTP, whole)
+		return fmt.Sprintf("%q does not start with http://: use %s", p.HTTP, whole)
 	}
-	return fmt.Sprintf("%q is no URL of a web server: write one such as http://127.0.0.1:8080/healthz", p.HTTP)
+	return fmt.Sprintf("%q is not a valid HTTP URL: expected a URL such as http://127.0.0.1:8080/healthz", p.HTTP)
 }
 
 // commandProblem explains why the probe's command cannot run. It returns "" if the command can run,
@@ -118,7 +118,7 @@ func (p *Probe) commandProblem(c *Component) string {
 	}
 	if !strings.Contains(name, "/") {
 		if _, err := exec.LookPath(name); err != nil {
-			return fmt.Sprintf("no program %q is on PATH; write ./%[1]s for one that comes with the release, else install it or write its whole path", name)
+			return fmt.Sprintf("%q not found in PATH: install it, use its absolute path, or use ./%[1]s if it is part of the release", name)
 		}
 		return ""
 	}
@@ -128,13 +128,13 @@ func (p *Probe) commandProblem(c *Component) string {
 	info, err := os.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return fmt.Sprintf("%v; install it first, or bring it with the release and write ./%s", err, filepath.Base(name))
+		return fmt.Sprintf("%v: install the program, or add it to the release and use ./%s", err, filepath.Base(name))
 	case err != nil: // the node may have more permissions than the caller
 		return ""
 	case info.IsDir():
-		return name + " is a folder: name the program in it"
+		return name + " is a directory: expected the path of a program"
 	case info.Mode()&0o111 == 0:
-		return "nobody may run " + name + ": chmod +x " + human.ShellQuote(name)
+		return name + " is not executable: chmod +x " + human.ShellQuote(name)
 	}
 	return ""
 }
@@ -143,15 +143,15 @@ func (p *Probe) commandProblem(c *Component) string {
 // result is the reason. If only the file's directory is missing, the second result is a warning.
 func (p *Probe) fileProblem() (never, yet string) {
 	if info, err := os.Stat(p.File); err == nil && info.IsDir() && p.Contains != "" {
-		return p.File + " is a folder, which contains no text: name a file in it", ""
+		return p.File + " is a directory, but the key contains requires a file", ""
 	}
 	for dir := filepath.Dir(p.File); ; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
 		switch {
 		case err == nil && !info.IsDir():
-			return fmt.Sprintf("%s cannot be there, for %s is no folder: name another file", p.File, dir), ""
+			return fmt.Sprintf("%s cannot exist, because %s is not a directory: choose another path", p.File, dir), ""
 		case err == nil && dir != filepath.Dir(p.File):
-			return "", fmt.Sprintf("the folder of %s is not there yet: the program, or you, must make it", p.File)
+			return "", fmt.Sprintf("the directory of %s does not exist yet: create it, unless the program does", p.File)
 		case err == nil, errors.Is(err, fs.ErrPermission), dir == filepath.Dir(dir):
 			return "", ""
 		}

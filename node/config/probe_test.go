@@ -22,25 +22,25 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		return notes, err
 	}
 	for probe, want := range map[string]string{
-		`http: "127.0.0.1:8080/healthz"`:         "write http://127.0.0.1:8080/healthz",
-		`http: "localhost:8080/healthz"`:         "write http://localhost:8080/healthz",
-		`http: ":8080/healthz"`:                  "write http://127.0.0.1:8080/healthz",
-		`http: /healthz`:                         "is no URL of a web server",
-		`http: "http:/127.0.0.1/x"`:              "is no URL of a web server",
-		`http: "ftp://127.0.0.1/x"`:              "is no URL of a web server",
-		`http: "http://127.0.0.1:80800/x"`:       "is no URL of a web server",
-		`http: "http://127.0.0.1/", contains: x`: "contains and max_age are about a file",
-		`exec: [DIR/check], max_age: 3s`:         "contains and max_age are about a file",
-		`exec: [DIR/nothing]`:                    "no such file or directory; install it first, or bring it with the release and write ./nothing",
-		`exec: [DIR/check --quick]`:              "a command is a list of them: write [DIR/check, --quick]",
-		`exec: ["sh http://x/y"]`:                "write [sh, http://x/y]",
-		`exec: [./check --quick]`:                "write [./check, --quick]",
+		`http: "127.0.0.1:8080/healthz"`:         "use http://127.0.0.1:8080/healthz",
+		`http: "localhost:8080/healthz"`:         "use http://localhost:8080/healthz",
+		`http: ":8080/healthz"`:                  "use http://127.0.0.1:8080/healthz",
+		`http: /healthz`:                         "is not a valid HTTP URL",
+		`http: "http:/127.0.0.1/x"`:              "is not a valid HTTP URL",
+		`http: "ftp://127.0.0.1/x"`:              "is not a valid HTTP URL",
+		`http: "http://127.0.0.1:80800/x"`:       "is not a valid HTTP URL",
+		`http: "http://127.0.0.1/", contains: x`: "contains and max_age require the key file",
+		`exec: [DIR/check], max_age: 3s`:         "contains and max_age require the key file",
+		`exec: [DIR/nothing]`:                    "no such file or directory: install the program, or add it to the release and use ./nothing",
+		`exec: [DIR/check --quick]`:              "a command is a list of arguments: use [DIR/check, --quick]",
+		`exec: ["sh http://x/y"]`:                "use [sh, http://x/y]",
+		`exec: [./check --quick]`:                "use [./check, --quick]",
 		`exec: [DIR/text]`:                       "chmod +x DIR/text",
-		`exec: [DIR]`:                            "is a folder",
-		`exec: [no-such-program]`:                "write ./no-such-program for one that comes with the release",
-		`file: DIR/text/beat`:                    "DIR/text is no folder",
-		`file: DIR, contains: ok`:                "which contains no text",
-		`file: beat, max_age: -3s`:               "no file is younger than nothing",
+		`exec: [DIR]`:                            "is a directory",
+		`exec: [no-such-program]`:                "use ./no-such-program if it is part of the release",
+		`file: DIR/text/beat`:                    "DIR/text is not a directory",
+		`file: DIR, contains: ok`:                "contains requires a file",
+		`file: beat, max_age: -3s`:               "max_age is negative",
 	} {
 		_, err := check(probe)
 		require.ErrorIs(t, err, ErrConfig, probe)
@@ -51,9 +51,9 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		require.NoError(t, err, "a robot starts with it: what it runs goes on")
 	}
 	for probe, want := range map[string]string{
-		`file: DIR/later/beat`:                "is not there yet",
-		`file: beat, every: 20m`:              "leaves one question in a trial of 15m0s",
-		`exec: [sh, -c, "true"], timeout: 1h`: "timeout 1h0m0s is longer than a trial of 15m0s",
+		`file: DIR/later/beat`:                "does not exist yet",
+		`file: beat, every: 20m`:              "runs only once in a trial of 15m0s",
+		`exec: [sh, -c, "true"], timeout: 1h`: "timeout 1h0m0s is not shorter than the trial (15m0s)",
 	} {
 		notes, err := check(probe)
 		require.NoError(t, err, probe)
@@ -63,7 +63,7 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 	}
 	notes, err := check(`file: DIR/later/beat, every: 20m, timeout: 1h`)
 	require.NoError(t, err)
-	require.Regexp(t, `"a": the folder of .*; every 20m.*; timeout 1h`, notes[0], "no warning replaces another")
+	require.Regexp(t, `"a": the directory of .*; with every: 20m.*; timeout 1h`, notes[0], "no warning replaces another")
 	for _, probe := range []string{
 		`http: "http://127.0.0.1:8080/healthz"`, `http: "https://[::1]/"`, `http: "HTTP://nav.local"`, `exec: [sh, -c, "true"]`, `exec: [DIR/check]`, `exec: [./comes-later]`,
 		`exec: [DIR/state/slots/app/current/check]`, `file: beat`, `file: DIR/beat`, `file: DIR`, `file: DIR/text, contains: ok, max_age: 3s`,

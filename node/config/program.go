@@ -15,10 +15,10 @@ import (
 // Limits apply to the program together with its child processes. If the release also sets a limit,
 // the lower one applies. Zero means unset.
 type Limits struct {
-	Memory Bytes `yaml:"memory"` // the memory limit; exceeding it kills only the program
-	CPU    Cores `yaml:"cpu"`    // processor time: 1.5 cores, or 150%
-	Tasks  int64 `yaml:"tasks"`  // the number of processes and threads
-	Log    Bytes `yaml:"log"`    // the output to keep, plus the same amount of older output; the default is 8 MiB
+	Memory Bytes `yaml:"memory"` // the memory limit, such as 512MiB; if it is exceeded, only the program is killed
+	CPU    Cores `yaml:"cpu"`    // the CPU limit, in cores (1.5) or as a percentage of one core (150%)
+	Tasks  int64 `yaml:"tasks"`  // the maximum number of processes and threads
+	Log    Bytes `yaml:"log"`    // the size at which the program's log is rotated (one old file is kept); the default is 8 MiB
 }
 
 // Cores is an amount of CPU capacity, in hundredths of a core.
@@ -34,12 +34,12 @@ func (c *Cores) UnmarshalText(text []byte) error {
 	if !strings.ContainsAny(string(text), "%％") {
 		// No machine has thousands of cores, so a comma is a decimal separator.
 		if n, err = human.Number(strings.Replace(string(text), ",", ".", 1)); n > maxCores {
-			return fmt.Errorf("%s would be as many cores: write a share, such as %[1]s%%", text)
+			return fmt.Errorf("%s would mean %[1]s cores: for a percentage of one core, use %[1]s%%", text)
 		}
 		n *= 100
 	}
 	if err != nil || !(n == 0 || 1 <= n && n <= math.MaxInt32) {
-		return fmt.Errorf("%q: want a number of cores such as 1.5, or a share of one such as 150%%", text)
+		return fmt.Errorf("%q: expected a number of cores such as 1.5, or a percentage of one core such as 150%%", text)
 	}
 	*c = Cores(math.Round(n))
 	return nil
@@ -84,13 +84,13 @@ func (c *Component) programFaults() (all faults) {
 	s := c.Settings()
 	s.Check(all.bad)
 	if (c.Driver != "dirslot" || c.Unit != "") && (s.Confines() || c.Limits.Log != 0) {
-		all.bad("", "limits, user, groups and devices are for a program that the node itself runs: a unit has its own (systemctl edit)")
+		all.bad("", "limits, user, groups and devices require driver dirslot without a unit; set them for a unit with systemctl edit")
 	}
 	passed := func(at, word string) {
 		if key := ownKeys[word]; key != "" {
-			all.bad(at, "%s: write it as %s of the component, so that it counts together with the release's", word, key)
+			all.bad(at, "%s: use the component's key %s instead, which is combined with the release's setting", word, key)
 		} else if slices.Contains(nodeKeys, word) {
-			all.bad(at, "%s: leave it out; the node starts, watches and restarts the program", word)
+			all.bad(at, "%s: remove this setting, because the node itself starts, monitors and restarts the program", word)
 		}
 	}
 	for _, word := range slices.Sorted(maps.Keys(c.Service)) {
@@ -103,7 +103,7 @@ func (c *Component) programFaults() (all faults) {
 	}
 	for _, word := range c.Can {
 		if c.Driver != "exec" || !slices.Contains([]string{"atomic", "ab", "revert", "reboot"}, word) {
-			all.bad("can", "can %q: a script of driver exec may declare atomic, ab, revert and reboot", word)
+			all.bad("can", "can %q: this key requires driver exec, and accepts atomic, ab, revert and reboot", word)
 		}
 	}
 	return all

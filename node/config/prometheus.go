@@ -9,9 +9,10 @@ import (
 // Prometheus configures the node's Prometheus endpoint, /metrics. "prometheus: true" is enough to
 // enable it.
 type Prometheus struct {
-	// Enabled turns the page on. It defaults to true if the file has other keys in this section.
+	// Enabled turns the endpoint on. The default is true if this section has other keys, and
+	// otherwise false.
 	Enabled bool `yaml:"enabled"`
-	// Listen is HOST:PORT, or :PORT for all interfaces. The page needs no authentication. The
+	// Listen is HOST:PORT, or :PORT for all interfaces. The endpoint has no authentication. The
 	// default is 127.0.0.1:7949.
 	Listen string `yaml:"listen"`
 }
@@ -23,9 +24,9 @@ func (p *Prometheus) UnmarshalYAML(read func(any) error) error {
 		return nil
 	}
 	type keys Prometheus // without this method
-	said := keys{Enabled: true}
-	err := read(&said)
-	*p = Prometheus(said)
+	section := keys{Enabled: true}
+	err := read(&section)
+	*p = Prometheus(section)
 	return err
 }
 
@@ -35,7 +36,7 @@ func (p Prometheus) Address() string { return cmp.Or(p.Listen, "127.0.0.1:7949")
 func (p Prometheus) faults() (all faults) {
 	_, port, err := net.SplitHostPort(p.Address())
 	if _, notPort := strconv.ParseUint(port, 10, 16); err != nil || notPort != nil {
-		all.bad("prometheus/listen", "prometheus.listen %q: want host:port, such as 127.0.0.1:7949, or \":7949\" for every interface", p.Listen)
+		all.bad("prometheus/listen", "prometheus.listen %q: expected HOST:PORT, such as 127.0.0.1:7949, or \":7949\" for all interfaces", p.Listen)
 	}
 	return all
 }

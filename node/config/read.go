@@ -37,7 +37,7 @@ func open(path string, env []string) (*source, error) {
 	case errors.Is(err, bounded.ErrTooLarge):
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w; write one or name it with --config", ErrConfig, err)
+		return nil, fmt.Errorf("%w: %w; create the file, or pass another path with --config", ErrConfig, err)
 	}
 	return s, nil
 }

@@ -62,27 +62,27 @@ components:
 // An ambiguous value is an error that shows the line, the reason and what to write.
 func TestWhatIsNotClearIsNamed(t *testing.T) {
 	for text, wants := range map[string][]string{
-		"components: {app: {grace: 5}}":               {":2:27:", `"5" has no unit (5 what?): write 5s for seconds`, "\n    2 | components: {app: {grace: 5}}\n      | " + strings.Repeat(" ", 26) + "^"},
+		"components: {app: {grace: 5}}":               {":2:27:", `"5" has no unit: write 5s for seconds`, "\n    2 | components: {app: {grace: 5}}\n      | " + strings.Repeat(" ", 26) + "^"},
 		"components: {app: {min_healthy: 5M}}":        {":2:33:", "may be minutes or months: write 5m"},
 		"reserve: 64M":                                {":2:10:", "write 64MB (thousands) or 64MiB"},
-		"reserve: 1,500 kB":                           {":2:10:", "a comma that may separate thousands: write it without one"},
-		"transfer: {max_rate: {up: 2mb}}":             {":2:27:", "may count bits: write bytes"},
-		"reserve: 200KiB/s":                           {":2:10:", "is a speed: write 200KiB"},
+		"reserve: 1,500 kB":                           {":2:10:", "write the number without a comma"},
+		"transfer: {max_rate: {up: 2mb}}":             {":2:27:", "may mean bits: write the size in bytes"},
+		"reserve: 200KiB/s":                           {":2:10:", "is a rate: write a size, such as 200KiB"},
 		"store: {high: 62,5%}":                        {":2:18:", "a comma ends the value before it", "a point, as in 1.5%", "store: {high: 62,5%}\n"},
 		"listen:\n  gosip: \":1\"":                    {":3:3:", `unknown field "gosip"; did you mean gossip?`},
 		"base: true\nBase: false":                     {":3:1:", `key "base" appears twice`},
-		"base: maybe":                                 {":2:7:", `want true or false, got "maybe"`},
-		"components: {app: {run: bin/nav --safe}}":    {":2:25:", "want a list", "write [bin/nav, --safe]"},
+		"base: maybe":                                 {":2:7:", `expected true or false, got "maybe"`},
+		"components: {app: {run: bin/nav --safe}}":    {":2:25:", "expected a list", "write [bin/nav, --safe]"},
 		"name: \"r07”":                                {":2:7:", `the line has a typographic quote: write "`},
 		"name：r07":                                    {":2:1:", "the line has a wide colon: write : and a space"},
 		"log:\n  level: info\n\tformat: text":         {":4:1:", "indented by a tab: write spaces"},
 		"swarm: J\xf6rg":                              {":2:9:", "save the file as UTF-8"},
 		"listen: {gossip: \":1\", \"\": }":            {":2:24:", `unknown field ""`},
 		"base: maybe\nreserve: much":                  {":2:7:", ":3:10:"}, // all errors at once
-		"profile: moon":                               {"robot.yaml:2:1: profile \"moon\": want lan, mesh, narrow or local"},
-		"listen: {bulk: 7947}":                        {":2:10:", `want host:port or :port: write ":7947"`},
-		"name: R07":                                   {":2:1:", "write r07"},
-		"components: {a: {}, app: {gate: {mode: x}}}": {":2:34:", `gate.mode "x": want permit or hold`},
+		"profile: moon":                               {"robot.yaml:2:1: profile \"moon\": expected lan, mesh, narrow or local"},
+		"listen: {bulk: 7947}":                        {":2:10:", `expected HOST:PORT or :PORT; use ":7947"`},
+		"name: R07":                                   {":2:1:", "use r07"},
+		"components: {a: {}, app: {gate: {mode: x}}}": {":2:34:", `gate.mode "x": expected permit or hold`},
 		"components: {app: {probes: [{name: a, file: b}, {name: c}]}}": {":2:49:", `probe 2 ("c")`},
 	} {
 		file := filepath.Join(t.TempDir(), "robot.yaml")
@@ -101,7 +101,7 @@ func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("dir: /x\nprofile: lan\nstore: {high: 50%}\n"), 0o600))
 	_, err := Load(file, []string{"STARLING_PROFILE=moon", "STARLING_STORE_LOW=60%"})
 	_, bad := Load(file, []string{"STARLING_BASE=perhaps"})
-	require.ErrorContains(t, bad, `STARLING_BASE: want true or false, got "perhaps"`)
+	require.ErrorContains(t, bad, `STARLING_BASE: expected true or false, got "perhaps"`)
 	for _, yes := range []string{"1", "t", "True", "yes", "ON"} {
 		c, err := Load(file, []string{"STARLING_BASE=" + yes, "STARLING_PROFILE=Mesh", "STARLING_RESERVE=64 MB"})
 		require.NoError(t, err, yes)
@@ -109,5 +109,5 @@ func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
 		require.Equal(t, "mesh", c.Profile)
 		require.Equal(t, Bytes(64e6), c.Reserve)
 	}
-	require.EqualError(t, err, "config: STARLING_PROFILE: profile \"moon\": want lan, mesh, narrow or local\nconfig: STARLING_STORE_LOW: store: low must be below high")
+	require.EqualError(t, err, "config: STARLING_PROFILE: profile \"moon\": expected lan, mesh, narrow or local\nconfig: STARLING_STORE_LOW: store: low must be below high")
 }

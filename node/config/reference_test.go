@@ -16,13 +16,20 @@ import (
 
 const referencePage = "../../cmd/starlingd/configuration.md"
 
-const referenceHead = `# robot.yaml, key by key
+const referenceHead = `# Configuration reference (robot.yaml)
 
-Made from the comments in ` + "`node/config`" + ` (` + "`go test ./node/config -run TestReference -update`" + `). ` + "`starlingd --config FILE --check`" + ` tells whether a
-file is good, and what it would do. A key that is not here is an error, with its line.
+<!-- Generated from the comments in node/config: go test ./node/config -run TestReference -update -->
 
-Keys outside ` + "`components`" + ` that are one value can be set by the environment: ` + "`STARLING_LISTEN_GOSSIP`" + ` is ` + "`listen.gossip`" + `. Times are written 90s, 15m or 2h;
-sizes 64MiB, 1.5GB or in bytes. [YAML files](yaml.md) has the rules for text, numbers and quotes.
+This page lists every key of a node's configuration file. The service reads
+` + "`/etc/starling/robot.yaml`" + `. To validate a file, run ` + "`starlingd --config FILE --check`" + `.
+Add ` + "`--print`" + ` to see the effective settings. An unknown key is an error, which is reported with
+its line number.
+
+Environment variables override the scalar keys outside ` + "`components`" + `. For example,
+` + "`STARLING_LISTEN_GOSSIP`" + ` overrides ` + "`listen.gossip`" + `.
+
+Write durations as 90s, 15m or 2h. Write sizes as 64MiB, 1.5GB or a number of bytes. See
+[YAML files](yaml.md) for the rules on strings, numbers and quotes.
 `
 
 // A reference generates the reference page of keys from the configuration types.
@@ -53,7 +60,7 @@ func TestReference(t *testing.T) {
 	}
 	want, err := os.ReadFile(referencePage)
 	require.NoError(t, err)
-	require.Equal(t, string(want), r.out.String(), "go test ./node/config -run TestReference -update writes the page anew")
+	require.Equal(t, string(want), r.out.String(), "go test ./node/config -run TestReference -update regenerates the page")
 }
 
 func (r *reference) read(f *ast.File) {
@@ -87,9 +94,9 @@ func key(f *ast.Field) string {
 // table writes the keys of one type, followed by those of its nested types.
 func (r *reference) table(t *testing.T, name, prefix string) {
 	if prefix != "" {
-		fmt.Fprintf(&r.out, "\n## %s\n\n%s\n", strings.TrimSuffix(prefix, "."), r.words(r.about[name]))
+		fmt.Fprintf(&r.out, "\n## %s\n\n%s\n", strings.TrimSuffix(prefix, "."), r.intro(name, prefix))
 	}
-	r.out.WriteString("\n| Key | |\n|---|---|\n")
+	r.out.WriteString("\n| Key | Description |\n|---|---|\n")
 	type part struct{ name, prefix string }
 	var parts []part
 	for _, f := range r.structs[name].Fields.List {
@@ -98,7 +105,7 @@ func (r *reference) table(t *testing.T, name, prefix string) {
 		}
 		k := prefix + key(f)
 		text := r.row(f)
-		require.NotEmpty(t, text, "say in a comment what %s is", k)
+		require.NotEmpty(t, text, "describe %s in a comment", k)
 		if of, suffix := holds(f.Type); r.structs[of] != nil && key(r.structs[of].Fields.List[0]) != "" {
 			parts = append(parts, part{of, k + suffix + "."})
 			text += " See below."
@@ -108,6 +115,14 @@ func (r *reference) table(t *testing.T, name, prefix string) {
 	for _, p := range parts {
 		r.table(t, p.name, p.prefix)
 	}
+}
+
+// intro returns the first paragraph of a section: the comment of its type, without the Go name.
+func (r *reference) intro(name, prefix string) string {
+	if rest, ok := strings.CutPrefix(r.about[name], "A "+name); ok {
+		return r.words("A " + strings.ToLower(name) + rest)
+	}
+	return r.words("`" + strings.TrimSuffix(prefix, ".") + "`" + strings.TrimPrefix(r.about[name], name))
 }
 
 // row returns the description of a field's key, taken from its comment.
@@ -137,7 +152,9 @@ func holds(t ast.Expr) (name, suffix string) {
 	return "", ""
 }
 
-var goName = regexp.MustCompile(`\b[A-Z][A-Za-z]+\b`)
+// goName also matches "local API" and "CPU limit" as a whole, so that they are not mistaken for
+// the fields API and CPU.
+var goName = regexp.MustCompile(`\b(local API|CPU limit|[A-Z][A-Za-z]+)\b`)
 
 // words replaces the Go field names in a comment with their YAML keys.
 func (r *reference) words(comment string) string {

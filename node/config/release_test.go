@@ -21,12 +21,12 @@ func TestSettingsOfARelease(t *testing.T) {
 	}, s)
 	for text, want := range map[string]string{
 		"limit: {}":                                  "did you mean limits?",
-		"\nlimits: {memory: 512}":                    ":2:10: limits.memory: nothing runs in 512 bytes",
-		"limits: {cpu: 150}":                         "such as 150%",
-		"limits: {cpu: half}":                        "want a number of cores",
+		"\nlimits: {memory: 512}":                    ":2:10: limits.memory: 512 bytes is too small",
+		"limits: {cpu: 150}":                         "use 150%",
+		"limits: {cpu: half}":                        "expected a number of cores",
 		"env: [A=1]":                                 "NAME: value",
-		"probes: [{name: a, http: ':80/x'}]":         "write http://127.0.0.1:80/x",
-		"probes: [{name: a, exec: [./check --all]}]": "write [./check, --all]",
+		"probes: [{name: a, http: ':80/x'}]":         "use http://127.0.0.1:80/x",
+		"probes: [{name: a, exec: [./check --all]}]": "use [./check, --all]",
 	} {
 		_, err := ParseRelease("f.yaml", []byte(text))
 		require.ErrorContains(t, err, want, text)
@@ -37,11 +37,11 @@ func TestSettingsOfARelease(t *testing.T) {
 func TestNoWayAroundTheLimitsOfARelease(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "robot.yaml")
 	for text, want := range map[string]string{
-		"service: {MemoryMax: 1G}":              "write it as limits.memory",
-		"container: {options: [--user, root]}":  "write it as user",
-		"service: {Restart: always}":            "leave it out",
-		"unit: nav.service, limits: {cpu: 50%}": "a unit has its own",
-		"can: [atomic]":                         "a script of driver exec",
+		"service: {MemoryMax: 1G}":              "key limits.memory instead",
+		"container: {options: [--user, root]}":  "key user instead",
+		"service: {Restart: always}":            "remove this setting",
+		"unit: nav.service, limits: {cpu: 50%}": "set them for a unit with systemctl edit",
+		"can: [atomic]":                         "requires driver exec",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte("dir: d\ncomponents:\n  app: {"+text+"}\n"), 0o644))
 		_, err := Load(path, nil)

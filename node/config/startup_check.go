@@ -52,14 +52,14 @@ func check(path string, env []string, strict bool) (c *Config, notes []string, e
 			at := fmt.Sprintf("components/%s/probes/%d/", name, i)
 			key, never, yet := p.diagnose(&comp)
 			if never != "" {
-				all.bad(at+key, "components.%s: probe %q can never succeed, and no release would be kept: %s", name, p.Name, never)
+				all.bad(at+key, "components.%s: probe %q can never succeed, so every release would be rolled back: %s", name, p.Name, never)
 			}
 			if yet != "" {
 				notes = append(notes, fmt.Sprintf("warning: components.%s: probe %q: %s", name, p.Name, yet))
 			}
 		}
 		if l := launchers.Find(comp.Run, nil); l.Name != "" && len(comp.Probes) == 0 {
-			notes = append(notes, fmt.Sprintf("warning: components.%s: %s keeps running when a program that it started dies: add a probe, unless every release has one", name, l.Name))
+			notes = append(notes, fmt.Sprintf("warning: components.%s: %s keeps running when one of its child processes crashes: add a probe, unless every release defines its own", name, l.Name))
 		}
 	}
 	for _, text := range c.ambiguous {
@@ -95,4 +95,4 @@ func (s *source) missingUnits(doc *yamlfile.Document) (all faults) {
 	return all
 }
 
-const shareHint = "; a share of the disk needs a percent sign, as in 85%"
+const shareHint = "; for a percentage of the disk, add a percent sign, as in 85%"

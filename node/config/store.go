@@ -14,11 +14,11 @@ import (
 // are never removed, and neither are images in a slot. Unless High is off, the same happens when
 // there are more than 128 cached images and packs, until 96 are left.
 type Store struct {
-	// High is either the total usage of the disk, such as 85%, or the size of the cached images,
-	// such as 20GiB. "off" removes nothing. The default is 85%.
+	// High is the level at which cleanup starts: either the total usage of the disk, such as 85%, or
+	// the size of the cached images, such as 20GiB. "off" disables cleanup. The default is 85%.
 	High Mark `yaml:"high"`
-	// Low is in the same unit as High, and below it. The default is 10 percentage points less, or
-	// 80% of the size.
+	// Low is the level at which cleanup stops. It must be lower than High and use the same unit. The
+	// default is 10 percentage points less than High, or 80% of High if that is a size.
 	Low Mark `yaml:"low"`
 }
 
@@ -50,14 +50,14 @@ func (m *Mark) UnmarshalText(text []byte) error {
 			return err
 		}
 		if f < 0.1 || f > 100 {
-			return fmt.Errorf("%q is no share of a disk: write 85%%", text)
+			return fmt.Errorf("%q: expected a percentage from 0.1%% to 100%%, such as 85%%", text)
 		}
 		*m = Mark{Permille: int(math.Round(f * 10))}
 		return nil
 	}
 	var b Bytes
 	if err := b.UnmarshalText(text); err != nil || b == 0 {
-		return fmt.Errorf("%q: write a share of the disk such as 85%%, a size such as 20GiB, or off", text)
+		return fmt.Errorf("%q: expected a percentage of the disk such as 85%%, a size such as 20GiB, or off", text)
 	}
 	*m = Mark{Bytes: int64(b)}
 	return nil
@@ -93,11 +93,11 @@ func (s *Store) fill() {
 func (s *Store) check() error {
 	switch {
 	case s.Low == off:
-		return errors.New("low cannot be off: leave it out")
+		return errors.New("low cannot be \"off\": remove the key")
 	case s.High.isZero():
 		return nil
 	case (s.High.Permille > 0) != (s.Low.Permille > 0):
-		return errors.New("high and low must be of one kind: both shares of the disk, or both sizes")
+		return errors.New("high and low must both be percentages or both be sizes")
 	case s.Low.Permille > s.High.Permille || s.Low.Bytes > s.High.Bytes:
 		return errors.New("low must be below high")
 	}

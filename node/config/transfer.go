@@ -12,7 +12,7 @@ import (
 )
 
 // Transfer limits how image transfers use this machine's network links. The swarm's consensus and
-// status traffic is limited only by MaxRate.Control. The plan of an active rollout can tighten
+// status traffic is limited only by max_rate.control. The plan of an active rollout can tighten
 // these limits but never loosen them.
 type Transfer struct {
 	// MaxRate limits the bandwidth.
@@ -21,14 +21,14 @@ type Transfer struct {
 	// default is all interfaces.
 	Interfaces []string `yaml:"interfaces"`
 	// OnlyWhen lists conditions that must all hold for the robot to download images. The
-	// application sets charging and still with "starling condition set". idle holds while every
-	// update lock is open. While a condition is false, the robot still uploads to others, at a
-	// tenth of Up.
+	// application reports "charging" and "still" (not moving) with "starling condition set". "idle"
+	// holds while every update lock is unlocked. While a condition is false, the robot still uploads
+	// to other members, at a tenth of max_rate.up.
 	OnlyWhen []string `yaml:"only_when"`
-	// CongestionControl selects the TCP congestion control for connections to other members:
-	// auto (default) is BBR if the kernel permits it and otherwise the host's default, system is
-	// always the host's default, and a name such as cubic or bbr selects that Linux algorithm.
-	// "starling status" shows the algorithm in use.
+	// CongestionControl selects the TCP congestion control for connections to other members.
+	// "auto" (default) uses BBR if the kernel allows it, and otherwise the host's default. "system"
+	// always uses the host's default. A name such as "cubic" or "bbr" selects that Linux algorithm.
+	// "starling status -v" shows the algorithm in use.
 	CongestionControl string `yaml:"congestion_control"`
 }
 
@@ -38,9 +38,9 @@ type MaxRate struct {
 	Up   Bytes `yaml:"up" unit:"rate"`   // total upload rate for images
 	Down Bytes `yaml:"down" unit:"rate"` // total download rate for images
 	Peer Bytes `yaml:"peer" unit:"rate"` // upload rate for images to any single member
-	// Control limits all traffic other than images and documents: gossip, votes, orders and
-	// reports. Traffic that keeps the swarm together is never delayed by this limit, but reports
-	// and acknowledgements are.
+	// Control limits all traffic other than images and documents: gossip, Raft, the swarm state and
+	// health reports. The limit delays health reports and other requests. It never delays gossip,
+	// Raft or freezes, although they count towards it.
 	Control Bytes `yaml:"control" unit:"rate"`
 }
 
@@ -53,14 +53,14 @@ func (c *Config) checkTransfer() (errs []error) {
 		case "charging", "still":
 		case "idle":
 			if !gated {
-				errs = append(errs, errors.New("only_when idle: no component has an update lock, so the robot would always be idle: set gate.mode of one"))
+				errs = append(errs, errors.New("only_when idle: no component has an update lock, so the robot would always be idle: set gate.mode for a component"))
 			}
 		default:
-			errs = append(errs, fmt.Errorf("only_when %q: want charging, still or idle", w))
+			errs = append(errs, fmt.Errorf("only_when %q: expected charging, still or idle", w))
 		}
 	}
 	if slices.Contains(c.Transfer.Interfaces, "") {
-		errs = append(errs, errors.New("interfaces: an empty name"))
+		errs = append(errs, errors.New("interfaces: a name is empty"))
 	}
 	return errs
 }
@@ -86,5 +86,5 @@ func checkCongestionControl(name string) error {
 	if near := human.Nearest(strings.TrimPrefix(name, "tcp_"), congestionControls); near != "" {
 		hint = "; did you mean " + near + "?"
 	}
-	return fmt.Errorf("%q: want auto, system, or a Linux algorithm such as bbr or cubic%s", name, hint)
+	return fmt.Errorf("%q: expected auto, system, or a Linux algorithm such as bbr or cubic%s", name, hint)
 }
