@@ -178,7 +178,7 @@ func TestServicesRestartAndStopInOrder(t *testing.T) {
 	const container = `{"Name":"/%s","Config":{"Labels":{"` + serviceLabel + `":"%[1]s"}},"State":{"Status":"exited"}}`
 	h.prints("docker.ps", "1 2")
 	h.prints("docker.inspect", "["+fmt.Sprintf(container, "motors")+","+fmt.Sprintf(container, "planner")+"]")
-	require.ErrorContains(t, h.d.Watches()[0].Prober.Probe(bounded(t)), "motors has ended")
+	require.ErrorContains(t, h.d.Watches()[0].Prober.Probe(bounded(t)), "motors exited")
 	require.NoError(t, h.d.Stop(bounded(t)))
 	require.Equal(t, []string{"docker start motors", "docker stop -t 20 planner", "docker stop -t 2 motors", "docker rm --force --volumes 1 2"},
 		h.calls("docker (start|stop|rm) "))
@@ -210,7 +210,7 @@ func TestRestartsFollowThePolicyAndKeepTheOutput(t *testing.T) {
 	h.prints("docker.logs", "lost the lidar\n")
 	services := h.d.Watches()[0].Prober
 	for range 4 {
-		require.ErrorContains(t, services.Probe(bounded(t)), "exit status 1")
+		require.ErrorContains(t, services.Probe(bounded(t)), "exited with status 1")
 	}
 	require.Equal(t, []string{"docker start nav", "docker start nav"}, h.calls("docker start"))
 	log, err := os.ReadFile(h.d.cfg.Log)

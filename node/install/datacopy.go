@@ -135,7 +135,7 @@ func (d *DirSlot) checkCopySpace(ctx context.Context, dir string) error {
 	if d.copyTree(ctx, largest, probe, reflinkOption) == nil { // reflink copies need no space
 		return os.Remove(probe)
 	}
-	return errors.Join(fmt.Errorf("it has %d MiB, and %d are free", size>>20, free>>20), os.RemoveAll(probe))
+	return errors.Join(fmt.Errorf("%d MiB of data, %d MiB free", size>>20, free>>20), os.RemoveAll(probe))
 }
 
 // syncDisk flushes the file system that contains path. It has an effect only on Linux.
@@ -167,10 +167,10 @@ func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 		return nil
 	}
 	if err := localfs.CheckMoreInodes(d.cfg.Data, localfs.CountFiles(d.cfg.Data)); err != nil {
-		return outcome.Refuse(err.Error()+" (to copy the program's data)", ErrLater)
+		return outcome.Refuse(err.Error()+" (for the data backup)", ErrLater)
 	}
 	if err := d.checkCopySpace(ctx, d.cfg.Data); err != nil {
-		return outcome.Refuse("no room to copy the program's data: "+err.Error(), ErrLater)
+		return outcome.Refuse("no disk space for the data backup: "+err.Error(), ErrLater)
 	}
 	return nil
 }
@@ -192,9 +192,9 @@ func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 		return nil
 	}
 	if err := d.Start(ctx, Payload{Slot: from}); err != nil {
-		return fmt.Errorf("start again what ran, for the program's data was not copied: %w", err)
+		return fmt.Errorf("restart the program after a failed data backup: %w", err)
 	}
-	return outcome.Refuse("the program's data was not copied: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
+	return outcome.Refuse("data backup failed: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
 }
 
 // An installedFile identifies the release in a slot. It ensures that a data backup is restored only

@@ -105,7 +105,7 @@ func TestDataThatCannotBeCopied(t *testing.T) {
 	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
 	err := d.Activate(bounded(t), r.write(update.B, ready), false)
 	require.ErrorIs(t, err, ErrLater)
-	require.ErrorContains(t, err, "the program's data was not copied")
+	require.ErrorContains(t, err, "data backup failed")
 	r.up()
 	link, linked := d.read(linkCurrent)
 	require.True(t, linked)

@@ -188,7 +188,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	if second := others(p); len(second) > 0 {
 		d.log.Warn("a second payload runs, and is ended", "processes", proc.Names(second))
 		if err := d.terminate(ctx, nil, d.cfg.Grace, others); err != nil {
-			return f, fmt.Errorf("a second payload: %w", err)
+			return f, fmt.Errorf("stop a duplicate of the program: %w", err)
 		}
 	}
 	return f, nil
@@ -324,7 +324,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		d.log.Warn("payload log not read", "err", err)
 	}
 	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // the tool exits with 0 even if services have failed
-		e.Reason, e.Why = "all services have ended", ""
+		e.Reason, e.Why = "all services have exited", ""
 	}
 	e.Log = d.cfg.Log
 	return d.reportExit(ctx, p, e)

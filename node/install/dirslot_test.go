@@ -179,7 +179,7 @@ func TestAdopt(t *testing.T) {
 	select {
 	case e := <-next.Exited():
 		e.Left = "" // a sleep may have been running
-		require.Equal(t, Exit{Slot: update.A, Code: -1, Reason: "gone", Said: "ready now", Log: next.cfg.Log}, e)
+		require.Equal(t, Exit{Slot: update.A, Code: -1, Reason: "exit status unknown", Said: "ready now", Log: next.cfg.Log}, e)
 	case <-bounded(t).Done():
 		t.Fatal("the end of an adopted payload was not told")
 	}
@@ -232,7 +232,7 @@ func TestExit(t *testing.T) {
 	defer r.run(d)()
 	for script, want := range map[string]Exit{
 		"echo one; echo 'no such camera' >&2; echo; exit 3": {Slot: update.A, Code: 3, Reason: "exit status 3", Said: "no such camera"},
-		"exit 0":        {Slot: update.A, Reason: "exit status 0", Why: "ended without an error; it must keep running"},
+		"exit 0":        {Slot: update.A, Reason: "exit status 0", Why: "the program exited, but must keep running"},
 		"kill -9 $$":    {Slot: update.A, Code: -1, Reason: "signal: killed"},
 		"nonsense-here": {Slot: update.A, Code: 127, Reason: "exit status 127", Said: "run: 2: nonsense-here: not found"},
 	} {

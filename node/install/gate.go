@@ -22,9 +22,9 @@ import (
 var (
 	// ErrGateMode is returned for a lease that does not match the gate's mode: a permit in mode
 	// hold, or a hold in mode permit. State reports the mode.
-	ErrGateMode = errors.New("install: the update lock has another mode")
+	ErrGateMode = errors.New("install: wrong update lock mode")
 	// ErrLease is returned for a lease with an invalid owner or duration.
-	ErrLease = errors.New("install: impossible lease")
+	ErrLease = errors.New("install: invalid lease on the update lock")
 )
 
 const (
@@ -115,7 +115,7 @@ func NewGate(mode GateMode, path string) (*Gate, error) {
 		g.load()
 		return g, nil
 	}
-	return nil, fmt.Errorf(`install: update lock in mode %q: want "permit", "hold" or none`, mode)
+	return nil, fmt.Errorf(`install: invalid update lock mode %q: expected "permit", "hold" or none`, mode)
 }
 
 // Run stores the remaining time of the holds until ctx is cancelled: when a hold expires, once a
@@ -171,7 +171,7 @@ func (g *Gate) Changed() <-chan struct{} { return g.changed }
 // GatePermit.
 func (g *Gate) Grant(owner string, ttl time.Duration) error {
 	if g.mode != GatePermit {
-		return fmt.Errorf("%w: a permit needs mode permit, this one has %q", ErrGateMode, g.mode)
+		return fmt.Errorf("%w: a permit requires gate.mode \"permit\", but the mode is %q", ErrGateMode, g.mode)
 	}
 	return g.put(owner, ttl, "")
 }
@@ -180,7 +180,7 @@ func (g *Gate) Grant(owner string, ttl time.Duration) error {
 // GateHold. Hold returns once the lease is on disk.
 func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GateHold {
-		return fmt.Errorf("%w: a hold needs mode hold, this one has %q", ErrGateMode, g.mode)
+		return fmt.Errorf("%w: a hold requires gate.mode \"hold\", but the mode is %q", ErrGateMode, g.mode)
 	}
 	if err := g.put(owner, ttl, reason); err != nil {
 		return err
@@ -202,10 +202,10 @@ func (g *Gate) Release(owner string) error {
 
 func (g *Gate) put(owner string, ttl time.Duration, reason string) error {
 	if !manifest.ValidName(owner) || ttl <= 0 || ttl > MaxLease || len(reason) > 200 {
-		return fmt.Errorf("%w: owner %q for %v: want a name and up to %v", ErrLease, owner, ttl, MaxLease)
+		return fmt.Errorf("%w: owner %q, duration %v: expected a valid name, a duration of up to %v and a reason of up to 200 bytes", ErrLease, owner, ttl, MaxLease)
 	}
 	if !g.add(lease{owner, reason, time.Now().Add(ttl)}) {
-		return fmt.Errorf("%w: %d owners hold one already", ErrLease, MaxLeases)
+		return fmt.Errorf("%w: the limit of %d owners has been reached", ErrLease, MaxLeases)
 	}
 	g.notify()
 	return nil
@@ -283,10 +283,10 @@ func (g *Gate) store() error {
 	}
 	data, err := json.Marshal(f)
 	if err != nil {
-		return fmt.Errorf("gate leases: %w", err)
+		return fmt.Errorf("save the update lock: %w", err)
 	}
 	if err := durable.WriteVital(g.path, data, 0o600); err != nil {
-		return fmt.Errorf("gate leases: %w", err)
+		return fmt.Errorf("save the update lock: %w", err)
 	}
 	return nil
 }
@@ -303,7 +303,7 @@ func (g *Gate) load() {
 	now := time.Now()
 	f, ok := parseLeases(data)
 	if err != nil || !ok {
-		g.leases = []lease{{"unknown", "the file of leases cannot be read", now.Add(corruptLeaseHold)}}
+		g.leases = []lease{{"unknown", "cannot read the lease file", now.Add(corruptLeaseHold)}}
 		return
 	}
 	for _, l := range f.Leases {

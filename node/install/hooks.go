@@ -85,7 +85,7 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("hooks of %s: %w", in.Point, err)
+		return fmt.Errorf("read the %s hooks: %w", in.Point, err)
 	}
 	in.API = Protocol
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() || !hookName.MatchString(e.Name()) })
@@ -130,11 +130,11 @@ func (h Hooks) Check() (faults []string) {
 			switch {
 			case e.IsDir():
 			case named && !known:
-				faults = append(faults, fmt.Sprintf("%s never runs: its folder is none of %s", path, points))
+				faults = append(faults, fmt.Sprintf("%s never runs: its directory must be one of %s", path, points))
 			case named && unfit != nil:
-				faults = append(faults, path+" always fails: chmod +x it")
+				faults = append(faults, path+" always fails: make it executable with chmod +x")
 			case !named && known && unfit == nil:
-				faults = append(faults, path+" never runs: call it like 10-name")
+				faults = append(faults, path+" never runs: its name must start with two digits and a dash, as in 10-name")
 			}
 		}
 	}

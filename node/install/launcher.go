@@ -20,7 +20,7 @@ var ErrOldSystemd = errors.New("this systemd is too old to run programs as servi
 func CheckSystemd(ctx context.Context) error {
 	v, err := systemd.Version(ctx)
 	if err == nil && v < oldestSystemd {
-		err = fmt.Errorf("%w: it has version %d, and %d can", ErrOldSystemd, v, oldestSystemd)
+		err = fmt.Errorf("%w: found version %d, need %d or later", ErrOldSystemd, v, oldestSystemd)
 	}
 	return err
 }

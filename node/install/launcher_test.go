@@ -32,7 +32,7 @@ func calls(t *testing.T, by Launcher) {
 	require.NoError(t, err)
 	require.Equal(t, "7\n/usr\na \"$b\"\n%i|$HOME|${HOME}|100%i||';|", out)
 	for script, want := range map[string]string{
-		"echo no fix >&2; exit 3": "s: exit status 3: no fix", "exit 21": "s: later", "exit 22": "s: unsafe now", "kill $$": "s: signal: terminated",
+		"echo no fix >&2; exit 3": "s: exit status 3: no fix", "exit 21": "s: retry later", "exit 22": "s: unsafe now", "kill $$": "s: signal: terminated",
 	} {
 		_, err := shell(t, by, script)
 		require.EqualError(t, err, want)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
@@ -72,7 +73,7 @@ func (p *process) snapshotSession() {
 
 // exit describes how p exited. Call it after Wait.
 func (p *process) exit() Exit {
-	e := Exit{Slot: p.Slot, Code: -1, Reason: "gone"}
+	e := Exit{Slot: p.Slot, Code: -1, Reason: outcome.UnknownStatus}
 	if p.cmd == nil {
 		return e
 	}
@@ -119,7 +120,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	p := newProcess(cmd.Process.Pid, started, l.Slot, cmd)
 	p.logAt, p.program = logAt, l.argv[0]
 	if !running {
-		err = errors.New("it ended before it began")
+		err = errors.New("the process exited immediately")
 	} else if err = d.writePid(p); err != nil && proc.FindsByEnvironment { // the payload can also be found by its environment
 		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
 		err = nil
@@ -186,7 +187,7 @@ func (d *DirSlot) readPid() (*process, error) {
 	}
 	slot, err := update.ParseSlot(f.Slot)
 	if err != nil || f.Pid <= 1 || f.Started == "" {
-		return nil, fmt.Errorf("%s names no process", d.pidPath())
+		return nil, fmt.Errorf("%s is not a valid pid file", d.pidPath())
 	}
 	p := newProcess(f.Pid, f.Started, slot, nil)
 	p.logAt, p.container, p.unit, p.invocation = max(f.LogAt, 0), f.Container, f.Unit, f.Invocation

@@ -124,7 +124,7 @@ func TestWhatAPayloadStartedEndsWithIt(t *testing.T) {
 	require.NoError(t, d.Stop(bounded(t)))
 	require.Empty(t, d.allProcesses(nil), "what it starts when it is told to end")
 
-	for code, why := range map[int]string{0: "went to the background; it must stay in the foreground", 3: ""} {
+	for code, why := range map[int]string{0: "the program daemonized; it must stay in the foreground", 3: ""} {
 		require.NoError(t, os.RemoveAll(filepath.Join(r.root, "app", "data", "go")))
 		require.NoError(t, d.Start(bounded(t), r.write(update.A, helper+`while [ -e "$STARLING_DATA/up" ] || [ ! -e "$STARLING_DATA/go" ]; do sleep 0.01; done; exit `+strconv.Itoa(code))))
 		pid = r.up()

@@ -100,7 +100,7 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	}
 	compiled, python, err := restorePythonTimes(ctx, slot)
 	if err != nil {
-		return fmt.Errorf("give Python sources their times: %w", err)
+		return fmt.Errorf("restore the modification times of Python sources: %w", err)
 	}
 	cache, err := os.OpenRoot(d.cfg.Cache) // the payload's user may have created symlinks there
 	if err != nil {

@@ -101,12 +101,12 @@ type Script struct {
 // NewScript validates cfg and creates the slot directories.
 func NewScript(cfg ScriptConfig) (*Script, error) {
 	if !manifest.ValidName(cfg.Component) {
-		return nil, fmt.Errorf("install: component %q", cfg.Component)
+		return nil, fmt.Errorf("install: invalid component name %q", cfg.Component)
 	}
 	if st, err := os.Stat(cfg.Path); err != nil {
 		return nil, fmt.Errorf("install: driver script: %w", err)
 	} else if !st.Mode().IsRegular() || st.Mode()&0o111 == 0 {
-		return nil, fmt.Errorf("install: driver script %s is not executable: chmod +x", cfg.Path)
+		return nil, fmt.Errorf("install: driver script %s is not executable: fix it with chmod +x", cfg.Path)
 	}
 	if cfg.Every <= 0 {
 		cfg.Every = statusInterval
@@ -177,7 +177,7 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 		return st, err
 	}
 	if err := json.Unmarshal(out, &st); err != nil {
-		return st, fmt.Errorf(`%s status: want {"slot":"a","committed":"a","running":"a"} on stdout: %w`, d.cfg.Path, err)
+		return st, fmt.Errorf(`%s status: expected {"slot":"a","committed":"a","running":"a"} on stdout: %w`, d.cfg.Path, err)
 	}
 	return st, nil
 }
@@ -301,7 +301,7 @@ func (d *Script) Run(ctx context.Context) error {
 			stopped = false
 		case turns <- Turn{On: running, Slot: last, Reason: st.stopped()}:
 			stopped = !running
-		case exits <- Exit{Slot: last, Code: -1, Reason: "the driver script says nothing runs"}:
+		case exits <- Exit{Slot: last, Code: -1, Reason: "driver script: program not running"}:
 			expected = false
 		}
 	}

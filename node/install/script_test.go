@@ -64,13 +64,13 @@ exit 0`)
 	require.NoError(t, os.WriteFile(path+".new", []byte(`{"slot":"b"}`), 0o644))
 	require.NoError(t, os.Rename(path+".new", path+".status"))
 	e := <-d.Exited()
-	require.Equal(t, "the driver script says nothing runs", e.Reason)
+	require.Equal(t, "driver script: program not running", e.Reason)
 	cancel()
 	require.NoError(t, <-done)
 
 	require.NoError(t, os.WriteFile(path+".status", []byte(`{"slot":"c"}`), 0o644))
 	_, err = d.Find(bounded(t))
-	require.ErrorContains(t, err, "want a or b")
+	require.ErrorContains(t, err, "expected a or b")
 	_, err = NewScript(ScriptConfig{Path: path + ".status", Root: dir, Component: "app"})
 	require.ErrorContains(t, err, "chmod +x")
 }
@@ -108,7 +108,7 @@ func TestScriptStoppedByHand(t *testing.T) {
 	require.Equal(t, Turn{On: true}, <-next.Turns())
 	require.Equal(t, Turn{On: true}, <-d.Turns())
 	says(`{"slot":"a"}`)
-	require.Equal(t, "the driver script says nothing runs", (<-d.Exited()).Reason)
+	require.Equal(t, "driver script: program not running", (<-d.Exited()).Reason)
 
 	// The status is also checked before each start, because Run only polls.
 	says(`{"slot":"a","stopped":"press the green button"}`)
@@ -134,7 +134,7 @@ func TestHooks(t *testing.T) {
 	}
 	err := h.Run(bounded(t), in)
 	require.ErrorIs(t, err, ErrLater)
-	require.EqualError(t, err, "quiesce/20-second: later")
+	require.EqualError(t, err, "quiesce/20-second: retry later")
 	out, err := os.ReadFile(dir + "/out")
 	require.NoError(t, err)
 	first, second, _ := strings.Cut(string(out), "\n")

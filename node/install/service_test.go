@@ -30,10 +30,10 @@ func TestSystemdService(t *testing.T) {
 	stop := r.run(d)
 	for script, want := range map[string]Exit{
 		"echo 'no such camera $HOME 100%' >&2; exit 3": {Code: 3, Reason: "exit status 3", Said: "no such camera $HOME 100%"},
-		"exit 0":          {Reason: "exit status 0", Why: "ended without an error; it must keep running"},
+		"exit 0":          {Reason: "exit status 0", Why: "the program exited, but must keep running"},
 		"kill -9 $$":      {Code: -1, Reason: "signal: killed"},
 		"nonsense-here":   {Code: 127, Reason: "exit status 127", Said: "run: 2: nonsense-here: not found"},
-		"(sleep 600) & :": {Reason: "exit status 0", Why: "went to the background; it must stay in the foreground", Left: "sleep"},
+		"(sleep 600) & :": {Reason: "exit status 0", Why: "the program daemonized; it must stay in the foreground", Left: "sleep"},
 	} {
 		require.NoError(t, d.Start(bounded(t), r.write(update.A, script)), script)
 		select {
@@ -157,7 +157,7 @@ func TestSystemdHandover(t *testing.T) {
 	d, _ := r.find()
 	err := d.Start(bounded(t), p)
 	require.ErrorIs(t, err, ErrLater)
-	require.ErrorContains(t, err, unit.(*Unit).cfg.Unit+" runs it")
+	require.ErrorContains(t, err, unit.(*Unit).cfg.Unit+" runs this program")
 	require.True(t, running(r.pids[1]))
 	require.NoError(t, unit.Stop(bounded(t)))
 	require.NoError(t, d.Start(bounded(t), p))

@@ -31,7 +31,7 @@ type slots struct {
 
 func newSlots(root, component string) (slots, error) {
 	if !manifest.ValidName(component) {
-		return slots{}, fmt.Errorf("install: component %q: want 1 to 32 of a-z 0-9 . - _", component)
+		return slots{}, fmt.Errorf("install: component %q: expected 1 to 32 characters from a-z 0-9 . - _", component)
 	}
 	dir, err := filepath.Abs(filepath.Join(root, component))
 	if err != nil {
@@ -41,7 +41,7 @@ func newSlots(root, component string) (slots, error) {
 	localfs.AllowTraversal(dir) // it may have been created under a strict umask
 	a, b := localfs.MkdirAll(s.SlotDir(update.A)), localfs.MkdirAll(s.SlotDir(update.B))
 	if a != nil && b != nil { // one slot is enough to run its release; Install reports a missing one
-		return slots{}, fmt.Errorf("install: make the slots: %w", errors.Join(a, b))
+		return slots{}, fmt.Errorf("install: create the slots: %w", errors.Join(a, b))
 	}
 	return s, nil
 }

@@ -83,7 +83,7 @@ func measureIn(dir string) (manifest.Measure, error) {
 		return manifest.Measure{}, nil
 	}
 	if err != nil {
-		return manifest.Measure{}, fmt.Errorf("read what the release measures: %w", err)
+		return manifest.Measure{}, fmt.Errorf("read the release's metric settings: %w", err)
 	}
 	return manifest.ParseMeasure(data)
 }

@@ -54,14 +54,14 @@ func TestSourcesOfARelease(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(d.cfg.Data, "nav.json"), []byte("{}"), 0o644))
 	require.NoError(t, syscall.Mkfifo(filepath.Join(d.cfg.Data, "pipe"), 0o644))
 	for want, s := range map[string]manifest.Source{
-		"gain 7":                   {Exec: []string{"sh", "-c", "echo gain $GAIN"}},
-		"exit status 3: no sensor": {Exec: []string{"sh", "-c", "echo 1; echo no sensor >&2; exit 3"}},
-		"it says 64 KiB or more":   {Exec: []string{"head", "-c", "70000", "/dev/zero"}},
-		"the_last 1":               {HTTP: web.URL + "/metrics"},
-		"it says 4096 KiB or more": {HTTP: web.URL + "/endless"},
-		"302 Found":                {HTTP: web.URL},
-		"{}":                       {File: "nav.json"},
-		"pipe is no plain file":    {File: "pipe"},
+		"gain 7":                     {Exec: []string{"sh", "-c", "echo gain $GAIN"}},
+		"exit status 3: no sensor":   {Exec: []string{"sh", "-c", "echo 1; echo no sensor >&2; exit 3"}},
+		"less than 64 KiB":           {Exec: []string{"head", "-c", "70000", "/dev/zero"}},
+		"the_last 1":                 {HTTP: web.URL + "/metrics"},
+		"less than 4096 KiB":         {HTTP: web.URL + "/endless"},
+		"302 Found":                  {HTTP: web.URL},
+		"{}":                         {File: "nav.json"},
+		"pipe is not a regular file": {File: "pipe"},
 	} {
 		require.Contains(t, r.read(d, update.A, s), want)
 	}

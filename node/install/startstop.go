@@ -62,7 +62,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 		return outcome.Refuse(d.stopReason(), ErrUnable)
 	}
 	if err := d.restoreData(l.Slot); err != nil {
-		return fmt.Errorf("give %s its data: %w", l.name(), err)
+		return fmt.Errorf("restore the data of %s: %w", l.name(), err)
 	}
 	if l.compose != nil {
 		if l.argv, err = d.containers.PrepareCompose(ctx, l.Slot, l.compose); err != nil {
@@ -109,7 +109,7 @@ func (d *DirSlot) Stop(ctx context.Context) error {
 		d.mu.Lock()
 		d.current = p
 		d.mu.Unlock()
-		return fmt.Errorf("stop the payload: %w", err)
+		return fmt.Errorf("stop the program: %w", err)
 	}
 	if err := fsutil.Remove(d.pidPath()); err != nil { // a stale pid file is harmless
 		d.log.Debug("pid file not removed", "err", err)

@@ -64,7 +64,7 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 		return nil, err
 	}
 	if cfg.Unit == "" || strings.HasPrefix(cfg.Unit, "-") {
-		return nil, fmt.Errorf("install: unit %q: name the systemd unit, such as nav.service", cfg.Unit)
+		return nil, fmt.Errorf("install: invalid unit %q: expected a systemd unit such as nav.service", cfg.Unit)
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &Unit{slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit)}
@@ -163,7 +163,7 @@ func (d *Unit) Start(ctx context.Context, p Payload) error {
 func (d *Unit) start(ctx context.Context, p Payload) error {
 	return d.supervisor.Start(ctx, func() error {
 		if at, ok := d.read(linkCurrent); !ok || at != p.Slot {
-			return fmt.Errorf("start slot %s: unit %s runs what the link points to, and it cannot be moved there", p.Slot, d.cfg.Unit)
+			return fmt.Errorf("cannot start slot %s with unit %s: the link \"current\" does not point to it", p.Slot, d.cfg.Unit)
 		}
 		if err := d.point(linkRunning, p.Slot); err != nil {
 			return err

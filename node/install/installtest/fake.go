@@ -181,7 +181,7 @@ func (d *Driver) PowerOff() {
 // for a start. ByHand returns when the node has received the resulting Turn or ctx is cancelled.
 // Pass a context with a deadline, because ByHand blocks if no node is running.
 func (d *Driver) ByHand(ctx context.Context, on bool) {
-	t := install.Turn{On: on, Reason: install.ByHand + ": start it when you are out of the arm"}
+	t := install.Turn{On: on, Reason: install.ByHand + ": start it when you are clear of the arm"}
 	d.mu.Lock()
 	d.found.Running, d.found.Stopped, d.at = on, t.Reason, time.Now()
 	if on {
@@ -249,11 +249,11 @@ func (d *Driver) Probe(context.Context) error {
 	p, at, running := d.payload, d.at, d.found.Running
 	d.mu.Unlock()
 	if !running {
-		return fmt.Errorf("%w: nothing runs", ErrFake)
+		return fmt.Errorf("%w: no program is running", ErrFake)
 	}
 	b := d.behaves(p.Release)
 	if b.Unwell || (b.UnwellAfter > 0 && time.Since(at) >= b.UnwellAfter) {
-		return fmt.Errorf("%w: %s is unwell", ErrFake, p.Release.Version)
+		return fmt.Errorf("%w: %s is unhealthy", ErrFake, p.Release.Version)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (f *File) read(path string) (update.Record, error) {
 		return update.Record{}, err
 	}
 	if rec.Component != f.component {
-		return update.Record{}, fmt.Errorf("%w: of component %q", update.ErrInvalid, rec.Component)
+		return update.Record{}, fmt.Errorf("%w: it belongs to component %q", update.ErrInvalid, rec.Component)
 	}
 	return rec, nil
 }

@@ -30,7 +30,7 @@ func LookupAccount(s manifest.Settings) (a Account, err error) {
 	if a.User = s.User; a.User != "" {
 		u, err := lookupUser(s.User)
 		if err != nil {
-			return Account{}, outcome.Refuse("no user "+s.User+" here: sudo useradd --system "+human.ShellQuote(s.User), outcome.ErrUnable, outcome.ErrLater)
+			return Account{}, outcome.Refuse("unknown user "+s.User+": sudo useradd --system "+human.ShellQuote(s.User), outcome.ErrUnable, outcome.ErrLater)
 		}
 		a.UID, _ = ParseID(u.Uid)
 		a.GID, _ = ParseID(u.Gid)
@@ -45,7 +45,7 @@ func LookupAccount(s manifest.Settings) (a Account, err error) {
 		if !is {
 			g, err := user.LookupGroup(name)
 			if err != nil {
-				return Account{}, outcome.Refuse("no group "+name+" here: sudo groupadd --system "+human.ShellQuote(name), outcome.ErrUnable, outcome.ErrLater)
+				return Account{}, outcome.Refuse("unknown group "+name+": sudo groupadd --system "+human.ShellQuote(name), outcome.ErrUnable, outcome.ErrLater)
 			}
 			gid, _ = ParseID(g.Gid)
 		}

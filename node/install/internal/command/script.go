@@ -92,7 +92,7 @@ func (c *Script) explain(ctx, timed context.Context, err error, stderr string) e
 	case errors.Is(err, systemd.ErrManager): // not the script's fault
 		e.cause = errors.Join(outcome.ErrLater, outcome.ErrNotYet)
 	case exitCode(err) == exitLater:
-		e.Reason, e.cause = "later", outcome.ErrLater
+		e.Reason, e.cause = "retry later", outcome.ErrLater
 	case exitCode(err) == exitUnsafe:
 		e.Reason, e.cause = "unsafe now", outcome.ErrUnsafe
 	}

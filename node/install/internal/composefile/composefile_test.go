@@ -66,7 +66,7 @@ func TestVariablesMeanTheSameToEveryTool(t *testing.T) {
 	_, err := Load(write(t, `services: {nav: {devices: ["${PORT:?}"]}}`), nil)
 	require.EqualError(t, err, "the compose file needs PORT: set it under env in robot.yaml")
 	_, err = Load(write(t, `services: {nav: {tty: $TOPIC}}`), nil)
-	require.EqualError(t, err, `nav.tty: want true or false, not "/d0"`)
+	require.EqualError(t, err, `nav.tty: expected true or false, not "/d0"`)
 	_, err = load(t, `services: {nav: {env_file: [/no/such]}}`).Render(Options{})
 	require.EqualError(t, err, "env_file /no/such is missing")
 	for _, tool := range []Tool{docker, debianPodman} {

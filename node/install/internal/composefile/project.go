@@ -140,7 +140,7 @@ func casts() map[tree.Path]interpolation.Cast {
 func toInt(text string) (any, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return nil, fmt.Errorf("want a whole number, not %q", text)
+		return nil, fmt.Errorf("expected an integer, not %q", text)
 	}
 	return n, nil
 }
@@ -152,7 +152,7 @@ func toBool(text string) (any, error) {
 	case "false", "no", "n", "off":
 		return false, nil
 	}
-	return nil, fmt.Errorf("want true or false, not %q", text)
+	return nil, fmt.Errorf("expected true or false, not %q", text)
 }
 
 func (p *Project) names() []string { return sortedKeys(p.model["services"]) }

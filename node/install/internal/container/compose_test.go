@@ -51,15 +51,15 @@ func TestHowServicesAre(t *testing.T) {
 	require.NoError(t, watch().evaluate(output(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
 	stopped := output(runs, `"Status":"exited"`)
 	stopped[1].HostConfig.RestartPolicy.Name = "always"
-	require.EqualError(t, watch().evaluate(stopped, now), "nav has ended with exit status 0")
+	require.EqualError(t, watch().evaluate(stopped, now), "nav exited with status 0")
 	w := watch()
 	require.ErrorIs(t, w.evaluate(output(runs), now), outcome.ErrNotYet)
-	require.EqualError(t, w.evaluate(output(runs), now.Add(time.Hour)), "nav has no container; the log says why")
+	require.EqualError(t, w.evaluate(output(runs), now.Add(time.Hour)), "nav has no container; see the log")
 	require.EqualError(t, watch().evaluate(output(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
 	for i := range probe.DefaultFailAfter {
 		require.NoError(t, w.evaluate(output(runs, runs), now))
 		err := w.evaluate(output(runs, crashed), now)
-		require.EqualError(t, err, "nav has ended with exit status 4")
+		require.EqualError(t, err, "nav exited with status 4")
 		require.Equal(t, i == probe.DefaultFailAfter-1, errors.Is(err, probe.ErrFailNow))
 	}
 }

@@ -142,7 +142,7 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 			continue
 		}
 		if again := w.restarter.restart(ctx, &all[i]); again != nil {
-			err = fmt.Errorf("%w; %s is not started again: %v", err, all[i].service(), again)
+			err = fmt.Errorf("%w; cannot restart %s: %v", err, all[i].service(), again)
 		}
 	}
 	return err
@@ -163,11 +163,11 @@ func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 		}
 		switch status := c.State.Status; {
 		case w.failed(c):
-			ended = fmt.Errorf("%s has ended with exit status %d", name, c.State.ExitCode)
+			ended = fmt.Errorf("%s exited with status %d", name, c.State.ExitCode)
 		case known && c.RestartCount > before:
-			ended = fmt.Errorf("%s has ended, and was started again", name)
+			ended = fmt.Errorf("%s exited and was restarted", name)
 		case status != statusRunning && c.State.Error != "":
-			unhealthy = fmt.Errorf("%s does not start: %s", name, errorReason(c.State.Error))
+			unhealthy = fmt.Errorf("%s failed to start: %s", name, errorReason(c.State.Error))
 		case status == statusExited || status == statusStopped:
 		case health == healthUnhealthy:
 			unhealthy = fmt.Errorf("%s is unhealthy", name)
@@ -181,7 +181,7 @@ func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 		case now.Before(w.due):
 			starting = fmt.Errorf("%w: %s has no container", outcome.ErrNotYet, name)
 		default:
-			unhealthy = fmt.Errorf("%s has no container; the log says why", name)
+			unhealthy = fmt.Errorf("%s has no container; see the log", name)
 		}
 	}
 	if ended == nil {

@@ -59,7 +59,7 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 		err = r.load(ctx, *e, dir, []Image{*i})
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		return outcome.Refuse("no room for the engine's own copy of the image", outcome.ErrLater)
+		return outcome.Refuse("no disk space to load the container image", outcome.ErrLater)
 	}
 	if err != nil {
 		return fmt.Errorf("install slot %s: %w", spec.Slot, err)

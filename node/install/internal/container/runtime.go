@@ -197,7 +197,7 @@ func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error 
 
 // Exit describes how the named container exited.
 func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outcome.Exit {
-	exit := outcome.Exit{Slot: slot, Code: -1, Reason: "gone"}
+	exit := outcome.Exit{Slot: slot, Code: -1, Reason: outcome.UnknownStatus}
 	e, err := r.engine()
 	if err != nil {
 		return exit
@@ -212,7 +212,7 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 		if oom == "true" {
 			exit.Why = outcome.OutOfMemory
 		} else if exit.Code == 128+int(syscall.SIGKILL) { // podman rarely reports OOMKilled
-			exit.Why = "killed, perhaps for too much memory"
+			exit.Why = "killed, possibly out of memory"
 		}
 	}
 	exit.Why = cmp.Or(exit.Why, outcome.Diagnose(exit, ""))
@@ -287,7 +287,7 @@ func (e *Engine) pid(ctx context.Context, name string) (int, error) {
 	}
 	pid, err := strconv.Atoi(out)
 	if err != nil {
-		return 0, fmt.Errorf("the container's process is %q", out)
+		return 0, fmt.Errorf("invalid container PID %q", out)
 	}
 	return pid, nil
 }

@@ -17,16 +17,16 @@ import (
 const cannotRun, notFound = 126, 127
 
 // OutOfMemory is the diagnosis for a payload that the OOM killer ended.
-const OutOfMemory = "it took more memory than it may have"
+const OutOfMemory = "out of memory"
 
 // Diagnose returns a likely cause of an exit, short enough for a health report, or "" if it finds
 // none. program is the payload's executable, if known.
 func Diagnose(e Exit, program string) string {
 	switch {
 	case e.Code == 0 && e.Left != "":
-		return "went to the background; it must stay in the foreground"
+		return "the program daemonized; it must stay in the foreground"
 	case e.Code == 0:
-		return "ended without an error; it must keep running"
+		return "the program exited, but must keep running"
 	case (e.Code == cannotRun || e.Code == notFound) && program != "":
 		return diagnoseExec(program)
 	}
@@ -47,11 +47,11 @@ func diagnoseExec(program string) string {
 	name, x := filepath.Base(program), executable.Of(head)
 	switch needs := cmp.Or(x.Interpreter, x.Loader); {
 	case x.Windows:
-		return name + " has Windows' line ends; save it with Unix ones"
+		return name + " has Windows line endings; convert them to LF"
 	case !x.RunsOn(runtime.GOOS + "/" + runtime.GOARCH):
-		return fmt.Sprintf("%s is built for %s, this is %s", name, strings.TrimPrefix(x.Platform, "linux/"), runtime.GOARCH)
+		return fmt.Sprintf("%s is built for %s, not %s", name, strings.TrimPrefix(x.Platform, "linux/"), runtime.GOARCH)
 	case needs != "" && fsutil.Missing(needs):
-		return fmt.Sprintf("%s needs %s, which is not here", name, needs)
+		return fmt.Sprintf("%s needs %s, which is missing", name, needs)
 	}
 	return ""
 }

@@ -29,13 +29,13 @@ func TestNotStarted(t *testing.T) {
 		t.Skip("the programs are for amd64")
 	}
 	for _, c := range []struct{ name, program, want string }{
-		{"Windows", "#!/bin/sh\r\nexec sleep 1\r\n", "run has Windows' line ends; save it with Unix ones"},
-		{"no interpreter", "#!/opt/none/python3.13 -u\nimport nav\n", "run needs /opt/none/python3.13, which is not here"},
+		{"Windows", "#!/bin/sh\r\nexec sleep 1\r\n", "run has Windows line endings; convert them to LF"},
+		{"no interpreter", "#!/opt/none/python3.13 -u\nimport nav\n", "run needs /opt/none/python3.13, which is missing"},
 		{"a good script", "#!/bin/sh\nexec sleep 1\n", ""},
 		{"no script", "hello", ""},
 		{"another processor", program(183, "/lib/ld-linux-aarch64.so.1"), "run is built for arm64, this is amd64"},
 		{"an unknown processor", program(8, ""), ""},
-		{"another C library", program(62, "/opt/none/ld-musl-x86_64.so.1"), "run needs /opt/none/ld-musl-x86_64.so.1, which is not here"},
+		{"another C library", program(62, "/opt/none/ld-musl-x86_64.so.1"), "run needs /opt/none/ld-musl-x86_64.so.1, which is missing"},
 		{"a good program", program(62, "/bin/sh"), ""},
 		{"cut off", program(62, "/bin/sh")[:70], ""},
 	} {

@@ -11,12 +11,12 @@ import (
 
 // Package install exports and documents these errors.
 var (
-	ErrLater     = errors.New("install: asked to come back later")
+	ErrLater     = errors.New("install: retry later")
 	ErrUnsafe    = errors.New("install: unsafe now")
 	ErrStopped   = errors.New("install: stopped by hand")
-	ErrUnable    = errors.New("install: cannot be started here")
-	ErrNoCommand = errors.New("install: nothing says what to run")
-	ErrNotYet    = errors.New("not yet")
+	ErrUnable    = errors.New("install: this robot cannot start the program")
+	ErrNoCommand = errors.New("install: no command to run")
+	ErrNotYet    = errors.New("not ready yet")
 )
 
 // A refusal is an error that matches sentinel errors without including their text.
@@ -31,8 +31,12 @@ func (e *refusal) Error() string { return e.text }
 
 func (e *refusal) Unwrap() []error { return e.means }
 
-// ByHand is the text with which the reported reason for every manual stop begins.
+// ByHand is the text with which the reported reason for every manual stop begins. Other nodes,
+// including released builds, match it in health reports, so it must not change.
 const ByHand = "stopped by hand"
+
+// UnknownStatus is the Exit.Reason of a payload whose exit status cannot be read.
+const UnknownStatus = "exit status unknown"
 
 // A Turn reports that an operator or the system started or stopped a payload, bypassing the driver.
 type Turn struct {
@@ -47,10 +51,10 @@ type Exit struct {
 	// Code is the exit status. It is -1 after a signal, and for an adopted process, whose status
 	// only its parent can read.
 	Code int
-	// Reason is readable text such as "exit status 3", "signal: killed" or "gone".
+	// Reason is readable text such as "exit status 3", "signal: killed" or UnknownStatus.
 	Reason string
-	// Why is the driver's diagnosis, if it has one, such as "run has Windows' line ends; save it
-	// with Unix ones".
+	// Why is the driver's diagnosis, if it has one, such as "run has Windows line endings;
+	// convert them to LF".
 	Why string
 	// Said is the last significant line of the payload's output, at most 1000 bytes. Log is the
 	// path of the full output, or a command that shows it. Both are empty if unknown.

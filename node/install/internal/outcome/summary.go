@@ -94,13 +94,13 @@ func Shorten(line string) string {
 	line = enginePrefix.ReplaceAllString(line, "")
 	_, library, is := strings.Cut(line, "error while loading shared libraries: ")
 	if library, is2 := strings.CutSuffix(library, ": cannot open shared object file: No such file or directory"); is && is2 {
-		return library + " is not here (a shared library)"
+		return "shared library " + library + " not found"
 	}
 	// /lib/libc.so.6: version `GLIBC_2.38' not found (required by bin/nav)
 	library, rest, is := strings.Cut(line, ": version `")
 	version, program, is2 := strings.Cut(rest, "' not found (required by ")
 	if is && is2 {
-		return fmt.Sprintf("%s needs %s, which %s here lacks", path.Base(strings.TrimSuffix(program, ")")), version, path.Base(library))
+		return fmt.Sprintf("%s needs %s, not found in %s", path.Base(strings.TrimSuffix(program, ")")), version, path.Base(library))
 	}
 	return line
 }

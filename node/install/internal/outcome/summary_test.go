@@ -21,8 +21,8 @@ func TestLastWords(t *testing.T) {
 		{"colours and rubbish", old + "\x1b[31mE\x1b[0m \xff\x00b\tc\n", `E \xff\x00b c`},
 		{"trimmed meanwhile", "x\ny\n", "y"},
 		{"long before it", old + strings.Repeat("word ", 5000) + "\nlast\n", "last"},
-		{"a missing library", old + "/s/a/bin/nav: error while loading shared libraries: libopencv_core.so.406: cannot open shared object file: No such file or directory\n", "libopencv_core.so.406 is not here (a shared library)"},
-		{"an older libc", old + "/s/a/bin/nav: /lib/x86_64-linux-gnu/libc.so.6: version `GLIBC_2.38' not found (required by /s/a/bin/nav)\n", "nav needs GLIBC_2.38, which libc.so.6 here lacks"},
+		{"a missing library", old + "/s/a/bin/nav: error while loading shared libraries: libopencv_core.so.406: cannot open shared object file: No such file or directory\n", "shared library libopencv_core.so.406 not found"},
+		{"an older libc", old + "/s/a/bin/nav: /lib/x86_64-linux-gnu/libc.so.6: version `GLIBC_2.38' not found (required by /s/a/bin/nav)\n", "nav needs GLIBC_2.38, not found in libc.so.6"},
 		{"a file of the slot", old + "/s/a/bin/nav: cannot read /s/a/etc/map.yaml", "bin/nav: cannot read etc/map.yaml"},
 		{"Go", old + "2026/12/22 up\npanic: no camera\n\ngoroutine 1 [running]:\nmain.(*nav).start(0x0)\n\t/src/main.go:5 +0x25\nmain.main()\n\t/src/main.go:9 +0x1d\nexit status 2\n", "panic: no camera"},
 		{"Go, a signal", old + "panic: runtime error: invalid memory address or nil pointer dereference\n[signal SIGSEGV: segmentation violation code=0x1 addr=0x0 pc=0x47]\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:9 +0x1d\n", "panic: runtime error: invalid memory address or nil pointer dereference"},
@@ -54,7 +54,7 @@ func TestExitText(t *testing.T) {
 	require.Equal(t, "exit status 3: no camera (/var/log/nav)", x.Text())
 	x.Log = "/var/lib/starling/slots/navigation/log"
 	require.Equal(t, "exit status 3: no camera", x.Text(), "the words matter more than the place")
-	require.Equal(t, "gone", Exit{Reason: "gone"}.Text())
+	require.Equal(t, UnknownStatus, Exit{Reason: UnknownStatus}.Text())
 	x = Exit{Reason: "exit status 127", Said: "run: not found", Why: "run needs /usr/bin/python3.13, which is not here"}
 	require.Equal(t, "exit status 127: run needs /usr/bin/python3.13, which is not here: run: not found", x.Words())
 	x.Why += " on this robot"

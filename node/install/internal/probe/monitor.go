@@ -36,7 +36,7 @@ func NewMonitor(watches []Watch) (*Monitor, error) {
 		w := &p.watches[i]
 		errs = append(errs, w.setDefaults())
 		if seen[w.Name] {
-			errs = append(errs, fmt.Errorf("install: two probes are called %q", w.Name))
+			errs = append(errs, fmt.Errorf("install: duplicate probe name %q", w.Name))
 		}
 		seen[w.Name] = true
 	}

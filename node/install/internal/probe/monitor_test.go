@@ -84,7 +84,7 @@ func TestProbesFold(t *testing.T) {
 		require.NoError(t, <-done)
 	})
 	_, err := NewMonitor([]Watch{{Name: "x", Prober: FileProbe{}}, {Name: "x", Prober: FileProbe{}}, {Name: "y"}})
-	require.ErrorContains(t, err, `two probes are called "x"`)
+	require.ErrorContains(t, err, `duplicate probe name "x"`)
 	require.ErrorContains(t, err, `probe "y"`)
 	synctest.Test(t, func(t *testing.T) {
 		p, err := NewMonitor(nil)

@@ -35,7 +35,7 @@ const (
 
 // ErrFailNow is wrapped by a probe error that fails the payload immediately, without waiting for
 // Watch.FailAfter consecutive failures. A crash loop is an example.
-var ErrFailNow = errors.New("failed at once")
+var ErrFailNow = errors.New("fatal error")
 
 // A Prober runs one health check. Probe returns nil if the payload is healthy.
 type Prober interface {
@@ -132,7 +132,7 @@ type FileProbe struct {
 func (p FileProbe) Probe(context.Context) error {
 	in, err := os.Open(p.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is not there", filepath.Base(p.Path))
+		return fmt.Errorf("%s does not exist", filepath.Base(p.Path))
 	}
 	if err != nil {
 		return err
@@ -144,9 +144,9 @@ func (p FileProbe) Probe(context.Context) error {
 	}
 	switch age := time.Since(st.ModTime()); {
 	case p.MaxAge > 0 && age > p.MaxAge:
-		return fmt.Errorf("%s is %v old, at most %v is well", filepath.Base(p.Path), age.Round(time.Second), p.MaxAge)
+		return fmt.Errorf("%s is %v old (max_age is %v)", filepath.Base(p.Path), age.Round(time.Second), p.MaxAge)
 	case p.MaxAge > 0 && age < -p.MaxAge: // otherwise the file would count as fresh until the clock catches up
-		return fmt.Errorf("%s is from before the clock went back %v", filepath.Base(p.Path), -age.Round(time.Second))
+		return fmt.Errorf("%s has a timestamp %v in the future", filepath.Base(p.Path), -age.Round(time.Second))
 	}
 	if p.Contains == "" {
 		return nil
@@ -157,10 +157,10 @@ func (p FileProbe) Probe(context.Context) error {
 	}
 	if !bytes.Contains(data, []byte(p.Contains)) {
 		if p.leadsToPrivate(st) {
-			return fmt.Errorf("%s does not say %q", filepath.Base(p.Path), p.Contains)
+			return fmt.Errorf("%s does not contain %q", filepath.Base(p.Path), p.Contains)
 		}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
-		return fmt.Errorf("%s says %q, not %q", filepath.Base(p.Path), line[:min(len(line), 60)], p.Contains)
+		return fmt.Errorf("%s contains %q, not %q", filepath.Base(p.Path), line[:min(len(line), 60)], p.Contains)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ type Watch struct {
 
 func (w *Watch) setDefaults() error {
 	if w.Name == "" || w.Prober == nil || w.Every < 0 || w.Timeout < 0 || w.FailAfter < 0 || w.StartAfter < 0 {
-		return fmt.Errorf("install: probe %q: needs a name and a question, and no time may be negative", w.Name)
+		return fmt.Errorf("install: probe %q: Name and Prober are required, and no duration or count may be negative", w.Name)
 	}
 	w.Every = cmp.Or(w.Every, DefaultProbeEvery)
 	w.Timeout = cmp.Or(w.Timeout, DefaultProbeTimeout)
@@ -208,7 +208,7 @@ func (w *Watch) check(ctx context.Context) error {
 	defer cancel()
 	err := w.Prober.Probe(timed)
 	if err != nil && timed.Err() != nil && ctx.Err() == nil && !errors.Is(err, ctx.Err()) {
-		return fmt.Errorf("no answer within %v", w.Timeout)
+		return fmt.Errorf("timed out after %v", w.Timeout)
 	}
 	return err
 }

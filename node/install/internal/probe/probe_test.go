@@ -39,15 +39,15 @@ func TestProbers(t *testing.T) {
 	}{
 		"exec":         {ExecProbe{Argv: []string{"true"}}, ""},
 		"exec fails":   {ExecProbe{Argv: []string{"sh", "-c", "echo no fix >&2; exit 1"}}, "no fix"},
-		"exec empty":   {ExecProbe{}, "nothing says what to run"},
+		"exec empty":   {ExecProbe{}, "no command to run"},
 		"http":         {HTTPProbe{URL: srv.URL + "/ok"}, ""},
 		"http fails":   {HTTPProbe{URL: srv.URL + "/bad"}, "503 Service Unavailable: motor 3 is hot"},
 		"http moved":   {HTTPProbe{URL: srv.URL + "/moved"}, "302"},
 		"file":         {FileProbe{Path: file, Contains: "mode=flying", MaxAge: time.Hour}, ""},
 		"file differs": {FileProbe{Path: file, Contains: "mode=idle"}, "not \"mode=idle\""},
-		"file old":     {FileProbe{Path: old, MaxAge: time.Minute}, "old, at most 1m0s is well"},
-		"file ahead":   {FileProbe{Path: ahead, MaxAge: time.Minute}, "before the clock went back"},
-		"file missing": {FileProbe{Path: file + "x"}, "is not there"},
+		"file old":     {FileProbe{Path: old, MaxAge: time.Minute}, "old (max_age is 1m0s)"},
+		"file ahead":   {FileProbe{Path: ahead, MaxAge: time.Minute}, "in the future"},
+		"file missing": {FileProbe{Path: file + "x"}, "does not exist"},
 	} {
 		err := c.p.Probe(t.Context())
 		if c.want == "" {
@@ -58,7 +58,7 @@ func TestProbers(t *testing.T) {
 	}
 	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
 	require.NoError(t, w.setDefaults())
-	require.EqualError(t, w.check(t.Context()), "no answer within 50ms")
+	require.EqualError(t, w.check(t.Context()), "timed out after 50ms")
 }
 
 // A payload cannot make the node reveal a file that only the node may read.
@@ -68,9 +68,9 @@ func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
 	require.NoError(t, os.WriteFile(key, []byte("secret 1"), 0o600))
 	require.NoError(t, os.Symlink(key, link))
 	p := FileProbe{Path: link, Contains: "ok"}
-	require.EqualError(t, p.Probe(t.Context()), `health does not say "ok"`)
+	require.EqualError(t, p.Probe(t.Context()), `health does not contain "ok"`)
 	data, _, err := p.read(t.Context())
-	require.ErrorContains(t, err, "is a link to a file that not everybody may read")
+	require.ErrorContains(t, err, "is a symlink to a file that is not world-readable")
 	require.Empty(t, data)
 
 	data, _, err = FileProbe{Path: key}.read(t.Context())

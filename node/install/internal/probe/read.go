@@ -32,7 +32,7 @@ func Reader(p Prober) ReadFunc {
 // it may have been truncated, so checkComplete also returns an error.
 func checkComplete(data []byte, limit int, err error) ([]byte, time.Time, error) {
 	if err == nil && len(data) >= limit {
-		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)
+		err = fmt.Errorf("the output is too large: it must be less than %d KiB", limit>>10)
 	}
 	return data, time.Time{}, err
 }
@@ -64,10 +64,10 @@ func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
 		return nil, time.Time{}, err
 	}
 	if !st.Mode().IsRegular() {
-		return nil, time.Time{}, fmt.Errorf("%s is no plain file", p.Path)
+		return nil, time.Time{}, fmt.Errorf("%s is not a regular file", p.Path)
 	}
 	if p.leadsToPrivate(st) {
-		return nil, time.Time{}, fmt.Errorf("%s is a link to a file that not everybody may read: name that file itself", p.Path)
+		return nil, time.Time{}, fmt.Errorf("%s is a symlink to a file that is not world-readable: use the path of that file", p.Path)
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
 	data, written, err := checkComplete(data, maxSourceBytes, err)

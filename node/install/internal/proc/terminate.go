@@ -47,7 +47,7 @@ func Terminate(ctx context.Context, sig syscall.Signal, grace time.Duration, lis
 		return nil
 	}
 	if left := list(); len(left) > 0 { // on a stalled machine, they may have exited since the last check
-		return errors.New("it does not die: " + Names(left))
+		return errors.New("still running after SIGKILL: " + Names(left))
 	}
 	return nil
 }

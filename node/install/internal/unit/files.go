@@ -45,17 +45,18 @@ func allowedOf(unit string) string {
 	return "starling-" + strings.TrimSuffix(unitName(unit), ".service") + "-allowed.target"
 }
 
-// WriteFiles writes the drop-in and the targets, and loads them into systemd.
+// WriteFiles writes the drop-in and the targets, and loads them into systemd. The Debian package's
+// postrm script recognizes these files by the words "# Kept by starlingd".
 func (u *Supervisor) WriteFiles(ctx context.Context) error {
 	target := "starling-" + u.Component + ".target"
 	files := [][2]string{
 		{filepath.Join(unitName(u.Name)+".d", dropInFile),
-			"# Kept by starlingd: where this program's data are, and whether somebody has stopped it.\n[Unit]\nWants=" + u.allowed() +
+			"# Kept by starlingd. Sets the program's environment and tracks manual stops.\n[Unit]\nWants=" + u.allowed() +
 				"\n[Service]\n" + environmentLine(u.Dir)},
 		{u.allowed(),
-			"# Kept by starlingd.\n[Unit]\nDescription=Nobody has stopped " + u.Name + "\nPartOf=" + unitName(u.Name) + "\n"},
+			"# Kept by starlingd.\n[Unit]\nDescription=Active unless " + u.Name + " was stopped manually\nPartOf=" + unitName(u.Name) + "\n"},
 		{target,
-			"# Kept by starlingd: lets systemd remember how " + u.Name + " ended.\n[Unit]\nDescription=Memory of " + u.Name +
+			"# Kept by starlingd. Makes systemd retain the exit status of " + u.Name + ".\n[Unit]\nDescription=Retains the exit status of " + u.Name +
 				"\nPropagatesReloadTo=" + unitName(u.Name) + "\nAfter=" + u.allowed() + "\nIgnoreOnIsolate=yes\n"},
 	}
 	if err := u.writeUnits(ctx, files); err != nil {
@@ -130,7 +131,7 @@ func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 			}
 			state := ParseState(string(out))
 			if !slices.Contains(strings.Fields(state["Names"]), own) && (!state.down() || state["UnitFileState"] == "enabled") {
-				return outcome.Refuse(unit+" runs it: name it in robot.yaml, or stop and disable it", outcome.ErrUnable, outcome.ErrLater)
+				return outcome.Refuse(unit+" runs this program: set unit in robot.yaml, or stop and disable it", outcome.ErrUnable, outcome.ErrLater)
 			}
 		}
 	}

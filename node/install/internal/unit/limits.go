@@ -49,7 +49,7 @@ func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits, stopSi
 	if quota, err := time.ParseDuration(strings.ReplaceAll(s["CPUQuotaPerSecUSec"], " ", "")); err == nil { // fails for "infinity"
 		own.CPUPercent = int64(100 * quota / time.Second)
 	}
-	text := "# Kept by starlingd: the limits of the release, or the unit's where those are lower.\n[Service]\n" + strings.Join(LimitProperties(want.Narrow(own)), "\n") + "\n"
+	text := "# Kept by starlingd. Sets the release's limits, or the unit's own limits if they are lower.\n[Service]\n" + strings.Join(LimitProperties(want.Narrow(own)), "\n") + "\n"
 	if stopSignal == "" && s.Number("KillSignal") == int64(syscall.SIGTERM) {
 		stopSignal = fallback
 	}

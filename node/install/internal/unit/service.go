@@ -60,10 +60,10 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Env)
 	marks, unmarked := u.markProperties(spec)
 	if err := cmp.Or(err, unmarked); err != nil {
-		return nil, outcome.Refuse("tell systemd what to run: "+err.Error(), outcome.ErrUnable)
+		return nil, outcome.Refuse("write the service files: "+err.Error(), outcome.ErrUnable)
 	}
 	properties := append(append(marks, spec.Properties...),
-		"Description=Starling runs "+spec.Component, "WorkingDirectory="+spec.Dir, "EnvironmentFile="+files.Environment,
+		"Description=Starling component "+spec.Component, "WorkingDirectory="+spec.Dir, "EnvironmentFile="+files.Environment,
 		"StandardOutput=append:"+spec.LogFile, "StandardError=inherit", "IgnoreSIGPIPE=no",
 		fmt.Sprintf("TimeoutStopSec=%dms", max(spec.Grace.Milliseconds(), 1)),
 		"RemainAfterExit=yes", // otherwise systemd discards the exit status
@@ -90,14 +90,14 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable)
 	}
 	if refused != nil && s.Number("ExecMainPID") != 0 && s.Number("ExecMainPID") == before.Number("ExecMainPID") {
-		return nil, outcome.Refuse("systemd still holds the last run: systemctl status "+name, outcome.ErrUnable)
+		return nil, outcome.Refuse("previous run not cleaned up: systemctl status "+name, outcome.ErrUnable)
 	}
 	// systemd-run also fails if the program exits immediately. That is an exit and not a failed
 	// start.
 	if status := s.Number("ExecMainStatus"); refused != nil && (s.Number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
 		text := outcome.Printable(outcome.FirstLine(output)) + " (systemd-run: " + refused.Error() + ")"
 		if status != 0 {
-			text = fmt.Sprintf("systemd says %d: journalctl -u %s", status, name)
+			text = fmt.Sprintf("systemd error %d: journalctl -u %s", status, name)
 		}
 		if !fsutil.Missing(filepath.Join(spec.Dir, manifest.SettingsFile)) { // the settings may be at fault, so a rollback may help
 			return nil, errors.New(text)

@@ -133,7 +133,7 @@ func (s State) Exit() outcome.Exit {
 	case "1":
 		e.Code, e.Reason = status, fmt.Sprintf("exit status %d", status)
 		if status == 203 {
-			e.Reason += ", its command cannot be executed"
+			e.Reason += ", cannot execute the command"
 		}
 	case "2", "3":
 		e.Reason = "signal: " + syscall.Signal(status).String()
