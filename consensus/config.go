@@ -86,7 +86,7 @@ func (c *Config) Validate() error {
 	bad(c.SnapshotEvery == 0 || c.SnapshotEvery >= 4, "SnapshotEvery %d is below 4", c.SnapshotEvery)
 	bad(c.Genesis != nil, "Genesis is nil")
 	if c.Genesis != nil {
-		bad(c.Genesis.Seal().Digest() == c.GenesisDigest, "GenesisDigest is not that of Genesis")
+		bad(c.Genesis.Seal().Digest() == c.GenesisDigest, "GenesisDigest does not match Genesis")
 	}
 	return errors.Join(errs...)
 }

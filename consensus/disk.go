@@ -99,7 +99,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	var b []byte
 	for _, l := range logs {
 		if last != 0 && l.Index != last+1 {
-			return fmt.Errorf("consensus: entry %d after %d", l.Index, last)
+			return fmt.Errorf("consensus: entry %d does not follow entry %d", l.Index, last)
 		}
 		last = l.Index
 		b = appendEntry(b, l)
@@ -130,7 +130,7 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	}
 	if to < last {
 		if from > first {
-			return fmt.Errorf("consensus: entries %d to %d are in the middle of %d to %d", from, to, first, last)
+			return fmt.Errorf("consensus: cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, first, last)
 		}
 		return d.truncateHead(to + 1)
 	}
@@ -170,7 +170,7 @@ func (d *disk) Set(key, value []byte) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	if len(key) > 255 {
-		return fmt.Errorf("consensus: a key of %d bytes", len(key))
+		return fmt.Errorf("consensus: key is too long: %d bytes", len(key))
 	}
 	if err := d.write(appendStable(nil, string(key), value)); err != nil {
 		return err

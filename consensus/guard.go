@@ -25,7 +25,7 @@ const (
 )
 
 // errGuard rejects an RPC that would crash or mislead Raft.
-var errGuard = errors.New("consensus: refused by the guard")
+var errGuard = errors.New("consensus: invalid Raft request")
 
 // guard is a Raft transport that validates what other voters send. Raft itself panics on a
 // malformed configuration or an unknown entry type, and accepts any configuration and any term in
@@ -145,7 +145,7 @@ func (g *guard) checkTerm(term uint64) error {
 		most = maxFirstTerm
 	}
 	if term > now && term-now > most || term > math.MaxUint64/2 {
-		return fmt.Errorf("%w: term %d, now is %d", errGuard, term, now)
+		return fmt.Errorf("%w: term %d is too far ahead of the current term %d", errGuard, term, now)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func openJournal(path string) (*journal, error) {
 		return nil, fmt.Errorf("%w: open the log: %v", ErrDamaged, err)
 	}
 	if err := j.file.Truncate(j.size); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w: drop the torn end of the log: %v", ErrDamaged, err), j.file.Close())
+		return nil, errors.Join(fmt.Errorf("%w: truncate an incomplete write in the log: %v", ErrDamaged, err), j.file.Close())
 	}
 	return j, nil
 }
@@ -83,7 +83,7 @@ func openJournal(path string) (*journal, error) {
 // replay loads the records in data, and sets size to the length of the intact part.
 func (j *journal) replay(data []byte) error {
 	if len(data) < len(journalMagic) || string(data[:len(journalMagic)]) != journalMagic {
-		return errors.New("it does not begin like a log")
+		return errors.New("invalid log header")
 	}
 	j.size = int64(len(journalMagic))
 	marked := false
@@ -123,7 +123,7 @@ func (j *journal) applyRecord(p []byte) error {
 		}
 		j.stable[string(p[1:1+p[0]])] = slices.Clone(p[1+p[0]:])
 	default:
-		return fmt.Errorf("a record of kind %d with %d bytes", kind, len(p))
+		return fmt.Errorf("invalid record of kind %d with %d bytes", kind, len(p))
 	}
 	return nil
 }
@@ -209,10 +209,10 @@ func (j *journal) rewrite(log []raft.Log, stable map[string][]byte) error {
 	}
 	if err := durable.WriteVital(j.path, b, 0o600); err != nil {
 		if j.file != nil && !sameFile(j.path, j.file) {
-			j.broken = fmt.Errorf("%w: write the log anew: %v", ErrDamaged, err)
+			j.broken = fmt.Errorf("%w: rewrite the log: %v", ErrDamaged, err)
 			return j.broken
 		}
-		return fmt.Errorf("write the log anew: %w", err)
+		return fmt.Errorf("rewrite the log: %w", err)
 	}
 	f, err := os.OpenFile(j.path, os.O_RDWR, 0o600)
 	if err != nil {

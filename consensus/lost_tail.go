@@ -29,7 +29,7 @@ func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
 			continue
 		}
 		if n++; n > maxLostTail {
-			return fmt.Errorf("%w: the log ends at %d, and raft goes by an entry %d that was replaced", ErrDiverged, held, believed)
+			return fmt.Errorf("%w: the log ends at %d, but Raft still refers to entry %d, which was replaced", ErrDiverged, held, believed)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	newest, chain := r.tally.ledger.Newest(), r.tally.ledger.Chain()
 	r.mu.Unlock()
 	if newest.Certificate == nil || s.Index != s.OrderIndex || s.Statement() != newest.Certificate.Statement {
-		return nil, fmt.Errorf("%w: it is at %d, the newest certificate is for %s", ErrNotCertified, s.Index, newest.Order.Pointer())
+		return nil, fmt.Errorf("%w: the state is at index %d, but the newest certificate is for %s", ErrNotCertified, s.Index, newest.Order.Pointer())
 	}
 	return encodedSnapshot(canonical.Encode(snapshot{Format: SnapshotFormat, Proof: newProof(chain, newest), State: s.Encode()})), nil
 }
@@ -139,7 +139,7 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 		return fmt.Errorf("%w: a signature of %s from %s", ErrStranger, s.Signature.Key.Short(), from.Short())
 	}
 	if !s.Statement.Verify(s.Signature) {
-		return fmt.Errorf("%w: a wrong signature of %s", order.ErrUncertified, s.Signature.Key.Short())
+		return fmt.Errorf("%w: invalid signature of %s", order.ErrUncertified, s.Signature.Key.Short())
 	}
 	known := true
 	if s.Statement.Index >= newest {

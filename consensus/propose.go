@@ -46,7 +46,7 @@ func (r *Replica) Propose(ctx context.Context, d *rollout.Decision) error {
 func (r *Replica) propose(ctx context.Context, e *engine, d *rollout.Decision) error {
 	data := d.Encode()
 	if len(data) > rollout.MaxDecisionBytes {
-		return fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrRefused, len(data), rollout.MaxDecisionBytes)
+		return fmt.Errorf("%w: the proposal has %d bytes, the limit is %d", ErrRefused, len(data), rollout.MaxDecisionBytes)
 	}
 	f := e.raft.Apply(data, r.cfg.Heartbeat)
 	if err := r.leadershipError(e.await(ctx, f)); err != nil {
@@ -89,7 +89,7 @@ func (r *Replica) HandOver(ctx context.Context) error {
 		return nil
 	}
 	if err := r.transfer(ctx, e, func(order.Voter) bool { return true }); err != nil && !errors.Is(err, raft.ErrNotLeader) {
-		return fmt.Errorf("hand over the lead: %w", err)
+		return fmt.Errorf("transfer leadership: %w", err)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func openSigningLog(path string, genesis manifest.Digest) (*signingLog, error) {
 		v.damaged = true
 		return v, nil
 	case err != nil:
-		return nil, fmt.Errorf("%w: read vows: %v", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: read the signing log: %v", ErrDamaged, err)
 	}
 	if err := v.parse(data); err != nil {
 		return nil, err
@@ -71,10 +71,10 @@ func openSigningLog(path string, genesis manifest.Digest) (*signingLog, error) {
 		return v, nil
 	}
 	if v.file, err = os.OpenFile(path, os.O_RDWR, 0o600); err != nil {
-		return nil, fmt.Errorf("%w: open vows: %v", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: open the signing log: %v", ErrDamaged, err)
 	}
 	if err := v.file.Truncate(v.size); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w: cut the torn end of vows: %v", ErrDamaged, err), v.file.Close())
+		return nil, errors.Join(fmt.Errorf("%w: truncate an incomplete write in the signing log: %v", ErrDamaged, err), v.file.Close())
 	}
 	return v, nil
 }
@@ -141,7 +141,7 @@ func (v *signingLog) raiseFloor(index uint64) error {
 // ErrDamaged if the disk fails.
 func (v *signingLog) record(s order.Statement) error {
 	if v.damaged {
-		return fmt.Errorf("%w: the memory of it is damaged", ErrVow)
+		return fmt.Errorf("%w: the signing log is damaged", ErrVow)
 	}
 	w := signedEntry{index: s.Index, statement: manifest.Sum(canonical.Encode(&s))}
 	for _, k := range v.entries {
@@ -172,11 +172,11 @@ func (v *signingLog) append(w signedEntry) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%w: write a vow: %v", ErrDamaged, err)
+		return fmt.Errorf("%w: append to the signing log: %v", ErrDamaged, err)
 	}
 	if err := v.file.Sync(); err != nil {
 		// The file's contents are unknown. Close it, so that the next append rewrites it.
-		return errors.Join(fmt.Errorf("%w: sync vows: %v", ErrDamaged, err), v.close())
+		return errors.Join(fmt.Errorf("%w: sync the signing log: %v", ErrDamaged, err), v.close())
 	}
 	v.size += int64(signingEntryBytes)
 	v.highest = w.index
@@ -191,11 +191,11 @@ func (v *signingLog) rewrite() error {
 		b = append(b, w.encode()...)
 	}
 	if err := errors.Join(v.close(), durable.WriteVital(v.path, b, 0o600)); err != nil {
-		return fmt.Errorf("%w: write vows: %v", ErrDamaged, err)
+		return fmt.Errorf("%w: write the signing log: %v", ErrDamaged, err)
 	}
 	f, err := os.OpenFile(v.path, os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("%w: open vows: %v", ErrDamaged, err)
+		return fmt.Errorf("%w: open the signing log: %v", ErrDamaged, err)
 	}
 	v.file, v.size = f, int64(len(b))
 	return nil

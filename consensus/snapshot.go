@@ -69,7 +69,7 @@ func newProof(chain []order.Proven, newest order.Proven) proof {
 // genesis, which it gets by calling the function fresh.
 func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 	if p.Format != SnapshotFormat || len(p.Chain) > MaxChain {
-		return nil, fmt.Errorf("proof: %w: %d changes of electorate", canonical.ErrTooLarge, len(p.Chain))
+		return nil, fmt.Errorf("proof: %w: %d voter changes", canonical.ErrTooLarge, len(p.Chain))
 	}
 	l := fresh()
 	links := p.Chain
@@ -108,14 +108,14 @@ func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *ord
 	}
 	cert := l.Newest().Certificate
 	if cert == nil {
-		return forged(errors.New("it carries no certificate"))
+		return forged(errors.New("the certificate is missing"))
 	}
 	state, err := rollout.DecodeState(s.State)
 	if err != nil {
 		return forged(err)
 	}
 	if state.Index != state.OrderIndex || state.Statement() != cert.Statement {
-		return forged(fmt.Errorf("its state at index %d is not the one certified at %d", state.Index, cert.Statement.Index))
+		return forged(fmt.Errorf("the state at index %d differs from the certified state at index %d", state.Index, cert.Statement.Index))
 	}
 	return state, l, nil
 }
@@ -158,7 +158,7 @@ func sweepSnapshots(dir string) error {
 // Create implements raft.SnapshotStore.
 func (s *store) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	if ci > index {
-		return nil, fmt.Errorf("%w: at %d with a configuration of %d", ErrForged, index, ci)
+		return nil, fmt.Errorf("%w: the snapshot at index %d has a configuration from index %d", ErrForged, index, ci)
 	}
 	sink, err := s.SnapshotStore.Create(v, index, term, c, ci, t)
 	if err != nil {
@@ -194,7 +194,7 @@ func (k *checkedSink) Close() error {
 	k.closed = true
 	state, l, err := openSnapshot(k.data.Bytes(), k.store.fresh)
 	if err == nil && state.Index != k.index {
-		err = fmt.Errorf("%w: the state of index %d for index %d", ErrForged, state.Index, k.index)
+		err = fmt.Errorf("%w: the state is at index %d, expected %d", ErrForged, state.Index, k.index)
 	}
 	if err == nil {
 		err = k.store.fits(k.configuration, l)

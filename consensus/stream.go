@@ -135,7 +135,7 @@ func (l *streamLayer) accept(spawn func(func())) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("consensus: accept connections of voters: %w", err)
+			return fmt.Errorf("consensus: accept connections from voters: %w", err)
 		}
 		c := &conn{Conn: raw, key: key, inbound: true, layer: l}
 		if !l.isVoter(key) || !l.track(c) {

@@ -152,7 +152,7 @@ func (t *tally) contradicted(index uint64, mine *order.Statement) error {
 }
 
 func diverged(index uint64) error {
-	return fmt.Errorf("%w: at index %d voters certified another one", ErrDiverged, index)
+	return fmt.Errorf("%w: the voters certified a different state at index %d", ErrDiverged, index)
 }
 
 // add stores a voter's verified signature and reports whether it was new. It returns ErrDiverged if

@@ -24,7 +24,7 @@ func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
 		m := s.capture(3)
 		for _, term := range []uint64{math.MaxUint64, math.MaxUint64 / 4, before + maxTermLeap + 1} {
 			err := m.AppendEntries("victim", address(voter(0)), &raft.AppendEntriesRequest{RPCHeader: m.header(), Term: term}, &raft.AppendEntriesResponse{})
-			require.ErrorContains(t, err, "refused by the guard")
+			require.ErrorContains(t, err, "invalid Raft request")
 		}
 		require.Equal(t, before, s.seats[0].r.Term())
 		require.NoError(t, m.AppendEntries("victim", address(voter(0)), &raft.AppendEntriesRequest{RPCHeader: m.header(), Term: before + 1}, &raft.AppendEntriesResponse{}))

@@ -23,7 +23,7 @@ func isMark(payload []byte) bool {
 }
 
 // errTorn indicates an incomplete record at the end of the file.
-var errTorn = errors.New("torn")
+var errTorn = errors.New("incomplete write")
 
 // torn reports whether an unreadable record belongs to the last write, in which case a power
 // failure can explain the damage. The argument at is the record's offset in data, and why is its
@@ -59,7 +59,7 @@ func readRecord(data []byte) ([]byte, int, error) {
 		if zero(data) {
 			return nil, 0, errTorn // the file was extended before its data was written
 		}
-		return nil, 0, fmt.Errorf("a record of %d bytes", size)
+		return nil, 0, fmt.Errorf("invalid record size %d", size)
 	}
 	if int64(len(data)) < 8+size {
 		return nil, 0, errTorn
@@ -69,7 +69,7 @@ func readRecord(data []byte) ([]byte, int, error) {
 		if int64(len(data)) == 8+size {
 			return nil, 0, errTorn
 		}
-		return nil, 0, errors.New("a wrong checksum")
+		return nil, 0, errors.New("checksum mismatch")
 	}
 	return payload, int(8 + size), nil
 }

@@ -54,16 +54,16 @@ func (r *Replica) PrepareVoter(ctx context.Context, v order.Voter) error {
 		return nil
 	}
 	if len(c.Servers) > len(r.State().Electorate.Voters)+1 {
-		return fmt.Errorf("%w: another seat is changing hands, wait until it has", ErrRefused)
+		return fmt.Errorf("%w: another voter change is in progress", ErrRefused)
 	}
 	if err := r.leadershipError(e.await(ctx, e.raft.AddNonvoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
-		return fmt.Errorf("add member %d without a vote: %w", v.Member, err)
+		return fmt.Errorf("add member %d as a non-voter: %w", v.Member, err)
 	}
 	if err := r.caughtUp(ctx, e, v); err != nil {
 		return err
 	}
 	if err := r.leadershipError(e.await(ctx, e.raft.AddVoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
-		return fmt.Errorf("give member %d a vote: %w", v.Member, err)
+		return fmt.Errorf("promote member %d to voter: %w", v.Member, err)
 	}
 	r.holdServer(v.Server)
 	return nil
@@ -94,7 +94,7 @@ func (r *Replica) caughtUp(ctx context.Context, e *engine, v order.Voter) error 
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			return fmt.Errorf("member %d has caught up to %d of %d: %w", v.Member, e.guard.acknowledged(raft.ServerID(v.Server)), goal, ctx.Err())
+			return fmt.Errorf("member %d has replicated only %d of %d log entries: %w", v.Member, e.guard.acknowledged(raft.ServerID(v.Server)), goal, ctx.Err())
 		}
 		if !r.IsLeader() {
 			return r.notLeader()
@@ -106,7 +106,7 @@ func (r *Replica) caughtUp(ctx context.Context, e *engine, v order.Voter) error 
 func (r *Replica) raftServers(ctx context.Context, e *engine) (raft.Configuration, error) {
 	f := e.raft.GetConfiguration()
 	if err := e.await(ctx, f); err != nil {
-		return raft.Configuration{}, fmt.Errorf("read raft's configuration: %w", err)
+		return raft.Configuration{}, fmt.Errorf("read the Raft configuration: %w", err)
 	}
 	return f.Configuration(), nil
 }
@@ -129,9 +129,9 @@ func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters
 	r.mu.Unlock()
 	switch {
 	case r.State().Electorate.Version != certified:
-		return fmt.Errorf("%w: the last change of voters has no certificate yet; wait for it", ErrRefused)
+		return fmt.Errorf("%w: the last voter change is not certified yet", ErrRefused)
 	case length >= MaxChain:
-		return fmt.Errorf("%w: voters changed %d times; begin a new generation", ErrRefused, length)
+		return fmt.Errorf("%w: the voters have changed %d times, which is the limit; start a new generation", ErrRefused, length)
 	case d.Add == nil:
 		return nil
 	}

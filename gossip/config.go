@@ -12,7 +12,7 @@ import (
 )
 
 // ErrConfig is wrapped by every error about invalid arguments to New and SetKeys.
-var ErrConfig = errors.New("gossip: bad config")
+var ErrConfig = errors.New("gossip: invalid configuration")
 
 // Config configures a Membership. New takes ownership of the sockets, and closes them if it fails.
 type Config struct {
@@ -53,7 +53,7 @@ func (c *Config) check() error {
 		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{ErrConfig}, args...)...))
 	}
 	if c.Self >= member.MaxMembers {
-		complain("self is %d, a roster has at most %d members", c.Self, member.MaxMembers)
+		complain("Self is %d, but a swarm has at most %d members", c.Self, member.MaxMembers)
 	}
 	if c.Swarm == "" || len(c.Swarm) > member.MaxSwarmBytes {
 		complain("swarm %q must have 1 to %d bytes", c.Swarm, member.MaxSwarmBytes)
@@ -62,7 +62,7 @@ func (c *Config) check() error {
 		errs = append(errs, err)
 	}
 	if c.Packets == nil || c.Streams == nil || c.Dial == nil {
-		complain("packets, streams and dial are needed")
+		complain("Packets, Streams and Dial are required")
 	}
 	if c.Profile > Narrow {
 		complain("%s is unknown; choose lan, mesh, local or narrow", c.Profile)
@@ -78,7 +78,7 @@ func (c *Config) address() (netip.AddrPort, error) {
 	}
 	a, err := parseAddrPort(text)
 	if err != nil || a.Addr().IsUnspecified() {
-		return a, fmt.Errorf("%w: others cannot reach %q; set Advertise to an IP address and port of this machine", ErrConfig, text)
+		return a, fmt.Errorf("%w: other members cannot reach %q; set Advertise to an IP address and port of this machine", ErrConfig, text)
 	}
 	return a, nil
 }

@@ -27,7 +27,7 @@ var (
 func indexOf(name string) (member.Index, error) {
 	n, err := strconv.ParseUint(name, 10, 16)
 	if err != nil || n >= member.MaxMembers || strconv.FormatUint(n, 10) != name {
-		return 0, fmt.Errorf("%.20q is not an index", name)
+		return 0, fmt.Errorf("invalid member index %.20q", name)
 	}
 	return member.Index(n), nil
 }
@@ -54,7 +54,7 @@ func (d *delegate) check(n *memberlist.Node) (member.Index, error) {
 	}
 	addr, ok := netip.AddrFromSlice(n.Addr)
 	if !ok || addr.IsUnspecified() || addr.IsMulticast() || n.Port == 0 {
-		return 0, fmt.Errorf("%v port %d is no address", n.Addr, n.Port)
+		return 0, fmt.Errorf("invalid address %v, port %d", n.Addr, n.Port)
 	}
 	if _, err := DecodeMeta(n.Meta); err != nil {
 		return 0, err
@@ -62,11 +62,11 @@ func (d *delegate) check(n *memberlist.Node) (member.Index, error) {
 	// A single member with incompatible protocol versions would make memberlist reject every state
 	// exchange with any node that lists it.
 	if v := memberlist.ProtocolVersion2Compatible; int(n.PMin) > v || int(n.PMax) < v || int(n.PCur) != v || n.DMin != 0 || n.DCur != 0 {
-		return 0, fmt.Errorf("protocol versions %d to %d, %d", n.PMin, n.PMax, n.PCur)
+		return 0, fmt.Errorf("incompatible protocol versions %d to %d (current %d)", n.PMin, n.PMax, n.PCur)
 	}
 	if i != d.m.cfg.Self && d.m.cfg.Admit != nil && !d.m.cfg.Admit(i, addr.Unmap().String()) {
 		d.m.newcomers.add(newcomer{i, addr.Unmap().String(), n.Port, time.Now()})
-		return 0, fmt.Errorf("not in the roster")
+		return 0, fmt.Errorf("not in the member list")
 	}
 	return i, nil
 }

@@ -54,7 +54,7 @@ func (m *Membership) Attempts() []Attempt {
 }
 
 // ErrNobody is wrapped by Meet if no member of this swarm responds at the address.
-var ErrNobody = errors.New("gossip: no member of this swarm answers")
+var ErrNobody = errors.New("gossip: no member of this swarm responds")
 
 // Meet exchanges state with the member at an IP address and port. This node then learns of all
 // members that the peer knows. It returns ErrNotRunning outside Run.

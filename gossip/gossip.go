@@ -40,7 +40,7 @@ import (
 
 var (
 	// ErrRan is returned by a second Run, or one after Close: make a new Membership.
-	ErrRan = errors.New("gossip: a membership runs once")
+	ErrRan = errors.New("gossip: a Membership can run only once")
 	// ErrNotRunning is returned by Leave and Meet outside Run. Call Leave before ending Run.
 	ErrNotRunning = errors.New("gossip: not running")
 )
@@ -137,7 +137,7 @@ func build(cfg Config) (*Membership, error) {
 	m.queue = &memberlist.TransmitLimitedQueue{NumNodes: m.table.alive, RetransmitMult: cfg.Profile.memberlist().RetransmitMult}
 	var seed [8]byte
 	if _, err := rand.Read(seed[:]); err != nil {
-		return nil, fmt.Errorf("gossip: no randomness: %w", err)
+		return nil, fmt.Errorf("gossip: read the random source: %w", err)
 	}
 	m.instance = binary.BigEndian.Uint64(seed[:])
 	return m, nil

@@ -54,16 +54,16 @@ func goodConfig(t *testing.T) Config {
 
 func TestNewComplains(t *testing.T) {
 	for what, spoil := range map[string]func(*Config){
-		"roster":          func(c *Config) { c.Self = member.MaxMembers },
-		"swarm":           func(c *Config) { c.Swarm = "" },
-		"swarm \"sssss":   func(c *Config) { c.Swarm = strings.Repeat("s", 33) },
-		"0 gossip keys":   func(c *Config) { c.Keys = nil },
-		"5 gossip keys":   func(c *Config) { c.Keys = [][]byte{testKey, testKey, testKey, testKey, testKey} },
-		"16 bytes":        func(c *Config) { c.Keys = [][]byte{testKey[:16]} },
-		"dial are needed": func(c *Config) { c.Dial = nil },
-		"profile 9":       func(c *Config) { c.Profile = 9 },
-		"0.0.0.0:7946":    func(c *Config) { c.Advertise = "0.0.0.0:7946" },
-		"robot:7946":      func(c *Config) { c.Advertise = "robot:7946" },
+		"roster":            func(c *Config) { c.Self = member.MaxMembers },
+		"swarm":             func(c *Config) { c.Swarm = "" },
+		"swarm \"sssss":     func(c *Config) { c.Swarm = strings.Repeat("s", 33) },
+		"0 gossip keys":     func(c *Config) { c.Keys = nil },
+		"5 gossip keys":     func(c *Config) { c.Keys = [][]byte{testKey, testKey, testKey, testKey, testKey} },
+		"16 bytes":          func(c *Config) { c.Keys = [][]byte{testKey[:16]} },
+		"Dial are required": func(c *Config) { c.Dial = nil },
+		"profile 9":         func(c *Config) { c.Profile = 9 },
+		"0.0.0.0:7946":      func(c *Config) { c.Advertise = "0.0.0.0:7946" },
+		"robot:7946":        func(c *Config) { c.Advertise = "robot:7946" },
 	} {
 		t.Run(what, func(t *testing.T) {
 			c := goodConfig(t)

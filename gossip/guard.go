@@ -23,7 +23,7 @@ func oldPadding(b []byte) bool {
 	return len(b) > 2 && b[0] == labelType && len(b) > 2+int(b[1]) && b[2+int(b[1])] == 0
 }
 
-var errHarmful = errors.New("gossip: the peer sends what no member would, or the way to it damages it")
+var errHarmful = errors.New("gossip: the peer sent invalid data, or the data was corrupted in transit")
 
 // A streamHead validates the start of a stream, which carries one message in each direction. The
 // dialer's message starts with a label, and the response does not.

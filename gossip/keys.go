@@ -15,7 +15,7 @@ const MaxKeys = 4
 
 func checkKeys(keys [][]byte) error {
 	if len(keys) == 0 || len(keys) > MaxKeys {
-		return fmt.Errorf("%w: %d gossip keys, 1 to %d are needed", ErrConfig, len(keys), MaxKeys)
+		return fmt.Errorf("%w: got %d gossip keys, expected 1 to %d", ErrConfig, len(keys), MaxKeys)
 	}
 	for i, k := range keys {
 		if len(k) != KeyBytes {

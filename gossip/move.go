@@ -24,7 +24,7 @@ const moveLeaveRounds = 5
 func (m *Membership) Move(addr string) error {
 	to, err := parseAddrPort(addr)
 	if err != nil || to.Addr().IsUnspecified() {
-		return fmt.Errorf("%w: others cannot reach %q", ErrConfig, addr)
+		return fmt.Errorf("%w: other members cannot reach %q", ErrConfig, addr)
 	}
 	if old := m.advertise.Swap(&to); *old != to {
 		notify(m.moved)
@@ -56,7 +56,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 			list, err = m.create(t, b)
 		}
 		if err != nil {
-			return fmt.Errorf("gossip: start memberlist anew: %w", err)
+			return fmt.Errorf("gossip: restart memberlist: %w", err)
 		}
 	}
 }

@@ -210,7 +210,7 @@ func (t *transport) ended(what string, err error) error {
 	if t.isClosed() || t.ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("gossip: the socket for %s was closed under us: %w", what, err)
+	return fmt.Errorf("gossip: the socket for %s was closed unexpectedly: %w", what, err)
 }
 
 // track wraps conn in a stream with a limited size and lifetime. The argument theirs is true for an
@@ -258,7 +258,7 @@ type stream struct {
 	life    *time.Timer // set under t.mu before the stream is handed out
 }
 
-var errTooMuch = errors.New("gossip: the peer sends more than a state can hold")
+var errTooMuch = errors.New("gossip: the peer's state exceeds the size limit")
 
 // Read is part of net.Conn.
 func (s *stream) Read(b []byte) (int, error) {

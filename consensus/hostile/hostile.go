@@ -43,7 +43,7 @@ type Voter struct {
 func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 	at := v.Electorate.Seat(v.Key)
 	if at < 0 {
-		return errors.New("it has no seat, and so no term")
+		return errors.New("the member is not a voter, so it has no term")
 	}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: layer{v}, MaxRPCsInFlight: 1, Timeout: v.Call, Logger: hclog.NewNullLogger()})
 	me := v.Electorate.Voters[at]

@@ -92,26 +92,26 @@ type Roster struct {
 // Check returns the first problem that makes r invalid. Errors wrap ErrInvalid.
 func (r *Roster) Check() error {
 	if r.Format != RosterFormat || r.Swarm == "" || len(r.Swarm) > MaxSwarmBytes || r.Epoch == 0 {
-		return fmt.Errorf("%w roster: format %d, swarm %q, epoch %d", ErrInvalid, r.Format, r.Swarm, r.Epoch)
+		return fmt.Errorf("%w member list: format %d, swarm %q, epoch %d", ErrInvalid, r.Format, r.Swarm, r.Epoch)
 	}
 	if len(r.Members) > MaxMembers {
-		return fmt.Errorf("%w roster: %d members, the limit is %d", ErrInvalid, len(r.Members), MaxMembers)
+		return fmt.Errorf("%w member list: %d members, the limit is %d", ErrInvalid, len(r.Members), MaxMembers)
 	}
 	ids, keys := map[ID]bool{}, map[envelope.Key]bool{}
 	for i, m := range r.Members {
 		switch {
 		case int(m.Index) != i:
-			return fmt.Errorf("%w roster: member %d stands at place %d", ErrInvalid, m.Index, i)
+			return fmt.Errorf("%w member list: member %d is at position %d", ErrInvalid, m.Index, i)
 		case !manifest.ValidName(string(m.ID)) || m.Role > Base || m.Key.IsZero():
-			return fmt.Errorf("%w roster: member %d has no good name, role or key", ErrInvalid, i)
+			return fmt.Errorf("%w member list: member %d has an invalid name, role or key", ErrInvalid, i)
 		case ids[m.ID] || keys[m.Key]:
-			return fmt.Errorf("%w roster: %s or its key stands twice", ErrInvalid, m.ID)
+			return fmt.Errorf("%w member list: %s or its key is listed twice", ErrInvalid, m.ID)
 		case len(m.Labels) > MaxLabels:
-			return fmt.Errorf("%w roster: %s has %d labels, the limit is %d", ErrInvalid, m.ID, len(m.Labels), MaxLabels)
+			return fmt.Errorf("%w member list: %s has %d labels, the limit is %d", ErrInvalid, m.ID, len(m.Labels), MaxLabels)
 		}
 		for k, v := range m.Labels {
 			if !manifest.ValidName(k) || v == "" || len(v) > 64 {
-				return fmt.Errorf("%w roster: %s has label %s=%q", ErrInvalid, m.ID, k, v)
+				return fmt.Errorf("%w member list: %s has the invalid label %s=%q", ErrInvalid, m.ID, k, v)
 			}
 		}
 		ids[m.ID], keys[m.Key] = true, true
@@ -137,7 +137,7 @@ func OpenRoster(data []byte, swarm string, keys envelope.Keys) (*Roster, *envelo
 		return nil, nil, err
 	}
 	if r.Swarm != swarm {
-		return nil, nil, fmt.Errorf("%w roster: for swarm %q inside an envelope for %q", ErrInvalid, r.Swarm, swarm)
+		return nil, nil, fmt.Errorf("%w member list: for swarm %q inside an envelope for %q", ErrInvalid, r.Swarm, swarm)
 	}
 	return &r, e, nil
 }

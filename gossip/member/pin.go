@@ -36,12 +36,12 @@ func (p Pin) Label() string {
 func ParsePin(label string) (p Pin, err error) {
 	words := strings.SplitN(label, " ", 3)
 	if !manifest.ValidVersion(words[0]) {
-		return p, errors.New("a pin names a version")
+		return p, errors.New("a pin must start with a valid version")
 	}
 	p.Version = words[0]
 	if len(words) > 1 && words[1] != "-" {
 		if p.Until, err = time.Parse(pinDay, words[1]); err != nil {
-			return p, fmt.Errorf("a pin ends on a day such as 2027-10-01: %w", err)
+			return p, fmt.Errorf("invalid end date of the pin: expected a date such as 2027-10-01: %w", err)
 		}
 	}
 	if len(words) > 2 {
