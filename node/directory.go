@@ -42,7 +42,7 @@ func BookOf(path string) (*join.Book, error) {
 func RosterOf(path string) (*member.Roster, error) {
 	data, err := os.ReadFile(statedir.Dir(path).Path("roster"))
 	if err != nil {
-		return nil, fmt.Errorf("read the list of members: %w", err)
+		return nil, fmt.Errorf("read the member list: %w", err)
 	}
 	var r member.Roster
 	e, err := envelope.Decode(data, envelope.Roster)
@@ -50,7 +50,7 @@ func RosterOf(path string) (*member.Roster, error) {
 		err = e.Open(member.RosterFormat, &r)
 	}
 	if err = cmp.Or(err, r.Check()); err != nil {
-		return nil, fmt.Errorf("read the list of members: %w", err)
+		return nil, fmt.Errorf("read the member list: %w", err)
 	}
 	return &r, nil
 }

@@ -93,7 +93,7 @@ type Node struct {
 // file system.
 func New(cfg Config) (*Node, error) {
 	if cfg.Dir == "" {
-		return nil, fmt.Errorf("%w: Dir is empty: say where the node keeps its state", ErrConfig)
+		return nil, fmt.Errorf("%w: Dir is empty: set it to the node's state directory", ErrConfig)
 	}
 	t, err := cluster.TimingOf(cfg.Profile)
 	if err != nil {

@@ -81,8 +81,9 @@ func (n *Node) openIdentity() error {
 		log.Warn("history not read or not written", "err", err)
 	}
 	for _, name := range damaged {
-		text := fmt.Sprintf("the disk had damaged the file %s; its copy is in its place", c.Dir.Path(name))
-		log.Warn(text)
+		path := c.Dir.Path(name)
+		log.Warn("the disk had damaged the file " + path + "; its copy is in its place")
+		text := path + " was damaged and has been restored from its backup copy"
 		n.history.Record(Event{Kind: "file-damaged", Member: string(c.ID()), Text: text})
 	}
 	return nil
@@ -99,7 +100,7 @@ func (n *Node) openPrograms() (err error) {
 	for _, c := range n.cfg.Components {
 		c.Name = cmp.Or(c.Name, manifest.DefaultComponent)
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
-			return fmt.Errorf("%w: component %q needs a good name and an Installer", ErrConfig, c.Name)
+			return fmt.Errorf("%w: component %q needs a valid name and an Installer", ErrConfig, c.Name)
 		}
 		if _, self := c.Installer.(*agent.Driver); self {
 			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))

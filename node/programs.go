@@ -60,7 +60,7 @@ func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView))
 func Supervise(dir, component string, restart func(), log *slog.Logger) (Installer, error) {
 	component = cmp.Or(component, manifest.DefaultComponent)
 	if dir == "" || restart == nil || !manifest.ValidName(component) {
-		return nil, fmt.Errorf("%w: Supervise needs a directory, a good name and a way to restart", ErrConfig)
+		return nil, fmt.Errorf("%w: Supervise needs a directory, a valid component name and a restart function", ErrConfig)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -51,30 +51,30 @@ func run(args, env []string, stdout, stderr io.Writer) int {
 	p := api.ProblemOf(err)
 	fmt.Fprintf(stderr, "starlingd: %s\n", plain.Lines(p.Reason))
 	if p.Next != "" {
-		fmt.Fprintf(stderr, "next: %s\n", plain.Lines(p.Next))
+		fmt.Fprintf(stderr, "hint: %s\n", plain.Lines(p.Next))
 	}
 	return p.Code.Info().Exit
 }
 
 // errFlags means that a usage error has already been printed.
-var errFlags = errors.New("starlingd: bad flags")
+var errFlags = errors.New("starlingd: invalid flags")
 
 func start(args, env []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("starlingd", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	var file string
-	flags.Func("config", "the configuration `FILE`", func(path string) error {
+	flags.Func("config", "read the configuration from `FILE`", func(path string) error {
 		if file != "" && file != path { // not an error, so that existing units keep starting
 			fmt.Fprintf(stderr, "starlingd: warning: --config is given more than once: %q replaces %q\n", path, file)
 		}
 		file = path
 		return nil
 	})
-	check := flags.Bool("check", false, "check the configuration and end")
-	show := flags.Bool("print", false, "like --check, and print the settings as they were understood, without secrets")
-	freezeService := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
-	startedBy := flags.String("started-by", "", "for starlingd itself: the `PATH` of the installed one, when that starts a release of component agent")
-	version := flags.Bool("version", false, "print the version and end")
+	check := flags.Bool("check", false, "validate the configuration and exit")
+	show := flags.Bool("print", false, "like --check, but also print the effective settings, with secrets redacted")
+	freezeService := flags.Bool("freeze-service", false, "run the freeze service instead of the node; it receives \"starling freeze\"\neven if the node is down (a freeze stops updates and is not a safety function)")
+	startedBy := flags.String("started-by", "", "internal: `PATH` of the installed starlingd, set when it starts a release of\nthe component \"agent\"")
+	version := flags.Bool("version", false, "print the version and exit")
 	flags.Usage = func() { usage(stderr, flags) }
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -83,7 +83,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 		return errFlags
 	}
 	if flags.NArg() > 0 {
-		fmt.Fprintf(stderr, "starlingd: does not know what to do with %q\n", flags.Arg(0))
+		fmt.Fprintf(stderr, "starlingd: unexpected argument %q\n", flags.Arg(0))
 		flags.Usage()
 		return errFlags
 	}
@@ -109,7 +109,7 @@ func hintConfigFlag(file string, err error) error {
 		return err
 	}
 	p := api.ProblemOf(err)
-	return &api.Problem{Schema: p.Schema, Code: p.Code, Reason: p.Reason, Next: "name the configuration: starlingd --config /etc/starling/robot.yaml; the service has it already: starling status"}
+	return &api.Problem{Schema: p.Schema, Code: p.Code, Reason: p.Reason, Next: "pass the configuration file with --config /etc/starling/robot.yaml; to check on the installed service instead, run: starling status"}
 }
 
 // checkConfig implements --check, which validates a configuration file. If selfUpdate is true, the
@@ -143,7 +143,7 @@ func report(c *config.Config, notes []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, line := range append(append(notes, more...), "the configuration is good") {
+	for _, line := range append(append(notes, more...), "the configuration is valid") {
 		if _, err := fmt.Fprintln(stdout, plain.Lines(line)); err != nil {
 			return err
 		}
@@ -168,7 +168,10 @@ func runDaemon(file, startedBy string, env []string, stderr io.Writer) error {
 }
 
 func usage(w io.Writer, flags *flag.FlagSet) {
-	fmt.Fprint(w, "usage: starlingd --config FILE [--check [--print]]\n\nStarlingd makes this machine a member of a swarm.\n\n")
+	fmt.Fprint(w, "usage: starlingd --config FILE [--check [--print]]\n\n"+
+		"Run a Starling node. The node joins a swarm, downloads releases from other\n"+
+		"members, installs them, and rolls back a release that fails its health checks.\n"+
+		"The robot's programs keep running when starlingd exits.\n\nflags:\n")
 	flags.PrintDefaults()
 	fmt.Fprint(w, "\nexit codes:\n")
 	for _, c := range api.Codes() {

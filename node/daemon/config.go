@@ -78,7 +78,7 @@ func Invite(c *config.Config) (*join.Invite, error) {
 	swarm, err := node.SwarmOf(c.Dir)
 	switch {
 	case err == nil && c.Swarm != "" && c.Swarm != swarm:
-		return nil, fmt.Errorf("%w: %s belongs to swarm %q, and the configuration says %q", config.ErrConfig, c.Dir, swarm, c.Swarm)
+		return nil, fmt.Errorf("%w: %s belongs to swarm %q, but the configuration specifies swarm %q", config.ErrConfig, c.Dir, swarm, c.Swarm)
 	case err == nil:
 		return nil, nil
 	case !errors.Is(err, node.ErrNotJoined):
@@ -88,7 +88,7 @@ func Invite(c *config.Config) (*join.Invite, error) {
 	}
 	in, err := os.Open(c.Join)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w; ask the operator for one with: starling invite", config.ErrConfig, err)
+		return nil, fmt.Errorf("%w: %w; to create an invite, run on the operator's laptop: starling invite", config.ErrConfig, err)
 	}
 	defer in.Close()
 	data, err := bounded.Read(in, c.Join, "an invite", join.MaxInviteBytes)
@@ -110,7 +110,7 @@ func checkSwarm(c *config.Config, i *join.Invite) error {
 	if c.Swarm == "" || i.Swarm == c.Swarm {
 		return nil
 	}
-	return fmt.Errorf("%w: the invite %s is for swarm %q, and the configuration says %q", config.ErrConfig, cmp.Or(c.Join, i.ID), i.Swarm, c.Swarm)
+	return fmt.Errorf("%w: the invite %s is for swarm %q, but the configuration specifies swarm %q", config.ErrConfig, cmp.Or(c.Join, i.ID), i.Swarm, c.Swarm)
 }
 
 // name returns the member name that the robot requests. If no name is configured, it returns the
@@ -231,7 +231,7 @@ func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate,
 func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.Level)); err != nil {
-		return nil, fmt.Errorf("%w: log.level %q: want debug, info, warn or error", config.ErrConfig, c.Level)
+		return nil, fmt.Errorf("%w: log.level %q: expected debug, info, warn or error", config.ErrConfig, c.Level)
 	}
 	opts := &slog.HandlerOptions{Level: level}
 	var to slog.Handler
@@ -243,7 +243,7 @@ func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	case c.Format == "text":
 		to = slog.NewTextHandler(w, opts)
 	default:
-		return nil, fmt.Errorf("%w: log.format %q: want text or json", config.ErrConfig, c.Format)
+		return nil, fmt.Errorf("%w: log.format %q: expected text or json", config.ErrConfig, c.Format)
 	}
 	to, ring := withRing(to, level)
 	if level > slog.LevelDebug {

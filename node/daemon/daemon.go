@@ -142,7 +142,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 // leave announces that this node is shutting down. It waits at most leaveTimeout, and only logs a
 // failure.
 func leave(n *node.Node, systemd *notifier, log *slog.Logger) {
-	systemd.send(log, "STOPPING=1\nSTATUS=says goodbye")
+	systemd.send(log, "STOPPING=1\nSTATUS=shutting down")
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout) // the caller's context is already cancelled
 	defer cancel()
 	if err := n.Leave(ctx); err != nil {
@@ -165,7 +165,7 @@ func Check(c *config.Config) (notes []string, err error) {
 	case joined == nil:
 		notes = append(notes, fmt.Sprintf("%s belongs to swarm %s", c.Dir, swarm))
 	case i != nil:
-		notes = append(notes, fmt.Sprintf("would join swarm %s by invite %s, which expires %s", i.Swarm, i.ID, i.Expires.Format(time.RFC3339)))
+		notes = append(notes, fmt.Sprintf("would join swarm %s with invite %s, which expires at %s", i.Swarm, i.ID, i.Expires.Format(time.RFC3339)))
 		if time.Now().After(i.Expires) {
 			notes = append(notes, "warning: the invite has expired, unless this machine's clock is wrong; create another with: starling invite")
 		}

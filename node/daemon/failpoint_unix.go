@@ -22,7 +22,7 @@ func FailPoint(step string, w io.Writer) func(string) {
 			return
 		}
 		if _, err := fmt.Fprintln(w, "failpoint", at); err != nil {
-			panic("daemon: a fail point that nobody hears of: " + err.Error())
+			panic("daemon: cannot report the fail point: " + err.Error())
 		}
 		if err := syscall.Kill(os.Getpid(), syscall.SIGSTOP); err != nil {
 			panic("daemon: fail point: " + err.Error())

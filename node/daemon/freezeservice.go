@@ -47,7 +47,7 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 			continue
 		}
 		f.log.Warn("no freeze is heard apart from the node, trying again", "err", err)
-		f.systemd.send(f.log, "READY=1\nWATCHDOG=1\nSTATUS=does not listen: "+reason(err))
+		f.systemd.send(f.log, "READY=1\nWATCHDOG=1\nSTATUS=not listening: "+reason(err))
 		async.Sleep(ctx, freezeRetry)
 	}
 	return f.systemd.close()
@@ -98,7 +98,7 @@ func (f *freezeService) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.systemd.send(f.log, "READY=1\nSTATUS=updates go on")
+	f.systemd.send(f.log, "READY=1\nSTATUS=updates are not frozen")
 	return errors.Join(s.Run(ctx), s.Close())
 }
 
@@ -115,7 +115,7 @@ func (f *freezeService) alive() {
 func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 	if !t.Halted {
 		f.log.Info("updates go on")
-		f.systemd.send(f.log, "STATUS=updates go on")
+		f.systemd.send(f.log, "STATUS=updates are not frozen")
 		return
 	}
 	f.log.Info("updates are frozen", "reason", t.Reason)

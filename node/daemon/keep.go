@@ -123,7 +123,7 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 		if !errors.Is(bad, config.ErrConfig) || !underSystemd(env) || !exists(file) || !exists(LastGood(file)) {
 			return run(ctx, file, nil)
 		}
-		w := node.Warning{Code: "bad_config", Text: "the configuration has a mistake, and the last good one counts: " + reason(bad), Next: "correct " + file + ", and then: sudo systemctl restart starlingd"}
+		w := node.Warning{Code: "bad_config", Text: "the configuration is invalid, so the node uses the last valid configuration: " + reason(bad), Next: "fix " + file + ", then run: sudo systemctl restart starlingd"}
 		if err := run(ctx, LastGood(file), []node.Warning{w}); err != nil && ctx.Err() == nil {
 			return errors.Join(bad, err)
 		}
@@ -140,12 +140,11 @@ func warnOfMistakes(c *config.Config, checked error, log *slog.Logger) []node.Wa
 	if checked = cmp.Or(checked, c.Tolerated()); checked == nil {
 		return nil
 	}
-	const text = "the node runs despite a mistake in its configuration"
 	cause := reason(checked)
-	log.Warn(text, "err", cause)
+	log.Warn("the node runs despite a mistake in its configuration", "err", cause)
 	return []node.Warning{{
-		Code: "bad_config", Text: text + ": " + cause,
-		Next: "correct the file until starlingd --config FILE --check passes, then restart the node",
+		Code: "bad_config", Text: "the node is running, but its configuration has an error: " + cause,
+		Next: "fix the file and restart the node; to validate the file, run: starlingd --config FILE --check",
 	}}
 }
 

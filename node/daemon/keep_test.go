@@ -61,7 +61,7 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 	done := make(chan error, 1)
 	run := newAttempt(file, env, io.Discard, func(*config.Config, *slog.Logger) (Options, error) { return Options{OperatorKey: key}, nil })
 	go func() { done <- keep(ctx, run, env, io.Discard, 50*time.Millisecond) }()
-	sent := heard("the port is taken by another process")
+	sent := heard("the port is in use by another process")
 	require.True(t, strings.HasPrefix(sent, "READY=1\nSTATUS="), sent)
 	require.Contains(t, sent, taken.Addr().String())
 	require.Contains(t, sent, "→ stop the other process")
@@ -104,14 +104,14 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, good, 0o600))
 	boot("STATUS=orchard-3: 1 members, 1 alive")
 	require.NoError(t, os.WriteFile(file, bad, 0o600))
-	boot("the configuration has a mistake, and the last good one counts: ")
+	boot("the configuration is invalid, so the node uses the last valid configuration: ")
 	kept, err := os.ReadFile(LastGood(file))
 	require.NoError(t, err)
 	require.Equal(t, good, kept)
 	require.NoError(t, os.WriteFile(file, append(good, "profile: mush\n"...), 0o600))
 	boot("→ correct " + file)
 	require.NoError(t, os.WriteFile(file, append(good, "---\nprofile: mush\n"...), 0o600))
-	boot("the node runs despite a mistake in its configuration")
+	boot("the node is running, but its configuration has an error")
 	require.NoError(t, os.Remove(file))
 	boot("no such file") // a deleted file has no fallback
 }
@@ -120,7 +120,7 @@ func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
 	for err, want := range map[error]bool{
 		node.ErrPortTaken: true, node.ErrLocked: true, node.ErrRefused: true, node.ErrNotJoined: true, config.ErrConfig: true,
 		fmt.Errorf("listen at 10.0.0.9:7946: %w", syscall.EADDRNOTAVAIL): true,
-		fmt.Errorf("make the state directory: %w", syscall.EROFS):        true,
+		fmt.Errorf("create the state directory: %w", syscall.EROFS):      true,
 		errors.New("raft has diverged"):                                  false,
 	} {
 		require.Equal(t, want, retryable(fmt.Errorf("try: %w", err)), err.Error())

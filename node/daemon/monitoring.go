@@ -58,7 +58,7 @@ func alertWarnings(c *config.Config) (all []string) {
 		}
 	}
 	if len(c.Alerts.WebhookHeaders) > 0 && c.Alerts.Webhook == "" {
-		all = append(all, "alerts.webhook_headers go nowhere: alerts.webhook is missing")
+		all = append(all, "alerts.webhook_headers has no effect, because alerts.webhook is missing")
 	}
 	if c.Alerts.WebhookFormat != "" && c.Alerts.Webhook == "" {
 		all = append(all, "alerts.webhook_format has no effect, because alerts.webhook is missing")

@@ -45,7 +45,7 @@ func newNotifier(env []string) (*notifier, error) {
 	}
 	conn, err := net.Dial("unixgram", path) // package net also treats a leading @ as an abstract address
 	if err != nil {
-		return nil, fmt.Errorf("reach systemd at NOTIFY_SOCKET: %w", err)
+		return nil, fmt.Errorf("connect to systemd at NOTIFY_SOCKET: %w", err)
 	}
 	n := &notifier{conn: conn}
 	if pid := vars["WATCHDOG_PID"]; pid == "" || pid == strconv.Itoa(os.Getpid()) {
@@ -122,7 +122,7 @@ func statusLine(s *node.Status) string {
 
 func componentStatus(c *node.ComponentView) string {
 	if c.Stopped != "" {
-		return c.Name + " does not run: " + c.Stopped
+		return c.Name + " is not running: " + c.Stopped
 	}
 	return fmt.Sprintf("%s %s, phase %s", c.Name, c.Describe(), c.Phase)
 }

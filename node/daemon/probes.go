@@ -24,7 +24,7 @@ func missingProbes(c *config.Config) (notes []string) {
 				continue
 			}
 			if _, err := os.Stat(filepath.Join(slot, p.Exec[0])); err != nil {
-				notes = append(notes, fmt.Sprintf("warning: components.%s: probe %q: the release that is installed has no %s, and one without it is not kept", name, p.Name, p.Exec[0]))
+				notes = append(notes, fmt.Sprintf("warning: components.%s: probe %q: the installed release does not contain %s; a new release without this file is rolled back", name, p.Name, p.Exec[0]))
 			}
 		}
 	}

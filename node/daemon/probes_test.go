@@ -27,7 +27,7 @@ func TestProbesThatTheReleaseLacksAreNamed(t *testing.T) {
 	require.NoError(t, os.MkdirAll(slot, 0o700))
 	notes, err = Check(c)
 	require.NoError(t, err)
-	require.Equal(t, `warning: components.app: probe "nav": the release that is installed has no ./check, and one without it is not kept`, notes[len(notes)-1])
+	require.Equal(t, `warning: components.app: probe "nav": the installed release does not contain ./check; a new release without this file is rolled back`, notes[len(notes)-1])
 
 	require.NoError(t, os.WriteFile(filepath.Join(slot, "check"), nil, 0o700))
 	notes, err = Check(c)

@@ -18,7 +18,7 @@ func configWarnings(c *config.Config) (all []string) {
 		}
 		for _, key := range slices.Sorted(maps.Keys(comp.Env)) {
 			if ref := install.Unexpanded(comp.Env[key]); ref != "" {
-				all = append(all, fmt.Sprintf("components.%s.env.%s: the program gets %s as it stands; write it out", name, key, ref))
+				all = append(all, fmt.Sprintf("components.%s.env.%s: %s is not expanded, so the program receives it literally: replace it with its value", name, key, ref))
 			}
 		}
 	}

@@ -21,9 +21,9 @@ func TestOversightsAreNamed(t *testing.T) {
 	require.NoError(t, err)
 	at := "warning: components.app.hooks: " + hooks
 	require.Equal(t, []string{
-		at + "/halt/10-brake always fails: chmod +x it",
-		at + "/preactivate/10-park never runs: its folder is none of [precheck quiesce pre-activate health commit pre-revert post-revert halt]",
-		at + "/quiesce/land.sh never runs: call it like 10-name",
-		"warning: components.app.env.A: the program gets ${PATH} as it stands; write it out",
+		at + "/halt/10-brake always fails: make it executable with chmod +x",
+		at + "/preactivate/10-park never runs: its directory must be one of [precheck quiesce pre-activate health commit pre-revert post-revert halt]",
+		at + "/quiesce/land.sh never runs: its name must start with two digits and a dash, as in 10-name",
+		"warning: components.app.env.A: ${PATH} is not expanded, so the program receives it literally: replace it with its value",
 	}, notes[1:])
 }

@@ -124,7 +124,7 @@ func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 		}
 	}
 	if was.Count >= limit {
-		return fmt.Errorf("it has ended or hung soon after %d starts", was.Count)
+		return fmt.Errorf("exited or hung soon after each of %d starts", was.Count)
 	}
 	err = statedir.Save(path, bootCounter{was.Count + 1, statedir.BootID()})
 	if err != nil && !trial {

@@ -31,7 +31,7 @@ const (
 )
 
 // errSkipped is reported to the state machine for a slot that Boot has skipped.
-var errSkipped = errors.New("it ends or hangs at each start; the journal says why")
+var errSkipped = errors.New("exits or hangs at every start; see the journal")
 
 // Config configures a Driver.
 type Config struct {
@@ -163,15 +163,15 @@ func (d *Driver) checkSwitch(ctx context.Context, to update.Slot) error {
 		return d.cfg.CheckProgram(d.cfg.program(to))
 	}
 	if err := d.check(ctx, d.cfg.Program); err != nil {
-		return deferredError("no way back: " + err.Error())
+		return deferredError("cannot roll back: " + err.Error())
 	}
 	switch err := d.check(ctx, d.cfg.program(to)); {
 	case errors.Is(err, fs.ErrPermission):
-		return deferredError("nothing may be executed in " + string(d.cfg.Dir) + " (noexec?)")
+		return deferredError("cannot execute files in " + string(d.cfg.Dir) + " (noexec?)")
 	case err != nil && ctx.Err() != nil:
 		return deferredError("interrupted before the switch")
 	case err != nil:
-		return fmt.Errorf("its --check says: %w", err)
+		return fmt.Errorf("--check failed: %w", err)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (d *Driver) check(ctx context.Context, program string) error {
 	}
 	said, _, _ := strings.Cut(strings.TrimPrefix(string(exit.Stderr), "starlingd: "), "\n")
 	if strings.HasSuffix(said, "not defined: -"+StartedBy) {
-		said = "too old to be an agent's release"
+		said = "starlingd too old for self-update"
 	}
 	return errors.New(strings.ReplaceAll(said, filepath.Dir(d.cfg.File)+"/", ""))
 }

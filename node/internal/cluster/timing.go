@@ -83,7 +83,7 @@ var Profiles = map[string]Timing{
 func TimingOf(profile string) (Timing, error) {
 	t, ok := Profiles[cmp.Or(profile, DefaultProfile)]
 	if !ok {
-		return Timing{}, fmt.Errorf("node: profile %q: want lan, mesh, narrow or local", profile)
+		return Timing{}, fmt.Errorf("node: invalid profile %q: expected lan, mesh, narrow or local", profile)
 	}
 	return t, nil
 }

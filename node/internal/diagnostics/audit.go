@@ -41,11 +41,11 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 			return nil, err
 		}
 		if err := canonical.DecodeFormat(data, audit.MaxAnswerBytes, "audit", audit.Format, p); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than its audit: %s", from, logs.Sanitize(err.Error()))
+			return nil, fmt.Errorf("%s sent invalid audit records: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
+		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = audit.Schema
 	return p, nil
@@ -55,7 +55,7 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 // operator.
 func (rd *Records) handleAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if !rd.Cluster.IsOperator(peer) {
-		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may ask another machine for its audit"}), nil
+		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may request the audit records of another member"}), nil
 	}
 	var q audit.Request
 	if err := canonical.DecodeFormat(request, audit.MaxRequestBytes, "audit", audit.Format, &q); err != nil {

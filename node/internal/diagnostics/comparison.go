@@ -65,11 +65,11 @@ func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	switch {
 	case err != nil:
 		ro.Log.Debug("comparison not known", "err", err)
-		return []string{"what its metrics have shown is not known here: no deciding robot answers"}
+		return []string{"the result of the metric comparison is unavailable: no voter responded"}
 	case c == nil && r.Status.Final():
 		return nil
 	case c == nil:
-		return []string{"its metrics are compared when a watch time is over"}
+		return []string{"metrics are compared at the end of each soak time"}
 	}
 	out := c.Explain(p)
 	for i := range out {

@@ -40,7 +40,7 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	}
 	o, err := own.Parse(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s %w in a way that can be read: %w", id, model.ErrNoAnswer, err)
+		return nil, fmt.Errorf("%s %w with valid data: %w", id, model.ErrNoAnswer, err)
 	}
 	return viewOwn(v, id, o), nil
 }

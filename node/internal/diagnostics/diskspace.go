@@ -98,7 +98,7 @@ func (ip *Inspector) requestDiskSpace(ctx context.Context, to envelope.Key, q di
 		return nil, err
 	}
 	if a.Lack > maxDiskBytes || a.Reserve > maxDiskBytes {
-		return nil, errors.New("node: more bytes than any disk has")
+		return nil, errors.New("node: implausible disk size in the response")
 	}
 	return &a, nil
 }

@@ -59,11 +59,11 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 			return nil, err
 		}
 		if err := canonical.DecodeFormat(data, maxEvidenceResponseBytes, "evidence", spool.Format, p); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Sanitize(err.Error()))
+			return nil, fmt.Errorf("%s sent an invalid evidence bundle: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
+		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = EvidenceSchema
 	return p, nil

@@ -117,7 +117,7 @@ func (w evidenceWriter) decisions(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, w.records.Cluster.Timing.Dial)
 		defer cancel()
 		if _, err := w.records.Documents.Get(ctx, join.PlanDocument, o.Rollout.Plan); err != nil {
-			w.Lacks("the plan of the last rollout", "it is not here, and no member has given it")
+			w.Lacks("the plan of the last rollout", "not stored on this node, and no member provided it")
 		}
 	}
 	for _, k := range []join.DocumentKind{join.PlanDocument, join.ReportDocument} {
@@ -134,7 +134,7 @@ func (w evidenceWriter) decisions(ctx context.Context) {
 func (w evidenceWriter) document(k join.DocumentKind, d manifest.Digest) {
 	name := fmt.Sprintf("documents/%s/%x", k, d[:])
 	if data, err := w.records.Cluster.Docs.Get(k, d); err != nil {
-		w.Lacks(name, "it is not on this machine")
+		w.Lacks(name, "not stored on this node")
 	} else {
 		w.Bytes(name, data)
 	}

@@ -21,7 +21,7 @@ const (
 	LogsSchema = "starling.logs/v1"
 	// OperatorsOnly is the refusal that a member sends when a node other than an operator requests
 	// its logs.
-	OperatorsOnly = "logs may hold secrets, and only an operator's node may ask another machine for them"
+	OperatorsOnly = "logs may contain secrets, so only an operator's node may request them from another member"
 )
 
 type (
@@ -58,11 +58,11 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 			return nil, err
 		}
 		if err := unpackLogs(&rd.RPC.Packer, data, a); err != nil {
-			return nil, fmt.Errorf("%s has sent something else than logs: %s", from, logs.Sanitize(err.Error()))
+			return nil, fmt.Errorf("%s sent invalid logs: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if a.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s says: %s", model.ErrRequest, from, a.Refusal)
+		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, a.Refusal)
 	}
 	a.Schema, a.Node, a.PauseMillis = LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
 	return a, nil
@@ -98,7 +98,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 	defer cancel()
 	var streams []logs.Stream
 	if q.Daemon || !q.Program && q.Component == "" {
-		s := logs.Stream{Name: logs.Daemon, Elsewhere: "an application runs this node, and has its log"}
+		s := logs.Stream{Name: logs.Daemon, Elsewhere: "this node is embedded in an application; see that application's log"}
 		if h, ok := rd.Log.Handler().(logs.Handler); ok {
 			s = logs.Stream{Name: logs.Daemon, Source: h.Ring}
 		}
@@ -121,7 +121,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 		streams = append(streams, s)
 	}
 	if len(streams) == programs && (q.Component != "" || len(streams) == 0) {
-		return &Logs{Format: logs.Format, Refusal: "it has no such component; it has " + has}
+		return &Logs{Format: logs.Format, Refusal: "no such component (available: " + has + ")"}
 	}
 	return logs.Read(ctx, q, streams)
 }
@@ -129,7 +129,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 // outputElsewhere returns the explanation for a component whose driver provides no log.
 func outputElsewhere(output string) string {
 	if output != "" {
-		return "its output is not read from here; on the machine: " + output
+		return "the output cannot be read remotely; on the robot, see: " + output
 	}
-	return "Starling starts no program for it: it is data, or its driver decides where the output goes"
+	return "no output to show: the component contains only data, or its driver script handles the output"
 }

@@ -23,8 +23,8 @@ import (
 const MetricsSchema = "starling.metrics/v1"
 
 var (
-	ErrNoMetrics      = errors.New("it runs an older Starling, which has no metrics")
-	ErrMetricsUnheard = errors.New("it does not answer")
+	ErrNoMetrics      = errors.New("the node runs an older version of Starling without metrics")
+	ErrMetricsUnheard = errors.New("the node did not respond")
 )
 
 // MetricsView holds the metrics that a machine reports about itself. Times use the requester's
@@ -105,7 +105,7 @@ func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsVi
 	}
 	r, err := mt.requestMetrics(ctx, m.Key, detail)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s for its metrics: %w", id, err)
+		return nil, fmt.Errorf("cannot get the metrics of %s: %w", id, err)
 	}
 	return viewMetrics(id, r), nil
 }

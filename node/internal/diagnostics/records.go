@@ -65,7 +65,7 @@ func (rd *Records) authorizedTarget(name string) (*member.Member, error) {
 			names = append(names, string(v.Roster.Members[i].ID))
 		}
 		if near := human.Nearest(name, names); near != "" && near != name {
-			return nil, fmt.Errorf("%w: %q; %s is a member", model.ErrNoMember, name, near)
+			return nil, fmt.Errorf("%w: %q; did you mean %s?", model.ErrNoMember, name, near)
 		}
 		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
 	case !rd.Cluster.IsOperator(rd.Cluster.Key()):

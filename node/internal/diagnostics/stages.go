@@ -47,7 +47,7 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	if v == nil {
 		return nil, model.ErrNotReady
 	}
-	forgotten := fmt.Errorf("%w: the deciding robots keep the stages of the newest rollout and of unfinished ones, not of %d", model.ErrNoRollout, id)
+	forgotten := fmt.Errorf("%w: the stages of rollout %d are no longer available: voters keep them only for the latest rollout and for rollouts in progress", model.ErrNoRollout, id)
 	if r := ro.Replica(); r != nil {
 		s := r.State()
 		if c := s.CourseOf(id); c != nil {
@@ -68,7 +68,7 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	case errors.Is(err, model.ErrNoRollout):
 		return nil, forgotten
 	case err != nil:
-		return nil, ro.RPC.DescribeFailure(ctx, "the deciding robot that was asked", err)
+		return nil, ro.RPC.DescribeFailure(ctx, "the voter", err)
 	}
 	return viewCourse(v, member.ID(ro.Cluster.PeerName(from)), id, c), nil
 }

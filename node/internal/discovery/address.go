@@ -239,7 +239,7 @@ func (ds *Service) announce() bool {
 	}
 	self, _ := ds.Self(ds.Cluster.View())
 	ds.Log.Info("others reach this node at another address now", "addr", self.Host)
-	ds.History.Record(model.Event{Kind: "address", Text: "others reach this machine at " + self.Host + " now"})
+	ds.History.Record(model.Event{Kind: "address", Text: "this node's address changed to " + self.Host})
 	if err := ds.Cluster.Gossip.Move(hostPort(self.Host, self.Gossip)); err != nil {
 		ds.Log.Warn("the others are not told of the new address", "err", err)
 	}

@@ -65,7 +65,7 @@ func (ds *Service) WatchClones(ctx context.Context) error {
 			if ds.Clones.add(x) {
 				name := ds.Cluster.View().NameOf(x.Index)
 				ds.Log.Error("one member, two machines", "member", name, "first", x.HostA, "second", x.HostB)
-				ds.History.Record(model.Event{Kind: "clone", Member: name, Text: fmt.Sprintf("two machines run as %s, at %s and %s", name, x.HostA, x.HostB)})
+				ds.History.Record(model.Event{Kind: "clone", Member: name, Text: fmt.Sprintf("two machines use the identity of %s, at %s and %s", name, x.HostA, x.HostB)})
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
 	}
 	if ds.hasChoice() && ds.IsOwnAddress(at.String()) {
-		return nil, fmt.Errorf("%w: %s is an address of this machine itself", model.ErrNobodyThere, at)
+		return nil, fmt.Errorf("%w: %s is this machine's own address", model.ErrNobodyThere, at)
 	}
 	met := make(chan error, 1) // Meet has its own timeout and takes no context
 	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
@@ -57,7 +57,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	ds.reached.set(at.String())
 	ds.RecheckAddress() // the route to that member may use another source address
 	r := &Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
-	r.Text = fmt.Sprintf("%s answers; %d members are within reach now", at, r.Alive)
+	r.Text = fmt.Sprintf("connected to %s; members online: %d", at, r.Alive)
 	return r, nil
 }
 
@@ -94,7 +94,7 @@ func resolveAddress(ctx context.Context, address string) (netip.AddrPort, error)
 	if h, p, err := net.SplitHostPort(address); err == nil {
 		number, err := strconv.ParseUint(p, 10, 16)
 		if err != nil || number == 0 {
-			return netip.AddrPort{}, fmt.Errorf("port %q is no number from 1 to 65535", p)
+			return netip.AddrPort{}, fmt.Errorf("invalid port %q: expected a number from 1 to 65535", p)
 		}
 		host, port = h, uint16(number)
 	}

@@ -128,7 +128,7 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, fmt.Errorf("%w: %s %s, and %d members asked did not have it: %w", verified.ErrNoDocument, k, d.Short(), len(from), err)
+	return nil, fmt.Errorf("%w: %s %s (members queried: %d): %w", verified.ErrNoDocument, k, d.Short(), len(from), err)
 }
 
 // Manifest returns the manifest with digest d, and fetches it if necessary.
@@ -164,9 +164,9 @@ func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.Document
 	data, err := df.Query(ctx, to, request, k.Limit())
 	switch {
 	case errors.Is(err, p2p.ErrFrame):
-		df.Faults.WrongDocument(to, fmt.Sprintf("answered with more than a %s may have", k))
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that exceeds the size limit", k))
 	case errors.Is(err, join.ErrPacking):
-		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that does not unpack: %v", k, err))
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that cannot be decompressed: %v", k, err))
 	}
 	if err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.Document
 		return nil, verified.ErrNoDocument
 	}
 	if got, err := k.Digest(data); err != nil || got != d {
-		df.Faults.WrongDocument(to, fmt.Sprintf("sent something else than the %s %s that was asked for", k, d.Short()))
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent the wrong content for %s %s", k, d.Short()))
 		return nil, verified.ErrNoDocument
 	}
 	_, err = df.Cluster.Docs.Put(k, data)

@@ -75,7 +75,7 @@ func checkWrongResponses(t *testing.T, protocol string, wrong [][]byte) {
 		wg.Go(func() { _ = h.Run(ctx) }) // ends with ctx
 	}
 	defer func() { stop(); wg.Wait() }()
-	want := []string{"", "sent something else than the release", "answered with more than a release may have", "sent a release that does not unpack"}
+	want := []string{"", "sent the wrong content for release", "sent a release that exceeds the size limit", "sent a release that cannot be decompressed"}
 	for i, answer := range slices.Insert(wrong, 0, nil) { // first, the member does not have the document
 		answers <- answer
 		_, err := n.Request(ctx, liar.Key(), join.ReleaseDocument, manifest.Sum([]byte("1.0")), []byte("q"))

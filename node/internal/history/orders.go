@@ -63,14 +63,14 @@ func Changes(was, v *verified.View) []model.Event {
 		if v.Halted {
 			say("halt", component.FrozenPrefix+"%s", v.HaltReason)
 		} else {
-			say("halt", "updates go on")
+			say("halt", "the freeze was cleared and updates resume")
 		}
 	}
 	if v.Alarm != was.Alarm {
 		if v.Alarm != "" {
-			say("alarm", "conflicting certified orders, updates are suspended: %s", v.Alarm)
+			say("alarm", "updates are suspended because the voters signed conflicting swarm states: %s", v.Alarm)
 		} else {
-			say("alarm", "the alarm is over")
+			say("alarm", "the alarm about conflicting swarm states is resolved")
 		}
 	}
 	if v.Order == nil || v.Order == was.Order {
@@ -99,7 +99,7 @@ func decisionEvents(old *order.Order, v *verified.View) []model.Event {
 		}
 		text := fmt.Sprintf("%s %s is active", c.Name, c.Active.Version)
 		if before != nil && !before.Active.IsZero() {
-			text += ", before it " + before.Active.Version
+			text += " (previous: " + before.Active.Version + ")"
 		}
 		out = append(out, model.Event{Kind: model.OrderEvent, Component: c.Name, Release: c.Active.Version, Digest: c.Active.Digest.String(), Text: text})
 	}
@@ -117,7 +117,7 @@ func decisionEvents(old *order.Order, v *verified.View) []model.Event {
 		for _, s := range o.Electorate.Voters {
 			names = append(names, v.NameOf(s.Member))
 		}
-		out = append(out, model.Event{Kind: model.OrderEvent, Text: "these decide for the swarm: " + strings.Join(names, ", ")})
+		out = append(out, model.Event{Kind: model.OrderEvent, Text: "the voters are now " + strings.Join(names, ", ")})
 	}
 	return out
 }

@@ -22,31 +22,31 @@ func TestHistoryTellsWhatTheSwarmDecides(t *testing.T) {
 		want     []string
 	}{
 		{"the first generation", none, quiet, []string{
-			"order: the swarm starts: enough robots have joined", "order: app 1.0.0 is active", "order: these decide for the swarm: r01, r02",
+			"order: the swarm was bootstrapped: enough robots have joined", "order: app 1.0.0 is active", "order: the voters are now r01, r02",
 		}},
 		{"nothing that people see", quiet, clustertest.View(5, nil), nil},
-		{"a rollout starts", quiet, running, []string{"order: rollout 4 of app 1.1.0 is in canary: batch 1, 1 robot, may switch"}},
+		{"a rollout starts", quiet, running, []string{"order: Rollout 4 (app 1.1.0): canary, updating r01"}},
 		{"it is held, and robots have names", running, clustertest.View(3, clustertest.InStage(order.Held, order.Canary, "canary failed: robot 2: navigation lost", 1)), []string{
-			"order: rollout 4 of app 1.1.0 is held in canary: canary failed: r02: navigation lost",
+			"order: Rollout 4 (app 1.1.0): held in canary: canary failed: r02: navigation lost",
 		}},
 		{"it is taken back", running, clustertest.View(4, func(o *order.Order) {
 			clustertest.InStage(order.Reverted, order.Canary, "")(o)
 			o.Quarantine = []manifest.Digest{clustertest.Ref("1.1.0", 2).Digest}
 		}), []string{
 			"order: release " + clustertest.Ref("1.1.0", 2).Digest.Short() + " is blocked",
-			"order: rollout 4 of app 1.1.0 was taken back; 1.0.0 is active",
+			"order: Rollout 4 (app 1.1.0): rolled back; the active release is 1.0.0",
 		}},
 		{"it is done", running, clustertest.View(6, func(o *order.Order) {
 			clustertest.InStage(order.Finished, order.Done, "")(o)
 			o.Components[0] = order.Component{Name: "app", Active: clustertest.Ref("1.1.0", 2), Previous: clustertest.Ref("1.0.0", 1)}
-		}), []string{"order: app 1.1.0 is active, before it 1.0.0", "order: rollout 4 of app 1.1.0 is finished"}},
+		}), []string{"order: app 1.1.0 is active (previous: 1.0.0)", "order: Rollout 4 (app 1.1.0): all stages completed"}},
 		{"voters change", quiet, clustertest.View(7, func(o *order.Order) {
 			o.Electorate = order.Electorate{Version: 2, Voters: []order.Voter{{Member: 2}}}
-		}), []string{"order: these decide for the swarm: r02"}},
+		}), []string{"order: the voters are now r02"}},
 		{"the level rises", quiet, clustertest.View(8, func(o *order.Order) { o.Level = 2 }), []string{"order: the swarm is at feature level 2"}},
 		{"a halt, and its end", &verified.View{}, &verified.View{Halted: true, HaltReason: "fire"}, []string{"halt: updates are frozen: fire"}},
-		{"its end", &verified.View{Halted: true}, &verified.View{}, []string{"halt: updates go on"}},
-		{"an alarm", &verified.View{}, &verified.View{Alarm: "two orders"}, []string{"alarm: conflicting certified orders, updates are suspended: two orders"}},
+		{"its end", &verified.View{Halted: true}, &verified.View{}, []string{"halt: the freeze was cleared and updates resume"}},
+		{"an alarm", &verified.View{}, &verified.View{Alarm: "two orders"}, []string{"alarm: updates are suspended because the voters signed conflicting swarm states: two orders"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var got []string

@@ -29,7 +29,7 @@ import (
 )
 
 // ErrNotFound is returned for an image that this node does not have. Import its .star file.
-var ErrNotFound = errors.New("node: image not here")
+var ErrNotFound = errors.New("node: image not stored on this node")
 
 // Cache holds the images outside the slots and has references to the slots. It is safe for
 // concurrent use. Callers must hold Lock to add or remove images.

@@ -44,7 +44,7 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 		r.Images[variant.Manifest] = img
 	}
 	if len(without) > 0 {
-		return nil, errors.Join(fmt.Errorf("%w: %s, variants %s: a bundle has all, and whole; wait if one is being fetched, or export it where it was imported", ErrNotFound, displayName(rel), strings.Join(without, ", ")), r.Close())
+		return nil, errors.Join(fmt.Errorf("%w: %s, variants %s: an export needs every variant; wait for the download to finish, or export from the node that imported the release", ErrNotFound, displayName(rel), strings.Join(without, ", ")), r.Close())
 	}
 	if packs {
 		if err := s.readPacks(ctx, v, rel, r); err != nil {

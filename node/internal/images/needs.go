@@ -45,15 +45,15 @@ func (s *Cache) Needs(v *verified.View, known *verified.Releases, concurrent []*
 	}
 	for _, c := range v.Order.Components {
 		n.require(c.Active.Digest, "active")
-		n.require(c.Previous.Digest, "the way back from what is active")
-		n.keepFallbacks(c.Name, known.Get(c.Active.Digest), "a fallback of what is active")
+		n.require(c.Previous.Digest, "rollback target")
+		n.keepFallbacks(c.Name, known.Get(c.Active.Digest), "fallback of the active release")
 	}
 	for _, r := range open {
-		n.keepFallbacks(r.Component, known.Get(r.Release.Digest), "a fallback of what the swarm goes to")
+		n.keepFallbacks(r.Component, known.Get(r.Release.Digest), "fallback of the release being rolled out")
 	}
 	for _, c := range v.Order.Components {
 		for d := range known.Intermediates(v, c.Active, s.want) {
-			n.keep(d, "an intermediate release on the way to the active one")
+			n.keep(d, "intermediate step to the active release")
 		}
 		n.keepPinned(v, c.Name)
 	}
@@ -120,15 +120,15 @@ func (n *Needs) Releases() iter.Seq[manifest.Digest] { return maps.Keys(n.inUse)
 // Of returns why the images of a release are kept: it is in use, or it may yet be rolled out.
 func (n *Needs) Of(component string, release manifest.Ref) Need {
 	if n.order == nil {
-		return Need{Reason: "the swarm has not started"}
+		return Need{Reason: "the swarm is not bootstrapped yet"}
 	}
 	switch c := n.order.Component(component); {
 	case n.inUse[release.Digest].Required:
 		return n.inUse[release.Digest]
 	case c == nil:
-		return Need{Reason: "nothing of this component runs yet"}
+		return Need{Reason: "the component has no active release yet"}
 	case release.Counter > c.Active.Counter && !n.order.Quarantined(release.Digest):
-		return Need{Reason: "newer than what is active"}
+		return Need{Reason: "newer than the active release"}
 	}
 	return Need{Reason: n.InUse(component, release.Digest)}
 }

@@ -44,7 +44,7 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 		}
 		p, err := s.makePack(ctx, v, key, old.Manifest, fresh.Manifest, progress)
 		if err != nil {
-			return nil, fmt.Errorf("pack from %s to %s, variant %s: %w", from.Version, to.Version, fresh.Name, err)
+			return nil, fmt.Errorf("delta pack from %s to %s, variant %s: %w", from.Version, to.Version, fresh.Name, err)
 		}
 		p.Variant, p.Image = fresh.Name, int64(fresh.Bytes)
 		out = append(out, *p)
@@ -67,7 +67,7 @@ func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant
 // enough.
 func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to manifest.Digest, progress func(done, total int64)) (*Pack, error) {
 	if x, err := s.Notice(v, from, to); err == nil && s.servesPack(x.Pack) {
-		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: "the pack is here already"}, nil
+		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: "the delta pack already exists"}, nil
 	}
 	defer s.Refs.Hold(from)()
 	defer s.Refs.Hold(to)()
@@ -83,7 +83,7 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	defer fresh.Close() //nolint:errcheck // open for reading only
 	dir, err := os.MkdirTemp(s.dir, TempPrefix)
 	if err != nil {
-		return nil, fmt.Errorf("make a pack: %w", err)
+		return nil, fmt.Errorf("build a delta pack: %w", err)
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the next start removes what is left
 	b, err := buildPack(ctx, old, fresh, filepath.Join(dir, delta.PackFile), progress)
@@ -92,10 +92,10 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	}
 	p := &Pack{Missing: b.Missing, Wire: b.Wire, Fetch: b.Wire - b.Saved + b.Pack}
 	if b.Missing < MinPackBytes || b.Covered == 0 || p.Fetch*1000 > b.Wire*delta.WorthPermille {
-		p.Fetch, p.Text = b.Wire, "a pack would save little: the chunks are as good"
+		p.Fetch, p.Text = b.Wire, "no delta pack: it would barely reduce the download"
 		return p, nil
 	}
-	p.Text = "the pack is signed and served here"
+	p.Text = "the delta pack is signed and served by this node"
 	done, err := s.Lock(ctx)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (s *Cache) servesPack(d manifest.Digest) bool {
 func buildPack(ctx context.Context, old, fresh delta.Image, path string, progress func(done, total int64)) (delta.Stats, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return delta.Stats{}, fmt.Errorf("make a pack: %w", err)
+		return delta.Stats{}, fmt.Errorf("build a delta pack: %w", err)
 	}
 	s, err := delta.Build(ctx, old, fresh, f, progress)
 	if err == nil {
@@ -137,7 +137,7 @@ func (s *Cache) StorePack(ctx context.Context, v *verified.View, key ed25519.Pri
 	place, _ := s.Paths(notice.Pack)
 	if _, err := os.Stat(place); errors.Is(err, fs.ErrNotExist) {
 		if err := os.Rename(dir, place); err != nil {
-			return fmt.Errorf("keep a pack: %w", err)
+			return fmt.Errorf("store a delta pack: %w", err)
 		}
 		if err := durable.SyncDir(s.dir); err != nil {
 			return err
@@ -151,7 +151,7 @@ func (s *Cache) StorePack(ctx context.Context, v *verified.View, key ed25519.Pri
 	}
 	sealed := notice.Seal(v.Root, key).Encode()
 	if _, err := OpenNotice(v, sealed, notice.From, notice.To); err != nil {
-		return fmt.Errorf("the operator's key here cannot sign packs for this swarm: %w", err)
+		return fmt.Errorf("this node's operator key cannot sign delta packs for this swarm: %w", err)
 	}
 	return s.docs.Replace(join.DeltaDocument, sealed)
 }
@@ -173,4 +173,4 @@ func OpenNotice(v *verified.View, data []byte, from, to manifest.Digest) (*delta
 	return delta.OpenNotice(data, v.Root, v.Trust.Roles().Plan, from, to)
 }
 
-var errNoTrust = fmt.Errorf("%w: no trust metadata to verify a notice by", verified.ErrNoDocument)
+var errNoTrust = fmt.Errorf("%w: no trust metadata to verify the delta pack", verified.ErrNoDocument)

@@ -152,7 +152,7 @@ func (s *Cache) MissingRelease(o *order.Order) (why string) {
 	for _, r := range namedReleases(o) {
 		if _, err := s.docs.Get(join.ReleaseDocument, r.Digest); !r.Digest.IsZero() && err != nil {
 			s.want(join.ReleaseDocument, r.Digest)
-			why = "maybe of release " + r.Digest.Short() + ", whose document is not here"
+			why = "may belong to release " + r.Digest.Short() + ", whose metadata is not downloaded yet"
 		}
 	}
 	return why

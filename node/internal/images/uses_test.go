@@ -33,8 +33,8 @@ func TestFallbacksAreNeeded(t *testing.T) {
 		Components: []order.Component{{Name: "app", Active: active}},
 		Rollout:    &order.Rollout{Component: "app", Release: next},
 	}}
-	require.Equal(t, "a fallback of what is active", c.Needs(v, known, nil).Of("app", old.Ref()).Reason)
-	require.Equal(t, "a fallback of what the swarm goes to", c.Needs(v, known, nil).Of("app", older.Ref()).Reason)
+	require.Equal(t, "fallback of the active release", c.Needs(v, known, nil).Of("app", old.Ref()).Reason)
+	require.Equal(t, "fallback of the release being rolled out", c.Needs(v, known, nil).Of("app", older.Ref()).Reason)
 	require.Empty(t, c.Needs(v, known, nil).Of("app", lone.Ref()).Reason)
 	v.Order.Rollout.Status = order.Aborted
 	require.Empty(t, c.Needs(v, known, nil).Of("app", older.Ref()).Reason)

@@ -77,7 +77,7 @@ func (j journal) Export(ctx context.Context, file func(string, func(io.Writer) e
 		err := j.Run(ctx, io.MultiWriter(w, count), lastLine(&said),
 			"--unit="+j.Unit, "--no-pager", "--quiet", "--all", "--utc", "--output=short-iso-precise", "--lines="+strconv.Itoa(maxExportedEntries))
 		if err == nil && n >= maxExportedEntries {
-			return fmt.Errorf("only the last %d entries were taken; %s there has all", maxExportedEntries, j.Where())
+			return fmt.Errorf("only the last %d entries are included; for all entries, run on the robot: %s", maxExportedEntries, j.Where())
 		}
 		return failure(j.Log, said, err)
 	})
@@ -107,7 +107,7 @@ func (j journal) read(ctx context.Context, p *page, cursor string, last int) (st
 			if seeks = false; e.Cursor == cursor {
 				return true
 			}
-			p.gap("lines may have been skipped: the journal no longer has the one before")
+			p.gap("lines may have been skipped: the journal no longer contains the last line that was read")
 		}
 		if cursor != "" || last > 0 {
 			if !p.add(time.UnixMicro(e.Micros), message(e.Message)) {
@@ -136,5 +136,5 @@ func message(field any) string {
 		}
 		return string(text)
 	}
-	return "[a line of more than 4 KiB, which starling preserve fetches]"
+	return "[line longer than 4 KiB omitted; starling preserve downloads the full log]"
 }

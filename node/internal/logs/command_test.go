@@ -53,9 +53,9 @@ esac; done; cat "$log"`)
 	require.Empty(t, f.news())
 
 	require.NoError(t, os.Remove(p.path))
-	require.Equal(t, "not read: journalctl No journal files were opened: exit status 1", f.page().Unread)
+	require.Equal(t, "cannot read the log: journalctl No journal files were opened: exit status 1", f.page().Unread)
 	entry(`"after a boot"`)
-	require.Equal(t, []string{"-- lines may have been skipped: the journal no longer has the one before", "after a boot"}, f.news())
+	require.Equal(t, []string{"-- lines may have been skipped: the journal no longer contains the last line that was read", "after a boot"}, f.news())
 }
 
 func TestContainer(t *testing.T) {
@@ -91,5 +91,5 @@ esac`)
 	require.NoError(t, os.Remove(p.path))
 	require.Contains(t, f.page().Unread, "Error: no such container")
 	line(200, "anew")
-	require.Equal(t, []string{"-- lines may have been skipped: the container is a new one, or its log was rotated", "anew"}, f.news())
+	require.Equal(t, []string{"-- lines may have been skipped: the container was recreated, or its log was rotated", "anew"}, f.news())
 }

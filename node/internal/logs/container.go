@@ -71,7 +71,7 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 			return true
 		}
 		if seeks {
-			p.gap("lines may have been skipped: the container is a new one, or its log was rotated")
+			p.gap("lines may have been skipped: the container was recreated, or its log was rotated")
 		}
 		if seeks = false; (cursor != "" || last > 0) && !p.add(t, strings.TrimPrefix(s.text()[len(when):], " ")) {
 			return false

@@ -63,7 +63,7 @@ func openLogFile(path string) (logFile, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is no file that keeps anything", path)
+		err = fmt.Errorf("%s is not a regular file", path)
 	}
 	if err != nil {
 		return logFile{}, errors.Join(err, f.Close())
@@ -138,7 +138,7 @@ func (f file) Export(_ context.Context, file func(string, func(io.Writer) error)
 		file(name, func(w io.Writer) error {
 			_, err := io.Copy(w, io.NewSectionReader(from, 0, from.size))
 			if err == nil && f.rotated(h) {
-				err = errors.New("it was rotated while it was read, and lines may be missing")
+				err = errors.New("the log was rotated while it was being read; lines may be missing")
 			}
 			return err
 		})

@@ -29,7 +29,7 @@ func (h filePair) start(p *page, cursor string, last int) (pos int64, line int, 
 		return pos, c.line, nil
 	}
 	end, err := h.lastLines(&page{}, linesAfterJump)
-	p.gap(fmt.Sprintf("%d KiB were skipped, for they came faster than they were fetched", (end-pos)>>10))
+	p.gap(fmt.Sprintf("%d KiB were skipped: the log grows faster than it can be downloaded", (end-pos)>>10))
 	return end, lineNotShown, err
 }
 
@@ -56,14 +56,14 @@ func (h filePair) lastLines(p *page, n int) (int64, error) {
 		to = from
 	}
 	if least > 0 {
-		p.gap("what came before is too far back; starling preserve fetches all of it")
+		p.gap("earlier lines are omitted; starling preserve downloads the full log")
 	}
 	return least, nil
 }
 
 // Gap messages for a cursor whose position is lost or uncertain.
 const (
-	skipped = "lines were skipped: the log was rotated or emptied before they were fetched"
+	skipped = "lines were skipped: the log was rotated or emptied before they were read"
 	unsure  = "the log was rotated; lines may have been skipped"
 )
 

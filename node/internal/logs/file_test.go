@@ -180,7 +180,7 @@ func TestLinesWithoutAnEnd(t *testing.T) {
 	require.Contains(t, news[0], "KiB were skipped")
 	require.Len(t, news, 1+linesAfterJump)
 	p.print(strings.Repeat("x", 2*maxScanBytes))
-	require.Contains(t, follow(t, file(p.path), 5).news()[0], "too far back")
+	require.Contains(t, follow(t, file(p.path), 5).news()[0], "earlier lines are omitted")
 }
 
 func TestWhatCannotBeReadIsSaid(t *testing.T) {
@@ -188,7 +188,7 @@ func TestWhatCannotBeReadIsSaid(t *testing.T) {
 	require.NoError(t, syscall.Mkfifo(p.path, 0o600))
 	l := follow(t, file(p.path), 5).page()
 	require.True(t, l.Failed)
-	require.Contains(t, l.Unread, "is no file that keeps anything")
+	require.Contains(t, l.Unread, "is not a regular file")
 
 	f := follow(t, file(p.path+"2"), 5)
 	mark, _, _ := strings.Cut(f.page().Cursor, " ")
@@ -213,12 +213,12 @@ func TestRing(t *testing.T) {
 	again := NewRing()
 	again.Add("started")
 	f.source = again
-	require.Equal(t, []string{"-- the daemon was started anew; its last lines before that may be missing", "started"}, f.news())
+	require.Equal(t, []string{"-- the daemon was restarted; its last lines before the restart may be missing", "started"}, f.news())
 
 	p := newPrinter(t)
 	f.source = file(p.path)
 	want := p.count(100)[100-linesAfterJump:]
 	news = f.news()
-	require.Contains(t, news[0], "in another place now: "+p.path)
+	require.Contains(t, news[0], "has moved to "+p.path)
 	require.Equal(t, want, news[1:])
 }

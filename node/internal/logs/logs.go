@@ -64,15 +64,15 @@ type Request struct {
 func (q *Request) Check() error {
 	switch {
 	case q.Lines < 0 || q.Lines > MaxLines:
-		return fmt.Errorf("%d lines: want 0 to %d; starling preserve fetches whole logs", q.Lines, MaxLines)
+		return fmt.Errorf("invalid number of lines %d: expected 0 to %d; starling preserve downloads full logs", q.Lines, MaxLines)
 	case q.Component != "" && !manifest.ValidName(q.Component):
-		return fmt.Errorf("%.40q is no name of a component", q.Component)
+		return fmt.Errorf("invalid component name %.40q", q.Component)
 	case len(q.Cursors) > maxLogs:
-		return errors.New("more cursors than a machine has logs")
+		return errors.New("too many log cursors")
 	}
 	for name, c := range q.Cursors {
 		if len(name) > maxCursor || len(c) > maxCursor {
-			return errors.New("a cursor that no answer has given")
+			return errors.New("log cursor is too long")
 		}
 	}
 	return nil
@@ -125,13 +125,13 @@ func (a *Answer) Cursors() map[string]string {
 // Tidy validates a response from another machine and makes its text safe for terminals.
 func (a *Answer) Tidy() error {
 	if len(a.Logs) > maxLogs {
-		return fmt.Errorf("%d logs are more than a machine has", len(a.Logs))
+		return fmt.Errorf("too many logs in the response: %d", len(a.Logs))
 	}
 	a.Refusal = Sanitize(a.Refusal)
 	for i := range a.Logs {
 		l := &a.Logs[i]
 		if l.Name != Daemon && !manifest.ValidName(l.Name) || len(l.Cursor) > maxCursor || Sanitize(l.Cursor) != l.Cursor {
-			return errors.New("a log has no good name, or no good cursor")
+			return errors.New("invalid log name or cursor in the response")
 		}
 		l.Where, l.Unread = Sanitize(l.Where), Sanitize(l.Unread)
 		for j := range l.Lines {
@@ -197,19 +197,19 @@ func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last i
 	mark := manifest.Sum([]byte(l.Where)).Short() + " "
 	at, same := strings.CutPrefix(cursor, mark)
 	if !same && cursor != "" {
-		p.gap("its output is in another place now: " + l.Where + "; lines may be missing or come twice")
+		p.gap("the output has moved to " + l.Where + "; lines may be missing or repeated")
 		at, last = "", linesAfterJump
 	}
 	next, err := s.read(ctx, p, at, last)
 	if err != nil {
-		l.Cursor, l.Unread, l.Failed = cursor, Sanitize("not read: "+err.Error()), true
+		l.Cursor, l.Unread, l.Failed = cursor, Sanitize("cannot read the log: "+err.Error()), true
 		return
 	}
 	l.Cursor, l.Lines, l.More = mark+next, append(l.Lines, p.lines...), p.more
 }
 
 // errCursor is returned for a malformed cursor.
-var errCursor = errors.New("the cursor is none that this machine has given")
+var errCursor = errors.New("invalid log cursor")
 
 // A page collects lines until it is full.
 type page struct {

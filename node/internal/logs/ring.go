@@ -79,7 +79,7 @@ func (r *Ring) read(_ context.Context, p *page, cursor string, last int) (string
 			return "", errCursor
 		}
 		if run != r.run {
-			p.gap("the daemon was started anew; its last lines before that may be missing")
+			p.gap("the daemon was restarted; its last lines before the restart may be missing")
 			next = 0
 		}
 		if next < first {

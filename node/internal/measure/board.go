@@ -156,7 +156,7 @@ func (b *Collector) Problems(now time.Time) (breaches, faults []Problem) {
 				breaches = trouble(breaches, component, g.String(), g.describe(), g.breached)
 			}
 			if why, since := g.missing(now); why != "" {
-				faults = trouble(faults, component, g.String(), why+", so this threshold guards nothing", since)
+				faults = trouble(faults, component, g.String(), why+", so this threshold cannot be checked", since)
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.faults)) {

@@ -117,7 +117,7 @@ func TestAThresholdIsToldOnceAndWhenItIsOver(t *testing.T) {
 		require.Equal(t, []string{" false motor is 91, above 80 for 3s"}, m.noted())
 		require.Equal(t, []Problem{{Name: "motor above 80", Text: "motor was 93, above 80 for 3s", Age: 8}}, m.report(Now).Breaches)
 		pass(5 * time.Second)
-		require.Equal(t, []string{" true motor above 80 is over: motor is 70"}, m.noted())
+		require.Equal(t, []string{" true motor above 80 is resolved: motor is 70"}, m.noted())
 		require.Empty(t, m.report(Now).Breaches)
 	})
 }
@@ -127,7 +127,7 @@ func TestAThresholdWithoutValuesIsTold(t *testing.T) {
 		m := start(t, Config{Machine: thresholds(hot)})
 		require.Empty(t, m.report(Now).Faults)
 		pass(2 * time.Minute)
-		require.Contains(t, m.report(Now).Faults[0].Text, "nothing gives a value of motor")
+		require.Contains(t, m.report(Now).Faults[0].Text, "no source provides motor")
 		m.feed("motor", 1)
 		require.Empty(t, m.report(Now).Faults)
 	})
@@ -211,7 +211,7 @@ func TestThresholdsGoWithTheirRelease(t *testing.T) {
 		require.Equal(t, "app/fix below 3", m.report(Now).Breaches[0].Name)
 		stop()
 		probe, _ = m.program(release{err: errors.New("damaged")})
-		require.Equal(t, []string{"app true fix below 3 is over: the release that runs now has no such threshold"}, m.noted())
+		require.Equal(t, []string{"app true fix below 3 is resolved: the running release does not define this threshold"}, m.noted())
 		require.EqualError(t, probe(), "damaged")
 	})
 }
@@ -274,7 +274,7 @@ func TestASourceThatFailsIsTold(t *testing.T) {
 		require.Equal(t, map[string]float64{"nav": 7}, m.values())
 		f.set("{", time.Now(), nil)
 		pass(4 * time.Second)
-		require.Contains(t, m.report(Now).Faults[0].Text, "not one JSON document", "though it is read once")
+		require.Contains(t, m.report(Now).Faults[0].Text, "not a single JSON document", "though it is read once")
 		stop()
 		require.Empty(t, m.report(Now).Faults)
 	})
@@ -285,6 +285,6 @@ func TestASourceThatHangsIsTold(t *testing.T) {
 		hangs := func(ctx context.Context) ([]byte, time.Time, error) { <-ctx.Done(); return nil, time.Time{}, ctx.Err() }
 		m := start(t, Config{Machine: install.Measures{Sources: []install.Source{{Source: manifest.Source{Name: "slow"}, Read: hangs}}}})
 		pass(time.Minute)
-		require.Equal(t, "no answer within 5s", m.report(Now).Faults[0].Text)
+		require.Equal(t, "timed out after 5s", m.report(Now).Faults[0].Text)
 	})
 }

@@ -175,7 +175,7 @@ func (l *linux) drivers() string {
 		}
 	}
 	if len(all) == 0 && len(modules) > 0 {
-		return "the kernel's own"
+		return "the kernel's own" // compared between robots, so all builds must use the same text
 	}
 	return strings.Join(all, ", ")
 }

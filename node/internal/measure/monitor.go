@@ -57,9 +57,9 @@ func (g *monitor) missing(now time.Time) (why string, since time.Time) {
 	case !g.nullSince.IsZero():
 		return g.Metric + " has no value (NaN or null)", g.nullSince
 	case !g.seen && now.Sub(g.created) > max(minStaleAfter, g.firstValueTimeout()):
-		return "nothing gives a value of " + g.Metric, g.created
+		return "no source provides " + g.Metric, g.created
 	case g.seen && now.Sub(g.at) > max(minStaleAfter, g.due):
-		return g.Metric + " is stale: no new value arrives", g.at
+		return g.Metric + " is stale: no new values are arriving", g.at
 	}
 	return "", time.Time{}
 }
@@ -98,7 +98,7 @@ func (g *monitor) checkRecovery(now time.Time) (news string) {
 		return ""
 	}
 	g.breached = time.Time{}
-	return fmt.Sprintf("%s is over: %s is %s", g, g.Metric, formatNumber(g.value))
+	return fmt.Sprintf("%s is resolved: %s is %s", g, g.Metric, formatNumber(g.value))
 }
 
 // describe describes a breach, such as "motor_celsius is 91, above 80 for 30s".

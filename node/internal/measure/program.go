@@ -34,7 +34,7 @@ func (b *Collector) Program(ctx context.Context, component string, d install.Dri
 	now := time.Now()
 	s := &scope{monitors: newMonitors(now, m.Thresholds, slowest), trial: newMonitors(now, failing, min(slowest, DefaultEvery)), faults: map[string]*fault{}}
 	for _, g := range b.replace(ctx, component, s) {
-		b.cfg.OnThreshold(component, true, g.String()+" is over: the release that runs now has no such threshold")
+		b.cfg.OnThreshold(component, true, g.String()+" is resolved: the running release does not define this threshold")
 	}
 	if err != nil || len(s.trial) > 0 { // a program must not pass because its thresholds are unreadable
 		probes = []install.Watch{{Name: "threshold", Prober: &trialProbe{b: b, monitors: s.trial, loadErr: err}, Every: trialProbeInterval, FailAfter: 1}}

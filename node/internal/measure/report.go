@@ -131,7 +131,7 @@ func (v Value) check() error {
 	}
 	for _, x := range all {
 		if x != nil && (math.IsNaN(float64(*x)) || math.IsInf(float64(*x), 0)) {
-			return errors.New("a value that is no number")
+			return errors.New("a value is NaN or infinite")
 		}
 	}
 	return rollout.CheckMetricName(v.Name)

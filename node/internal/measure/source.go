@@ -82,7 +82,7 @@ func (s *source) run(ctx context.Context, tell func(*fault)) {
 	defer tell(nil)
 	picker, err := pick.New(s.Name, s.Pick)
 	if err != nil {
-		tell(&fault{err.Error() + "; a newer Starling may know it", s.began})
+		tell(&fault{err.Error() + "; this may require a newer version of Starling", s.began})
 		<-ctx.Done()
 		return
 	}
@@ -121,7 +121,7 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 	case ctx.Err() != nil: // the data may belong to another release
 		return ctx.Err()
 	case err != nil && timed.Err() != nil:
-		return fmt.Errorf("no answer within %v", s.Timeout)
+		return fmt.Errorf("timed out after %v", s.Timeout)
 	case err != nil:
 		return err
 	case !written.IsZero() && !s.isNew(now, written):

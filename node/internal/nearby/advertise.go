@@ -56,7 +56,7 @@ func serve(name string, n Neighbour) ([]*mdns.Server, error) {
 				continue
 			}
 		}
-		errs = append(errs, fmt.Errorf("nearby: answer on %s: %w", iface, err))
+		errs = append(errs, fmt.Errorf("nearby: start the mDNS responder on %s: %w", iface, err))
 	}
 	return out, errors.Join(errs...)
 }

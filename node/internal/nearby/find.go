@@ -58,7 +58,7 @@ func (l link) query(ctx context.Context, swarm string) ([]Neighbour, error) {
 	}
 	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(l.at, 0)))
 	if err != nil {
-		return nil, fmt.Errorf("nearby: ask on %s: %w", l.iface.Name, err)
+		return nil, fmt.Errorf("nearby: send an mDNS query on %s: %w", l.iface.Name, err)
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) })()
@@ -67,7 +67,7 @@ func (l link) query(ctx context.Context, swarm string) ([]Neighbour, error) {
 		to.Zone = l.iface.Name
 	}
 	if _, err := c.WriteToUDP(data, to); err != nil {
-		return nil, fmt.Errorf("nearby: ask on %s: %w", l.iface.Name, err)
+		return nil, fmt.Errorf("nearby: send an mDNS query on %s: %w", l.iface.Name, err)
 	}
 	var out []Neighbour
 	for buf := make([]byte, 9000); len(out) < maxFound; { // RFC 6762 §17

@@ -40,14 +40,14 @@ func (n Neighbour) txtRecord() []string {
 }
 
 // errForeign is returned for a response about another service.
-var errForeign = errors.New("nearby: an answer about something else")
+var errForeign = errors.New("nearby: mDNS response for another service")
 
 // parse decodes an mDNS response. It prefers the sender's address to the addresses in the records,
 // because the sender's address is known to work.
 func parse(data []byte, from netip.Addr) (Neighbour, error) {
 	var m dns.Msg
 	if err := m.Unpack(data); err != nil {
-		return Neighbour{}, fmt.Errorf("nearby: read an answer: %w", err)
+		return Neighbour{}, fmt.Errorf("nearby: parse an mDNS response: %w", err)
 	}
 	n := Neighbour{Host: from.Unmap().WithZone("")}
 	if from.IsLinkLocalUnicast() && from.Is6() {

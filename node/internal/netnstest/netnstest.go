@@ -24,7 +24,7 @@ func Inside(t *testing.T) bool {
 		return true
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("only root can make a network namespace")
+		t.Skip("only root can create a network namespace")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("the command ip is not installed (package iproute2)")
@@ -34,7 +34,7 @@ func Inside(t *testing.T) bool {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
-		t.Skipf("this system gives no network namespace: %v", err)
+		t.Skipf("cannot create a network namespace: %v", err)
 	}
 	if err != nil {
 		t.Fatalf("in a network namespace: %v\n%s", err, out)

@@ -104,7 +104,7 @@ func (n OSNetwork) Dial(ctx context.Context, addr string, class pace.Class) (net
 func (OSNetwork) Host(addr string) (string, error) {
 	c, err := net.Dial("udp", addr)
 	if err != nil {
-		return "", fmt.Errorf("find the address that leads to %s: %w", addr, err)
+		return "", fmt.Errorf("find the local address for the route to %s: %w", addr, err)
 	}
 	host := c.LocalAddr().(*net.UDPAddr).IP.String()
 	return host, c.Close()

@@ -120,7 +120,7 @@ func (v *View) Encode() []byte { return canonical.Encode(v) }
 // Parse decodes another member's response and limits its contents with Bound.
 func Parse(data []byte) (*View, error) {
 	var v View
-	if err := canonical.DecodeFormat(data, MaxBytes, "own view", format, &v); err != nil {
+	if err := canonical.DecodeFormat(data, MaxBytes, "node details", format, &v); err != nil {
 		return nil, err
 	}
 	for _, p := range v.Programs {
@@ -130,7 +130,7 @@ func Parse(data []byte) (*View, error) {
 			bad = bad || probe.Result > Passes
 		}
 		if bad {
-			return nil, fmt.Errorf("own view: %w: a program", canonical.ErrMalformed)
+			return nil, fmt.Errorf("node details: %w: invalid program entry", canonical.ErrMalformed)
 		}
 	}
 	v.Bound()

@@ -40,7 +40,7 @@ func parse(text string) (*expression, error) {
 	if divisor, divided := strings.CutPrefix(rest, "/"); err == nil && divided {
 		if n, notNumber := strconv.ParseFloat(strings.TrimSpace(divisor), 64); notNumber == nil {
 			if e.by, rest = n, ""; n == 0 || !finite(n) {
-				err = errors.New("nothing can be divided by that")
+				err = errors.New("the divisor must be a finite number other than 0")
 			}
 		} else {
 			e.per = &term{}
@@ -48,10 +48,10 @@ func parse(text string) (*expression, error) {
 		}
 	}
 	if err == nil && rest != "" {
-		err = fmt.Errorf("%q is not understood", rest)
+		err = fmt.Errorf("unexpected %q", rest)
 	}
 	if err != nil {
-		return nil, fmt.Errorf(`%w: want name{label="value"}, perhaps within rate, sum, avg, min or max, perhaps divided by another`, err)
+		return nil, fmt.Errorf(`%w: expected name{label="value"}, optionally inside rate(), sum(), avg(), min() or max(), and optionally divided by a number or another such term`, err)
 	}
 	return e, nil
 }
@@ -67,12 +67,12 @@ func (t *term) parse(text string) (rest string, err error) {
 		case name == "rate" && !t.rate:
 			t.rate = true
 		default:
-			return "", fmt.Errorf("%s( cannot stand here", name)
+			return "", fmt.Errorf("%s() is not allowed at this position", name)
 		}
 		name, rest = cutName(rest[1:])
 	}
 	if name == "" {
-		return "", errors.New("a name is missing")
+		return "", errors.New("missing metric name")
 	}
 	if t.name, err = regexp.Compile("^" + strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `[^.]*`) + "$"); err != nil {
 		return "", err
@@ -82,11 +82,11 @@ func (t *term) parse(text string) (rest string, err error) {
 	}
 	for range open {
 		if strings.HasPrefix(rest, "[") {
-			return "", errors.New("a rate is from one reading to the next, and has no [time]")
+			return "", errors.New("a [range] is not supported, because rate() compares consecutive samples")
 		}
 		var closed bool
 		if rest, closed = strings.CutPrefix(rest, ")"); !closed {
-			return "", errors.New("a ) is missing")
+			return "", errors.New("missing closing parenthesis")
 		}
 		rest = strings.TrimSpace(rest)
 	}
@@ -120,7 +120,7 @@ func parseLabels(text string) (all []matcher, rest string, err error) {
 			m.value, err = strconv.Unquote(quoted)
 		}
 		if m.label == "" || !equals || err != nil {
-			return nil, "", errors.New(`a label is not written label="value"`)
+			return nil, "", errors.New(`labels must have the form label="value"`)
 		}
 		all = append(all, m)
 		rest = strings.TrimPrefix(strings.TrimSpace(value[len(quoted):]), ",")

@@ -140,15 +140,15 @@ func (r reading) takeAll(values map[string]float64) error {
 	numbers := len(slices.DeleteFunc(slices.Clone(all), func(s sample) bool { return math.IsNaN(s.value) }))
 	switch {
 	case len(all) == 0:
-		return errors.New("it has no number")
+		return errors.New("the output contains no numbers")
 	case numbers > manifest.MaxPicks:
-		return fmt.Errorf("it has %d numbers: name those that count under pick, %d at most", numbers, manifest.MaxPicks)
+		return fmt.Errorf("the output contains %d numbers: select at most %d with pick", numbers, manifest.MaxPicks)
 	}
 	for _, s := range all {
 		name := strings.Clone(MetricName(s.name))
 		if _, twice := values[name]; twice {
 			clear(values)
-			return fmt.Errorf("it has several numbers called %s: name those that count under pick", name)
+			return fmt.Errorf("the output contains several values named %s: select the values with pick", name)
 		}
 		values[name] = r.value(&s, false)
 	}
@@ -199,9 +199,9 @@ func (r reading) term(t *term) (float64, error) {
 	}
 	switch {
 	case len(ids) == 0:
-		return math.NaN(), fmt.Errorf("it has no number %s", t.text)
+		return math.NaN(), fmt.Errorf("the output has no value for %s", t.text)
 	case len(ids) > 1 && t.aggregation == "":
-		return math.NaN(), fmt.Errorf("%s means %d series, such as %.80s: name one, or write sum(), avg(), min() or max() around it", t.text, len(ids), ids[0])
+		return math.NaN(), fmt.Errorf("%s matches %d series, such as %.80s: select one series, or aggregate with sum(), avg(), min() or max()", t.text, len(ids), ids[0])
 	case n == 0, partial && t.aggregation == "sum":
 		return math.NaN(), nil
 	case t.aggregation == "avg":

@@ -103,8 +103,8 @@ func TestWhatIsGoodIsKeptBesideWhatIsNot(t *testing.T) {
 	require.NoError(t, err)
 	got, err := p.Read(noon, []byte(`{"motors": {"left": {"celsius": 60}, "right": {"celsius": 70}}, "volts": "24.1"}`))
 	require.Equal(t, values{"hottest": 70, "volts": 24.1}, got)
-	require.ErrorContains(t, err, "it has no number pose.x")
-	require.ErrorContains(t, err, "motors.*.celsius means 2 series, such as motors.left.celsius: name one")
+	require.ErrorContains(t, err, "the output has no value for pose.x")
+	require.ErrorContains(t, err, "motors.*.celsius matches 2 series, such as motors.left.celsius: select one")
 }
 
 func TestNonFiniteValuesHideNoOthers(t *testing.T) {
@@ -155,17 +155,17 @@ func TestAggregatesAndRatesOfNonFiniteValues(t *testing.T) {
 
 func TestWhatCannotBeRead(t *testing.T) {
 	for text, want := range map[string]string{
-		" \n":                               "it is empty",
-		`{"a": 1`:                           "not one JSON document",
-		`{"a": 1}{"a": 2}`:                  "not one JSON document",
+		" \n":                               "the output is empty",
+		`{"a": 1`:                           "not a single JSON document",
+		`{"a": 1}{"a": 2}`:                  "not a single JSON document",
 		`{"a": "b"}`:                        "no number",
 		"<html>":                            `line 1, "<html>"`,
 		"a 1\nb 1,5":                        `line 2, "b 1,5"`,
 		"a: 1":                              "line 1",
-		"a{b=\"1\"} 1\na{b=\"2\"} 2":        "several numbers called a",
-		strings.Repeat("a 1\n", 33):         "it has 33 numbers",
+		"a{b=\"1\"} 1\na{b=\"2\"} 2":        "several values named a",
+		strings.Repeat("a 1\n", 33):         "contains 33 numbers",
 		strings.Repeat("a 1\n", 5000):       "more than 4096 series",
-		"[" + strings.Repeat("1,", 200_000): "more than 256 KiB",
+		"[" + strings.Repeat("1,", 200_000): "exceeds 256 KiB",
 	} {
 		p, err := New("nav", nil)
 		require.NoError(t, err)
@@ -177,12 +177,12 @@ func TestWhatCannotBeRead(t *testing.T) {
 
 func TestWhatCannotBePicked(t *testing.T) {
 	for what, want := range map[string]string{
-		"": "a name is missing", "rate(a[5m])": "has no [time]", "sum(a": "a ) is missing", "rate(sum(a))": "sum( cannot stand here",
-		"a{b=c}": "a label is not written", `a{b=~"c"}`: "a label is not written", "a / 0": "divided by that", "a + b": `"+ b" is not understood`, "a{": "a label",
+		"": "missing metric name", "rate(a[5m])": "a [range] is not supported", "sum(a": "missing closing parenthesis", "rate(sum(a))": "sum() is not allowed",
+		"a{b=c}": "labels must have the form", `a{b=~"c"}`: "labels must have the form", "a / 0": "the divisor must be", "a + b": `unexpected "+ b"`, "a{": "labels must",
 	} {
 		require.ErrorContains(t, Check("m", what), want, what)
 	}
-	require.ErrorContains(t, Check("path error", "a"), "want a name")
+	require.ErrorContains(t, Check("path error", "a"), "invalid metric name")
 }
 
 func FuzzRead(f *testing.F) {

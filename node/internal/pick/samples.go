@@ -41,7 +41,7 @@ func parseSamples(data []byte, own string, wanted func(string) bool) (all []samp
 	}
 	switch value, notNumber := parseNumber(text); {
 	case text == "":
-		err = errors.New("it is empty")
+		err = errors.New("the output is empty")
 	case notNumber == nil:
 		keep(sample{name: own, id: own, value: value})
 	case text[0] == '{' || text[0] == '[':
@@ -50,7 +50,7 @@ func parseSamples(data []byte, own string, wanted func(string) bool) (all []samp
 		err = readLines(text, wanted, keep)
 	}
 	if err == nil && len(all) > maxSamples {
-		err = fmt.Errorf("it has more than %d series: name fewer under pick", maxSamples)
+		err = fmt.Errorf("the output has more than %d series: select fewer with pick", maxSamples)
 	}
 	return all, err
 }
@@ -78,7 +78,7 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 			s.value, err = parseNumber(append(strings.Fields(rest), "")[0])
 		}
 		if err != nil || name == "" || strings.HasSuffix(name, ":") {
-			return fmt.Errorf("line %d, %.60q: want a JSON object, or lines with a name, a space and a number", number, line)
+			return fmt.Errorf("line %d, %.60q: expected a JSON object, or lines with a name, a space and a number", number, line)
 		}
 		keep(s)
 	}
@@ -99,11 +99,11 @@ func isCounter(name, family, kind string) bool {
 
 func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
 	if len(text) > maxJSONBytes {
-		return fmt.Errorf("it has more than %d KiB of JSON", maxJSONBytes>>10)
+		return fmt.Errorf("the JSON output exceeds %d KiB", maxJSONBytes>>10)
 	}
 	var doc any
 	if err := json.Unmarshal([]byte(StandardJSON(text)), &doc); err != nil {
-		return fmt.Errorf("it is not one JSON document: %w", err)
+		return fmt.Errorf("the output is not a single JSON document: %w", err)
 	}
 	flatten(doc, "", 0, func(s sample) {
 		if wanted(s.name) {

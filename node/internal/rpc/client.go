@@ -95,22 +95,22 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
 	}
 	rc.Log.Debug("member not asked", "member", who, "err", err)
-	return fmt.Errorf("%s %w: it is off, out of reach, or its link is too slow", who, model.ErrNoAnswer)
+	return fmt.Errorf("%s %w: it is offline or unreachable, or its link is too slow", who, model.ErrNoAnswer)
 }
 
 // WhyUnreachable returns a short explanation for users of why a connection to an address failed.
 func WhyUnreachable(err error) string {
 	switch {
 	case errors.Is(err, p2p.ErrBusy):
-		return "lets many others in just now"
+		return "is busy with other connections"
 	case errors.Is(err, p2p.ErrWrongKey):
-		return "is another machine now"
+		return "responds with an unexpected key (another machine may have this address)"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "is on, and no starling listens there"
+		return "refuses the connection (Starling is not listening on that port)"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "cannot be reached from this network"
+		return "is unreachable from this network"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "does not answer: it is off, or a firewall is between"
+		return "does not respond (offline, or blocked by a firewall)"
 	}
-	return "does not answer as a member of this swarm"
+	return "does not respond as a member of this swarm"
 }

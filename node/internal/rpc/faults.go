@@ -76,7 +76,7 @@ func (pf *Faults) Report(who, kind, text string, out bool) {
 		return
 	}
 	if out {
-		text += "; it is left out here for a while"
+		text += "; this node temporarily ignores that member"
 	}
 	event := "peer-fault"
 	if kind == artifacts.Stalled.String() || kind == artifacts.Flooded.String() {

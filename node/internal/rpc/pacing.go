@@ -21,7 +21,7 @@ func (rc *Client) Charge(bytes int) {
 
 // ErrRateLimited means that a request was not sent, because the rate limit would have delayed it
 // past its deadline.
-var ErrRateLimited = errors.New("node: put off: what may be sent beside images is used up (transfer.max_rate.control)")
+var ErrRateLimited = errors.New("node: request not sent: the rate limit transfer.max_rate.control is exhausted")
 
 // paceRequest waits until the rate limit allows a request of the given size.
 func (rc *Client) paceRequest(ctx context.Context, bytes int) error {

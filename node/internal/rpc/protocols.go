@@ -74,7 +74,7 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 		return model.ErrStranger
 	}
 	if rc.protocol(protocol).VotersOnly && !rc.HasSeat(v, m) {
-		return fmt.Errorf("%w: %s has no seat", model.ErrStranger, m.ID)
+		return fmt.Errorf("%w: %s is not a voter", model.ErrStranger, m.ID)
 	}
 	return nil
 }

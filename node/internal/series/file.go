@@ -46,7 +46,7 @@ func Open(path string) (*Store, error) {
 func decode(data []byte) (c contents, err error) {
 	body := data[:max(0, len(data)-manifest.DigestBytes)]
 	if sum := manifest.Sum(body); string(sum[:]) != string(data[len(body):]) {
-		return c, errors.New("it is damaged")
+		return c, errors.New("the file is damaged: checksum mismatch")
 	}
 	if err := canonical.DecodeFormat(body, MaxFileBytes, "metrics", format, &c); err != nil {
 		return c, err

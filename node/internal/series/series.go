@@ -36,7 +36,7 @@ const (
 )
 
 // ErrRefused is wrapped by the error for a value that is not stored.
-var ErrRefused = errors.New("metric not kept")
+var ErrRefused = errors.New("metric not stored")
 
 // A Point summarizes Count values, the first of which arrived at time At.
 type Point struct {
@@ -90,7 +90,7 @@ func (s *Store) Add(now time.Time, name string, value float64) error {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	if math.IsNaN(value) || math.Abs(value) > math.MaxFloat32 {
-		return fmt.Errorf("%w: %s is %v, which is no number that can be compared", ErrRefused, name, value)
+		return fmt.Errorf("%w: %s is %v, which is not a number or out of range", ErrRefused, name, value)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +98,7 @@ func (s *Store) Add(now time.Time, name string, value float64) error {
 	x := s.data.Series[name]
 	if x == nil {
 		if len(s.data.Series) >= MaxSeries && !s.evictStale(at) {
-			return fmt.Errorf("%w: %s: a machine keeps %d metrics at most", ErrRefused, name, MaxSeries)
+			return fmt.Errorf("%w: %s: a node stores at most %d metrics", ErrRefused, name, MaxSeries)
 		}
 		x = &series{}
 		s.data.Series[name] = x

@@ -101,7 +101,7 @@ func TestWhatIsRefused(t *testing.T) {
 	for i := range MaxSeries {
 		require.NoError(t, s.Add(noon.Add(time.Duration(i)*time.Second), fmt.Sprint("m", i), 1))
 	}
-	require.ErrorContains(t, s.Add(noon.Add(time.Hour), "more", 1), "64 metrics at most")
+	require.ErrorContains(t, s.Add(noon.Add(time.Hour), "more", 1), "at most 64 metrics")
 	require.NoError(t, s.Add(noon.Add(25*time.Hour), "more", 1))
 	require.Empty(t, s.Between("m0", noon, noon.Add(time.Hour)), "the longest silent has made room")
 	require.Len(t, s.Latest(), MaxSeries)

@@ -44,7 +44,7 @@ func (s *spool) put(frame []byte, vital bool) error {
 		s.full = s.open()
 	}
 	if s.full == nil && s.fileBytes+int64(len(frame)) > s.maxFileBytes {
-		s.full = fmt.Errorf("the machine has room for %d MiB of packed files, and no more", s.size()>>20)
+		s.full = fmt.Errorf("the node has disk space for only %d MiB of compressed files", s.size()>>20)
 	}
 	if s.full == nil {
 		if _, s.full = s.file.WriteAt(frame, s.fileBytes); s.full == nil {
@@ -64,7 +64,7 @@ func (s *spool) put(frame []byte, vital bool) error {
 func (s *spool) open() error {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(s.dir, &disk); err != nil {
-		return fmt.Errorf("look at the disk of %s: %w", s.dir, err)
+		return fmt.Errorf("check the free disk space in %s: %w", s.dir, err)
 	}
 	s.maxFileBytes = int64(min(uint64(disk.Bavail)*uint64(disk.Bsize)/2, evidence.MaxStreamBytes-memoryBytes-vitalBytes))
 	f, err := os.CreateTemp(s.dir, ".spool.*") // durable.Sweep removes leftovers with this pattern
@@ -83,7 +83,7 @@ func (s *spool) read(at, n int64) ([]byte, error) {
 	head := int64(len(s.head))
 	switch {
 	case at < 0 || at > s.size():
-		return nil, errors.New("the offset is beyond the end")
+		return nil, errors.New("the offset is outside the archive")
 	case at < head:
 		return s.head[at:min(head, at+n)], nil
 	case at < head+s.fileBytes:

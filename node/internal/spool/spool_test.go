@@ -63,7 +63,7 @@ func TestMoreThanMemoryHolds(t *testing.T) {
 	files = fetch(t, filepath.Join(dir, "no disk"), giving(data))
 	require.InDelta(t, memoryBytes, files["log"].Len(), 70_000)
 	require.True(t, bytes.HasPrefix(data, files["log"].Bytes()))
-	require.Contains(t, files[evidence.GapsFile].String(), "log: not whole: look at the disk")
+	require.Contains(t, files[evidence.GapsFile].String(), "log: incomplete: check the free disk space")
 }
 
 func TestASpoolIsHeldWhileSomebodyAsks(t *testing.T) {

@@ -19,14 +19,15 @@ import (
 
 var (
 	// ErrLocked is returned when another process runs a node in the same directory. Stop it, or use
-	// another directory.
+	// another directory. The starling command matches this text in the service's systemd status, so
+	// it must not change.
 	ErrLocked = errors.New("node: another process runs a node in this directory")
 	// ErrNotJoined is returned when a directory does not belong to a swarm yet. Run "starling join
 	// FILE", or set an invite in the configuration.
-	ErrNotJoined = errors.New("node: this directory belongs to no swarm yet; join one with: starling join FILE")
+	ErrNotJoined = errors.New("node: this node has not joined a swarm yet; to join, run: starling join FILE")
 	// ErrDamaged is returned when both the machine's identity and its backup are damaged. Installed
 	// programs keep running, but the machine must join again.
-	ErrDamaged = errors.New("node: the disk has damaged what only this machine knows")
+	ErrDamaged = errors.New("node: this node's identity files are damaged")
 )
 
 // Dir is the path of a node's state directory. It contains:
@@ -70,7 +71,7 @@ func (d Dir) Lock() (*flock.Flock, error) {
 		_ = localfs.MkdirAll(parent) // the next call reports the error
 	}
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
-		return nil, fmt.Errorf("make the state directory: %w", err)
+		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
 	l := flock.New(d.Path("lock"))
 	ok, err := l.TryLock()

@@ -23,11 +23,11 @@ func (d Dir) Key() (ed25519.PrivateKey, error) {
 		return openKey(data)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: its key, %s: %w", ErrDamaged, d.Path("key"), err)
+		return nil, fmt.Errorf("%w: key %s: %w", ErrDamaged, d.Path("key"), err)
 	}
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make the robot's key: %w", err)
+		return nil, fmt.Errorf("create the robot's key: %w", err)
 	}
 	return key, d.SaveKey(key)
 }
@@ -50,7 +50,7 @@ func openKey(data []byte) (ed25519.PrivateKey, error) {
 func (d Dir) SaveKey(key ed25519.PrivateKey) error {
 	data, err := trust.SealKey(key, "robot", nil)
 	if err != nil {
-		return fmt.Errorf("make the robot's key: %w", err)
+		return fmt.Errorf("create the robot's key: %w", err)
 	}
 	if err := durable.WriteFile(d.Path("key"), data, 0o600); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (d Dir) Membership() (Membership, error) {
 	case errors.Is(err, canonical.ErrFuture):
 		return Membership{}, fmt.Errorf("read %s: %w; update starling", d.Path("membership"), err)
 	case err != nil:
-		return Membership{}, fmt.Errorf("%w: to which swarm it belongs, %s: %w", ErrDamaged, d.Path("membership"), err)
+		return Membership{}, fmt.Errorf("%w: swarm membership %s: %w", ErrDamaged, d.Path("membership"), err)
 	}
 	return openMembership(data)
 }
@@ -94,7 +94,7 @@ func openMembership(data []byte) (m Membership, err error) {
 		return m, canonical.ErrFuture
 	}
 	if m.Swarm == "" {
-		return m, errors.New("it names no swarm")
+		return m, errors.New("the swarm name is missing")
 	}
 	return m, nil
 }

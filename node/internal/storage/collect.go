@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
@@ -69,12 +70,20 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	if len(out.Removed) == 0 {
 		for _, v := range rel.Variants {
 			if im.Cache.InSlot(v.Manifest) {
-				return nil, fmt.Errorf("%w: %s is in a slot of this robot, and gives way to the next release there", model.ErrNeeded, releaseName(rel))
+				return nil, fmt.Errorf("%w: %s is installed in a slot of this robot, and stays until the next release replaces it", model.ErrNeeded, releaseName(rel))
 			}
 		}
-		return nil, fmt.Errorf("%w: none of %s, or another release that is in use has the same", model.ErrNoImage, releaseName(rel))
+		return nil, fmt.Errorf("%w: %s has no image to remove, or shares its images with a release that is in use", model.ErrNoImage, releaseName(rel))
 	}
 	return out, nil
+}
+
+// describeImages formats a number of images and their total size, as in "2 images (1.5 MiB)".
+func describeImages(n int, bytes int64) string {
+	if n == 1 {
+		return fmt.Sprintf("1 image (%s)", human.FormatBytes(bytes))
+	}
+	return fmt.Sprintf("%d images (%s)", n, human.FormatBytes(bytes))
 }
 
 // collect removes the images that the function pick selects, oldest first. The last argument of
@@ -109,9 +118,9 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 		out.Bytes += s.Bytes
 		names = append(names, s.name())
 	}
-	out.Text = "nothing is here that nobody needs"
+	out.Text = "no unused images to remove"
 	if len(names) > 0 {
-		out.Text = fmt.Sprintf("removed %d images, %d bytes: %s", len(names), out.Bytes, strings.Join(names, ", "))
+		out.Text = fmt.Sprintf("removed %s: %s", describeImages(len(names), out.Bytes), strings.Join(names, ", "))
 		if dryRun {
 			out.Text = "would have " + out.Text
 		} else {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -86,7 +87,7 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		}
 		if over > 0 && !told {
 			im.Log.Warn("above the store's high watermark, and everything here is needed", "bytes", over)
-			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("images are %d bytes above the low watermark, and all that is left here is needed; make room on the disk, or starling release rm VERSION", over)})
+			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("the image cache is %s above store.low, and all remaining images are needed; free disk space, or run: starling release rm VERSION", human.FormatBytes(over))})
 		}
 		told = over > 0
 	}

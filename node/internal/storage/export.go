@@ -41,7 +41,7 @@ func (im *Images) Export(ctx context.Context, component, version string, packs b
 	}
 	provenance, err := im.Documents.Get(ctx, join.ProvenanceDocument, rel.Provenance)
 	if err != nil {
-		return nil, fmt.Errorf("export %s: who built it is known where it was imported, and no such member is in reach: %w", releaseName(rel), err)
+		return nil, fmt.Errorf("export %s: cannot get the release's provenance, because no member that imported it is reachable: %w", releaseName(rel), err)
 	}
 	held, err := im.Cache.OpenExport(ctx, v, rel, packs)
 	if err != nil {

@@ -24,10 +24,10 @@ type Import struct {
 // addPacks appends a summary of the packs to i.Text.
 func (i *Import) addPacks() {
 	if i.Packs > 0 {
-		i.Text += fmt.Sprintf(", and packs that lead to it: %d", i.Packs)
+		i.Text += fmt.Sprintf("; delta packs imported: %d", i.Packs)
 	}
 	if len(i.Refused) > 0 {
-		i.Text += fmt.Sprintf("; packs not used, so that chunks are fetched instead: %d (%v)", len(i.Refused), i.Refused[0])
+		i.Text += fmt.Sprintf("; delta packs rejected: %d (%v), so robots download the changed chunks instead", len(i.Refused), i.Refused[0])
 	}
 }
 
@@ -89,7 +89,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
-	out := &Import{Release: rel, Text: rel.Describe() + " is here and served"}
+	out := &Import{Release: rel, Text: rel.Describe() + " is imported and served by this node"}
 	out.Packs, out.Refused = im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
 	out.addPacks()
 	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)

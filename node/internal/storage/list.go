@@ -70,7 +70,7 @@ func (im *Images) Stored() (*StoreView, error) {
 			s.Releases, s.Pack, s.Needed, s.required = u.Names, u.Pack, u.Reason, u.Required
 		}
 		if im.Cache.Refs.InUse(d) && !s.required {
-			s.Needed, s.required = "being read, for an export or a pack", true
+			s.Needed, s.required = "in use by an export or a delta pack build", true
 		}
 		dir, _ := im.Cache.Paths(d)
 		info, err := os.Stat(dir)
@@ -79,7 +79,7 @@ func (im *Images) Stored() (*StoreView, error) {
 			s.Bytes, err = store.Size(dir)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look at image %s: %w", d.Short(), err)
+			return nil, fmt.Errorf("inspect image %s: %w", d.Short(), err)
 		}
 		out.Images = append(out.Images, s)
 	}
@@ -92,7 +92,7 @@ func (im *Images) Stored() (*StoreView, error) {
 func (im *Images) releaseNamed(component, version string) (*manifest.Release, error) {
 	found := im.Cluster.Releases.Named(im.Cluster.ReadyView(), component, version)
 	if found == nil {
-		return nil, fmt.Errorf("%w: %s %s is not here", model.ErrNoRelease, component, version)
+		return nil, fmt.Errorf("%w: %s %s is not stored on this node", model.ErrNoRelease, component, version)
 	}
 	return found, nil
 }

@@ -86,7 +86,7 @@ func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Pa
 	select {
 	case pk.jobs <- j:
 	default:
-		return nil, fmt.Errorf("%w: %d packs are waiting to be made already", model.ErrRequest, maxPackJobs)
+		return nil, fmt.Errorf("%w: the queue is full: %d delta packs are waiting to be built", model.ErrRequest, maxPackJobs)
 	}
 	grace := time.NewTimer(packGrace)
 	defer grace.Stop()
@@ -109,7 +109,7 @@ func (pk *Packer) packJob(from, to manifest.Digest) (packJob, error) {
 	}
 	j := packJob{from: pk.Images.Cluster.Releases.Get(from), to: pk.Images.Cluster.Releases.Get(to), done: make(chan packResult, 1)}
 	if j.from == nil || j.to == nil || j.from.Component != j.to.Component {
-		return j, fmt.Errorf("%w: releases %s and %s of one component must be here: starling release import FILE.star", model.ErrRequest, from.Short(), to.Short())
+		return j, fmt.Errorf("%w: releases %s and %s must belong to one component and be stored on this node; to import a release, run: starling release import FILE.star", model.ErrRequest, from.Short(), to.Short())
 	}
 	return j, nil
 }

@@ -71,15 +71,15 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 			if img == nil || !img.Sealed() {
 				continue // empty or still downloading; the robot verifies a download itself
 			}
-			if _, err := r.read(ctx, img, c.Name()+"/"+slot.String(), "; the robot gets it anew with its next release, or after starling rollback --local"); err != nil {
+			if _, err := r.read(ctx, img, c.Name()+"/"+slot.String(), "; the slot is repaired by the next release, or after starling rollback --local"); err != nil {
 				return nil, err
 			}
 		}
 	}
-	out.Text = fmt.Sprintf("%d images, %d bytes: all is what the manifests say", len(out.Images), out.Bytes)
+	out.Text = "checked " + describeImages(len(out.Images), out.Bytes) + ": no damage found"
 	if !out.OK {
-		out.Text = fmt.Sprintf("%d images, %d bytes: some are damaged", len(out.Images), out.Bytes)
-		im.History.Record(model.Event{Kind: "store", Text: "the images here were read: " + out.Text})
+		out.Text = "checked " + describeImages(len(out.Images), out.Bytes) + ": damage found"
+		im.History.Record(model.Event{Kind: "store", Text: "image verification " + out.Text})
 	}
 	return out, nil
 }
@@ -112,7 +112,7 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 		r.OK = false
 		r.Images = append(r.Images, CheckedImage{
 			Image: d, Place: "images", Releases: r.uses.Names(d),
-			Text: "not served, its manifest is not here or its import was cut off; import its .star file again, or starling store gc",
+			Text: "not served, because its manifest is missing or its import was interrupted; import its .star file again, or run: starling store gc",
 		})
 		return nil
 	}
@@ -123,11 +123,11 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 	dir, journal := im.Cache.Paths(d)
 	w, err := store.Open(store.Config{Dir: dir, Journal: journal, Manifest: img.Manifest(), Log: im.Log})
 	if err != nil {
-		return fmt.Errorf("note the damage of image %s: %w", d.Short(), err)
+		return fmt.Errorf("record the damage of image %s: %w", d.Short(), err)
 	}
 	for _, c := range bad {
 		if _, err := w.ReadChunk(c, nil); err != nil && !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrNotHeld) {
-			return errors.Join(fmt.Errorf("note the damage of image %s: %w", d.Short(), err), w.Close())
+			return errors.Join(fmt.Errorf("record the damage of image %s: %w", d.Short(), err), w.Close())
 		}
 	}
 	return w.Close()
@@ -157,7 +157,7 @@ func (c storeReader) read(ctx context.Context, img *store.Image, place, mend str
 			return nil, fmt.Errorf("read image %s: %w", img.Digest().Short(), err)
 		}
 	}
-	out.Text = "every byte is what its manifest says"
+	out.Text = "intact"
 	if out.Damaged+out.Missing > 0 {
 		c.OK = false
 		out.Text = fmt.Sprintf("%d of %d chunks are damaged or missing%s", out.Damaged+out.Missing, out.Chunks, mend)

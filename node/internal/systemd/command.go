@@ -73,7 +73,7 @@ func (c *Command) Run(ctx context.Context) error {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 	if left := Remove(ending, c.Unit); left != nil && ctx.Err() != nil { // otherwise only an empty unit remains, which Units finds
-		return fmt.Errorf("%w, and it may still run: %v", ctx.Err(), left)
+		return fmt.Errorf("%w, and the command may still be running: %v", ctx.Err(), left)
 	}
 	return err
 }

@@ -134,7 +134,7 @@ func Version(ctx context.Context) (int, error) {
 func parseVersion(text string) (int, error) {
 	numbers := strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	if len(numbers) == 0 {
-		return 0, fmt.Errorf("%w: its version is %q", ErrManager, text)
+		return 0, fmt.Errorf("%w: cannot parse version %q", ErrManager, text)
 	}
 	return strconv.Atoi(numbers[0])
 }
@@ -152,7 +152,7 @@ func Watch(ctx context.Context, changed func(), units ...string) error {
 		select {
 		case <-m.changed:
 		case <-m.lost():
-			return fmt.Errorf("%w: the connection has ended", ErrManager)
+			return fmt.Errorf("%w: connection closed", ErrManager)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type reportedValue struct {
 func CheckConditions(need []model.Condition) error {
 	for _, c := range need {
 		if !slices.Contains(model.AllConditions, c) {
-			return fmt.Errorf("%w: condition %q: want charging, still or idle", model.ErrConfig, c)
+			return fmt.Errorf("%w: condition %q: expected charging, still or idle", model.ErrConfig, c)
 		}
 	}
 	return nil
@@ -76,7 +76,7 @@ func (c *conditions) unmet(need []model.Condition, now time.Time, closed string)
 		}
 	}
 	if len(unreported) > 0 { // keep it short: a report's reason has at most member.MaxReason bytes
-		out = append(out, "nobody says that it is "+strings.Join(unreported, " or "))
+		out = append(out, "unset condition: "+strings.Join(unreported, " and "))
 	}
 	return strings.Join(out, ", ")
 }
@@ -136,9 +136,9 @@ func (ts *Service) Conditions() *Conditions {
 	out := &Conditions{Schema: model.ConditionsSchema, Hold: lacks == "", Text: lacks}
 	switch {
 	case lacks == "" && len(need) == 0:
-		out.Text = "transfer.only_when is empty: images are fetched at any time"
+		out.Text = "transfer.only_when is empty: downloads are allowed at any time"
 	case lacks == "":
-		out.Text = "images are fetched when there are any"
+		out.Text = "all conditions are met: downloads are allowed"
 	}
 	for _, name := range model.AllConditions {
 		w, said := ts.conditions.get(name, now)
@@ -165,11 +165,11 @@ type ConditionsRequest struct {
 func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	if ttl <= 0 || ttl > install.MaxLease || len(q.Words) == 0 {
-		return nil, fmt.Errorf("%w: want words, and a time of more than nothing and at most %s", model.ErrRequest, install.MaxLease)
+		return nil, fmt.Errorf("%w: expected at least one condition, and a positive duration of at most %s", model.ErrRequest, install.MaxLease)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Words)) {
 		if name != model.Charging && name != model.Still {
-			return nil, fmt.Errorf("%w: condition %q: want charging or still; idle is said by the update lock: starling lock", model.ErrRequest, name)
+			return nil, fmt.Errorf("%w: condition %q: expected charging or still; idle follows the update lock (see starling lock)", model.ErrRequest, name)
 		}
 	}
 	ts.conditions.set(q.Words, time.Now().Add(ttl))

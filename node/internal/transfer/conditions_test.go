@@ -20,13 +20,13 @@ func TestWhatConditionsLack(t *testing.T) {
 		want   string
 	}{
 		"nothing is needed":     {nil, nil, "app: in the air", now, ""},
-		"nobody says":           {[]model.Condition{model.Charging}, nil, "", now, "nobody says that it is charging"},
+		"nobody says":           {[]model.Condition{model.Charging}, nil, "", now, "unset condition: charging"},
 		"said yes":              {[]model.Condition{model.Charging}, map[model.Condition]bool{model.Charging: true}, "", now, ""},
 		"said no":               {[]model.Condition{model.Charging, model.Still}, map[model.Condition]bool{model.Charging: true, model.Still: false}, "", now, "not still"},
-		"the word has expired":  {[]model.Condition{model.Still}, map[model.Condition]bool{model.Still: true}, "", later, "nobody says that it is still"},
+		"the word has expired":  {[]model.Condition{model.Still}, map[model.Condition]bool{model.Still: true}, "", later, "unset condition: still"},
 		"a gate is closed":      {[]model.Condition{model.Idle}, nil, "app: in the air", now, "not idle (app: in the air)"},
 		"all gates are open":    {[]model.Condition{model.Idle}, nil, "", now, ""},
-		"several are not there": {[]model.Condition{model.Charging, model.Still, model.Idle}, nil, "app: x", now, "not idle (app: x), nobody says that it is charging or still"},
+		"several are not there": {[]model.Condition{model.Charging, model.Still, model.Idle}, nil, "app: x", now, "not idle (app: x), unset condition: charging and still"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.NoError(t, CheckConditions(tt.need))

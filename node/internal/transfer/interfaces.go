@@ -10,7 +10,7 @@ import (
 )
 
 // errInterface means that a transfer was refused because it would use a forbidden interface.
-var errInterface = errors.New("node: not over this interface")
+var errInterface = errors.New("node: transfers are not allowed on this interface")
 
 // An interfaceFilter restricts image transfers to certain network interfaces. It identifies a
 // connection's interface by the local address.
@@ -54,7 +54,7 @@ func (w *interfaceFilter) unavailable() string {
 	if len(w.names) == 0 {
 		return ""
 	}
-	return "no interface " + strings.Join(w.names, " or ") + " with an address is here"
+	return "no IP address on interface " + strings.Join(w.names, " or ")
 }
 
 // allow returns nil if images may use a connection with the given local address.
@@ -64,7 +64,7 @@ func (w *interfaceFilter) allow(local net.Addr) error {
 	}
 	at, err := netip.ParseAddrPort(local.String())
 	if err != nil {
-		return fmt.Errorf("%w: %s is no address of one: %w", errInterface, local, err)
+		return fmt.Errorf("%w: invalid local address %s: %w", errInterface, local, err)
 	}
 	var errs []error
 	for _, name := range w.names {

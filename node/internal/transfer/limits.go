@@ -87,11 +87,11 @@ func (ts *Service) BlockedFor(release manifest.Digest) string {
 	if r := ts.Plans.RolloutFor(release); r != nil {
 		p := ts.Plans.Plan(v, r)
 		if p == nil {
-			return strings.Join(append(out, "the plan of the rollout is not here yet"), ", ")
+			return strings.Join(append(out, "rollout plan not received yet"), ", ")
 		}
 		more := slices.DeleteFunc(planConditions(p), func(c model.Condition) bool { return slices.Contains(ts.conditions.need, c) })
 		if why := ts.unmetOf(more); why != "" {
-			out = append(out, why+" (by the plan)")
+			out = append(out, why+" (rollout plan)")
 		}
 	}
 	return strings.Join(out, ", ")
@@ -121,7 +121,7 @@ func (ts *Service) PlanLimits() *model.PlanTransfer {
 	t := p.Transfer
 	return &model.PlanTransfer{
 		Rollout: r.ID, Release: r.Release.Version, MaxUp: t.UpBytesPerSec, MaxDown: t.DownBytesPerSec, MaxPeer: t.PeerBytesPerSec,
-		OnlyWhen: append([]model.Condition{}, planConditions(p)...), Text: fmt.Sprintf("the plan of rollout %d narrows transfers while it is open: %s", r.ID, t),
+		OnlyWhen: append([]model.Condition{}, planConditions(p)...), Text: fmt.Sprintf("rollout %d limits transfers while it is in progress: %s", r.ID, t),
 	}
 }
 

@@ -29,11 +29,11 @@ func TestWhatAPlanLacks(t *testing.T) {
 	n := New(Config{Cluster: c, Plans: &plans.Tracker{Cluster: c}, Programs: &programs.Set{}, OnlyWhen: []model.Condition{model.Still}})
 	planned, other, plan := manifest.Sum([]byte("1.1.0")), manifest.Sum([]byte("1.0.0")), manifest.Sum([]byte("plan"))
 	n.Cluster.Keeper.SetView(verified.View{Order: &order.Order{Rollout: &order.Rollout{Release: manifest.Ref{Digest: planned}, Plan: plan}}})
-	require.Equal(t, "nobody says that it is still, the plan of the rollout is not here yet", n.BlockedFor(planned))
-	require.Equal(t, "nobody says that it is still", n.BlockedFor(other))
+	require.Equal(t, "unset condition: still, rollout plan not received yet", n.BlockedFor(planned))
+	require.Equal(t, "unset condition: still", n.BlockedFor(other))
 	p := &rollout.Plan{Transfer: rollout.Transfer{OnlyWhen: rollout.WhenCharging | rollout.WhenStill | rollout.WhenIdle}}
 	n.Plans.Cache.Put(plan, p)
-	require.Equal(t, "nobody says that it is still, nobody says that it is charging (by the plan)", n.BlockedFor(planned))
-	require.Equal(t, "nobody says that it is still", n.BlockedFor(other))
-	require.Equal(t, "nobody says that it is still", n.unmet(), "by its plan no robot spares itself")
+	require.Equal(t, "unset condition: still, unset condition: charging (rollout plan)", n.BlockedFor(planned))
+	require.Equal(t, "unset condition: still", n.BlockedFor(other))
+	require.Equal(t, "unset condition: still", n.unmet(), "by its plan no robot spares itself")
 }

@@ -141,7 +141,7 @@ func (ts *Service) handleEvent(e artifacts.Event) {
 	switch e := e.(type) {
 	case artifacts.ChunkRejected:
 		who := ts.Cluster.PeerName(e.From)
-		text := fmt.Sprintf("sent wrong bytes for chunk %d of image %s", e.Chunk, e.Image.Short())
+		text := fmt.Sprintf("sent corrupt data for chunk %d of image %s", e.Chunk, e.Image.Short())
 		ts.Faults.Add(model.PeerFaults{Member: who, Kind: "wrong-bytes", Last: time.Now().UTC(), Text: text, Out: e.Out})
 		ts.Log.Warn("chunk rejected", "peer", who, "chunk", e.Chunk, "left_out", e.Out)
 		ts.History.Record(model.Event{Kind: "chunk-rejected", Member: who, Text: who + " " + text})
@@ -149,7 +149,7 @@ func (ts *Service) handleEvent(e artifacts.Event) {
 		ts.Faults.Report(ts.Cluster.PeerName(e.From), e.Kind.String(), e.Text, e.Out)
 	case artifacts.SafeToLeave:
 		ts.Log.Info("safe to leave", "image", e.Image.Short())
-		ts.History.Record(model.Event{Kind: "safe-to-leave", Text: "every piece of image " + e.Image.Short() + " is held by enough members; this node may leave"})
+		ts.History.Record(model.Event{Kind: "safe-to-leave", Text: "enough members have every piece of image " + e.Image.Short() + "; this node can safely go offline"})
 	case artifacts.PieceVerified:
 		ts.History.NotifyChange()
 	}
