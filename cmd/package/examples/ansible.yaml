@@ -1,15 +1,16 @@
 # ansible-playbook -i INVENTORY ansible.yaml -e deb=starling_1.0.0_arm64.deb -e invite=invite.json
-# Both lie beside this file, or have their whole paths. Add -e unit=nav.service where a unit drives the robots today.
-- name: Robots have Starling, and are in the swarm
+# Put both files next to this playbook, or pass absolute paths.
+# If a systemd unit already runs the robot's program, add -e unit=nav.service.
+- name: Install Starling and join the swarm
   hosts: all
   become: true
   gather_facts: false
   tasks:
-    - name: The package is there
+    - name: Copy the package
       ansible.builtin.copy: {src: "{{ deb }}", dest: /var/cache/apt/archives/starling.deb, mode: "0644"}
-    - name: It is installed
+    - name: Install the package
       ansible.builtin.apt: {deb: /var/cache/apt/archives/starling.deb}
-    - name: The robot has joined, or joins when the operator's node is reachable
+    - name: Join the swarm, now or as soon as the operator's node is reachable
       ansible.builtin.command:
         argv: [starling, join, "-", --service, --adopt, "{{ unit | default('none') }}"]
         stdin: "{{ lookup('file', invite) | string }}"

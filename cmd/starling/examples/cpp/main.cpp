@@ -1,4 +1,5 @@
-// Looks with a model that is a component of its own: each has its versions, and goes out by itself.
+// Uses a model that is a separate component, so the program and the model are versioned and rolled
+// out independently.
 #include <csignal>
 #include <fstream>
 #include <iostream>
@@ -15,7 +16,7 @@ static std::string load(const char *path) {
 }
 
 int main() {
-    const char *path = std::getenv("MODEL"); // of the unit, or of the run command: MODEL=… nav
+    const char *path = std::getenv("MODEL"); // set by the unit or the run command: MODEL=… nav
     if (!path) path = "/var/lib/starling/slots/models/current/yolo.bin";
     std::signal(SIGHUP, [](int) { changed = 1; }); // robot.yaml: models: {driver: data, reload: [pkill, -HUP, -x, nav]}
     std::string model;
@@ -23,8 +24,8 @@ int main() {
         if (changed) {
             changed = 0;
             model = load(path);
-            std::cout << "looks with a model of " << model.size() << " bytes" << std::endl;
+            std::cout << "loaded a model of " << model.size() << " bytes" << std::endl;
         }
-        sleep(1); // a signal ends it
+        sleep(1); // a signal interrupts the sleep
     }
 }

@@ -11,7 +11,7 @@ from rosidl_runtime_py.utilities import get_message
 parser = argparse.ArgumentParser(usage=__doc__)
 parser.add_argument("--socket", default="/var/lib/starling/api.sock")
 parser.add_argument("--every", type=float, default=5.0)
-parser.add_argument("--diagnostics", default="/diagnostics", metavar="TOPIC", help="this robot's topic")
+parser.add_argument("--diagnostics", default="/diagnostics", metavar="TOPIC", help="this robot's diagnostics topic")
 parser.add_argument("--hardware-id", action="append", metavar="GLOB", help="use only these hardware IDs")
 parser.add_argument("--name", action="append", metavar="GLOB", help="use only these status names")
 parser.add_argument("wanted", nargs="*")
@@ -79,7 +79,7 @@ def send():
         if (answer := link.getresponse()).status != 200:
             node.get_logger().warning(answer.read().decode())
     except (OSError, http.client.HTTPException) as why:
-        node.get_logger().warning(f"Starling does not answer at {args.socket}: {why}")
+        node.get_logger().warning(f"cannot reach Starling at {args.socket}: {why}")
     link.close(), values.clear(), levels.clear(), counts.update(dict.fromkeys(counts, 0))
     for topic in (counts.keys() & there.keys()) - heard:
         heard.add(topic)

@@ -2,7 +2,7 @@
 <package format="3">
   <name>patrol</name>
   <version>1.0.0</version>
-  <description>Says where the robot is.</description>
+  <description>Publishes the robot's location.</description>
   <maintainer email="robots@example.com">robots</maintainer>
   <license>MIT</license>
   <exec_depend>rclpy</exec_depend>

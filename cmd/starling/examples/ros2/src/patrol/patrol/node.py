@@ -7,10 +7,10 @@ class Patrol(Node):
     def __init__(self):
         super().__init__("patrol")
         self.publisher = self.create_publisher(String, "where", 10)
-        self.create_timer(1.0, self.tell)
+        self.create_timer(1.0, self.publish_location)
         self.get_logger().info("on patrol")
 
-    def tell(self):
+    def publish_location(self):
         self.publisher.publish(String(data="hall 2"))
 
 
