@@ -55,7 +55,7 @@ func (b *bench) bulk(ctx context.Context) (err error) {
 		return err
 	}
 	rate := float64(bulkRobots) * 128 / float64(b.scale) / busy.took.Seconds()
-	b.say("%d robots fetched %d MiB in %.0f s: %.1f MiB/s together, %.0f %% of all uplinks", bulkRobots, 128/b.scale, busy.took.Seconds(),
+	b.say("%d robots downloaded %d MiB in %.0f s: %.1f MiB/s in total, %.0f%% of all uplinks", bulkRobots, 128/b.scale, busy.took.Seconds(),
 		rate, 100*rate*mib/float64(bulkUplink*(bulkRobots+1)))
 	var t table
 	t.add("", "looked", "suspected or dead, at most", "leaders seen", "terms seen")

@@ -16,7 +16,7 @@ type benchCase struct {
 }
 
 // errSkip is wrapped by errors that explain why a case cannot run on this machine.
-var errSkip = errors.New("not possible here")
+var errSkip = errors.New("not possible on this machine")
 
 // runLimit is the timeout for one run.
 const runLimit = 5 * time.Minute
@@ -30,19 +30,19 @@ func init() { // a package-level initializer would cause an initialization cycle
 		{"uplinks-4", "128 MiB from one seed to 4 robots, every uplink 16 MiB/s", race(128, 4, 16*mib)},
 		{"uplinks-12", "64 MiB from one seed to 12 robots, every uplink 8 MiB/s", race(64, 12, 8*mib)},
 		{"unlimited", "256 MiB from one seed to 4 robots, loopback, no limit", race(256, 4, 0)},
-		{"memory", "1 GiB from one seed to 1 robot, loopback, no limit: see the peak of memory", race(1024, 1, 0)},
-		{"liar", "64 MiB to 10 robots, one of which passes a tenth of the pieces on with wrong bytes", (*bench).liar},
-		{"leave", "64 MiB to 6 robots, the seed leaves when it says that it may", (*bench).leave},
-		{"killed", "64 MiB to 4 robots, everybody is killed at 50 % and started again", (*bench).killed},
-		{"split", "64 MiB to 8 robots, cut in two halves at 40 % and healed", (*bench).partition},
-		{"bulk", "whole nodes, 128 MiB to 6 robots over links of 2 MiB/s that gossip and Raft share", (*bench).bulk},
-		{"rollout-4", "whole nodes from the command on, 32 MiB to 4 robots, every uplink 20 Mbit/s", rollouts(32, 4, 20)},
-		{"rollout-12", "the same to 12 robots", rollouts(32, 12, 20)},
-		{"rollout-12-slow", "the same at 10 Mbit/s, for machines whose processors 12 robots fill at 20", rollouts(32, 12, 10)},
-		{"rollout-4-fast", "whole nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
-		{"large", "whole nodes, 1.6 GiB of noise to 4 robots, then the same with 40 changes", (*bench).large},
-		{"forecast", "rollouts of whole nodes, each beside netsim's prediction", (*bench).forecasts},
-		{"delta", "what a robot fetches that has the version before", (*bench).deltas},
+		{"memory", "1 GiB from one seed to 1 robot, loopback, no limit, to measure peak memory", race(1024, 1, 0)},
+		{"liar", "64 MiB to 10 robots, one of which corrupts a tenth of the pieces that it uploads", (*bench).liar},
+		{"leave", "64 MiB to 6 robots, the seed stops as soon as it reports that leaving is safe", (*bench).leave},
+		{"killed", "64 MiB to 4 robots, all processes are killed at 50% and restarted", (*bench).killed},
+		{"split", "64 MiB to 8 robots, network partitioned at 40% and then healed", (*bench).partition},
+		{"bulk", "full nodes, 128 MiB to 6 robots over links of 2 MiB/s that gossip and Raft share", (*bench).bulk},
+		{"rollout-4", "full nodes, timed from the ship command, 32 MiB to 4 robots, every uplink 20 Mbit/s", rollouts(32, 4, 20)},
+		{"rollout-12", "full nodes, 32 MiB to 12 robots, every uplink 20 Mbit/s", rollouts(32, 12, 20)},
+		{"rollout-12-slow", "full nodes, 32 MiB to 12 robots at 10 Mbit/s, for machines that are CPU-bound at 20 Mbit/s", rollouts(32, 12, 10)},
+		{"rollout-4-fast", "full nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
+		{"large", "full nodes, 1.6 GiB of random data to 4 robots, then the same with 40 changes", (*bench).large},
+		{"forecast", "rollouts of full nodes, compared with netsim's predictions", (*bench).forecasts},
+		{"delta", "download size for a robot that has the previous version", (*bench).deltas},
 	}
 	cases = append(cases, badLinkCases()...)
 }
@@ -62,7 +62,7 @@ func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) err
 		}
 		if uplink > 0 && !b.own {
 			if err := canUseNetns(); err != nil {
-				return fmt.Errorf("%w: %w; -own does without", errSkip, err)
+				return fmt.Errorf("%w: %w; use -own to run without kernel rate limits", errSkip, err)
 			}
 		}
 		return b.takeTurns(ctx, setups)
@@ -106,10 +106,10 @@ func (b *bench) systems(picked []string, limited bool) []system {
 		}
 		why := s.missing()
 		if why == "" && limited && b.own && !s.ownLimit {
-			why = "it has no limit of its own that the harness sets"
+			why = "the harness cannot set a rate limit in this system"
 		}
 		if why != "" {
-			fmt.Fprintf(b.out, "  %s left out: %s\n", s.name, why)
+			fmt.Fprintf(b.out, "  %s skipped: %s\n", s.name, why)
 			continue
 		}
 		out = append(out, s)
@@ -119,7 +119,7 @@ func (b *bench) systems(picked []string, limited bool) []system {
 
 func (b *bench) printRace(setups []setup, runs [][]result, loads []string) error {
 	var t table
-	t.add("system", "time", "x bound", "seed x", "seed wire x", "dup %", "CPU s/GiB", "of it command", "peak MiB", "busy %", "times of all rounds", "load")
+	t.add("system", "time", "x bound", "seed x", "seed wire x", "dup %", "CPU s/GiB", "command CPU", "peak MiB", "busy %", "times of all rounds", "load")
 	for i, s := range setups {
 		m := medians(runs[i])
 		times := ""

@@ -89,14 +89,14 @@ func (c *child) await(ctx context.Context, at string) (heard, error) {
 			c.seen = append(c.seen, n)
 			switch {
 			case !ok:
-				return heard{}, fmt.Errorf("member %d ended while it should say %q: %s", c.spec.Index, at, c.stderr.String())
+				return heard{}, fmt.Errorf("member %d exited before it printed %q: %s", c.spec.Index, at, c.stderr.String())
 			case n.At == "failed":
 				return heard{}, fmt.Errorf("member %d: %s", c.spec.Index, n.Text)
 			case n.At == at:
 				return n, nil
 			}
 		case <-ctx.Done():
-			return heard{}, fmt.Errorf("member %d should say %q: %w", c.spec.Index, at, context.Cause(ctx))
+			return heard{}, fmt.Errorf("member %d did not print %q: %w", c.spec.Index, at, context.Cause(ctx))
 		}
 	}
 }

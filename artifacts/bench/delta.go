@@ -58,12 +58,12 @@ type delta struct {
 func (b *bench) compareDeltas(ctx context.Context, p *pair) error {
 	b.say("%s: %.1f MiB as tar (load %s)", p.name, float64(p.bytes)/mib, load())
 	var t table
-	t.add("way", "bytes to the robot", "of them its list", "% of raw", "make CPU s", "make peak MiB", "apply CPU s", "apply peak MiB")
+	t.add("method", "bytes to the robot", "index bytes", "% of raw", "create CPU s", "create peak MiB", "apply CPU s", "apply peak MiB")
 	for _, way := range deltaMethods {
 		d, err := b.update(ctx, way, p)
 		switch {
 		case errors.Is(err, errSkip):
-			b.say("%s left out: %v", way.name, err)
+			b.say("%s skipped: %v", way.name, err)
 			continue
 		case err != nil:
 			return fmt.Errorf("%s: %w", way.name, err)

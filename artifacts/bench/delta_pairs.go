@@ -30,7 +30,7 @@ func (b *bench) pairs(ctx context.Context) ([]*pair, error) {
 		p, err := make(ctx)
 		switch {
 		case errors.Is(err, errSkip):
-			b.say("a pair is left out: %v", err)
+			b.say("a pair is skipped: %v", err)
 		case err != nil:
 			return nil, err
 		default:

@@ -17,7 +17,7 @@ import (
 func (b *bench) ours(sizeMiB, fetchers int, uplink int64) (setup, error) {
 	if !b.own {
 		if err := canUseNetns(); err != nil {
-			return setup{}, fmt.Errorf("%w: %w; -own does without", errSkip, err)
+			return setup{}, fmt.Errorf("%w: %w; use -own to run without kernel rate limits", errSkip, err)
 		}
 	}
 	im, err := b.image(max(1, sizeMiB/b.scale))
@@ -75,7 +75,7 @@ func (b *bench) liar(ctx context.Context) error {
 				switch {
 				case n.At != "rejected":
 				case n.Peer != who:
-					return fmt.Errorf("member %d blames %d, who is honest", i, n.Peer)
+					return fmt.Errorf("member %d accused honest member %d", i, n.Peer)
 				default:
 					wrong++
 					named[i] = true
@@ -83,14 +83,14 @@ func (b *bench) liar(ctx context.Context) error {
 			}
 		}
 		if wrong == 0 {
-			return errors.New("the liar was never asked, or nobody noticed")
+			return errors.New("the corrupting member received no requests, or was not detected")
 		}
 		r, err := w.result(took, stats)
 		if err != nil {
 			return err
 		}
-		b.say("all %d finished in %.2f s (%.3f x bound), %.2f %% more sent than wanted (reach: 2)", s.fetchers, r.seconds, r.ratio, r.duplicates)
-		b.say("%d wrong chunks were refused, all from the liar, named by %d members", wrong, len(named))
+		b.say("all %d finished in %.2f s (%.3f x bound), %.2f%% more sent than needed (target: 2%%)", s.fetchers, r.seconds, r.ratio, r.duplicates)
+		b.say("%d corrupt chunks were rejected, all from the corrupting member, reported by %d members", wrong, len(named))
 		return nil
 	})
 }
@@ -163,8 +163,8 @@ func (b *bench) killed(ctx context.Context) error {
 				missing += w.image.size * int64(1000-held[i]) / 1000
 			}
 		}
-		b.say("killed at %v per mille, found %v after the start", before[1:], held[1:])
-		b.say("lost: %.2f %% of the file a robot; sent after the start: %.2f %% of what was missing (reach, both together: 2 %% of the file again)",
+		b.say("killed at %v per mille, found %v after the restart", before[1:], held[1:])
+		b.say("lost: %.2f%% of the file per robot; sent after the restart: %.2f%% of the missing data (combined target: 2%% of the file resent)",
 			float64(lost)/10/float64(s.fetchers), 100*float64(sent)/float64(missing))
 		return w.check()
 	})
@@ -256,8 +256,8 @@ func (b *bench) partition(ctx context.Context) error {
 			return err
 		}
 		missing := float64(w.image.size) * float64(1000-joint[0]) / 1000
-		b.say("cut after %.2f s; the half with the seed finished after %.2f s; the other reached %v per mille each", cut.Seconds(), seeded.Seconds(), joint)
-		b.say("healed: finished %.2f s later; over the cut went %.2f x what that half lacked (reach: 1 x)", took.Seconds(), float64(after-crossed)/missing)
+		b.say("partitioned after %.2f s; the half with the seed finished after %.2f s; the other reached %v per mille each", cut.Seconds(), seeded.Seconds(), joint)
+		b.say("healed: finished %.2f s later; %.2f x the missing data crossed the partition (target: 1 x)", took.Seconds(), float64(after-crossed)/missing)
 		return w.check()
 	})
 }

@@ -20,7 +20,7 @@ func (b *bench) firstStart(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errSkip, err)
 	}
 	var t table
-	t.add("system", "all run it", "aim", "all have committed it", "committed, all rounds")
+	t.add("system", "all running", "target", "all committed", "committed, all rounds")
 	for _, s := range b.contenders() {
 		if !s.wholeNodes() {
 			continue

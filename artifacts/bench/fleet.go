@@ -224,7 +224,7 @@ func (f *fleet) answers(ctx context.Context, i int) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("member %d does not answer: %w", i, context.Cause(ctx))
+			return fmt.Errorf("member %d does not respond: %w", i, context.Cause(ctx))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -100,7 +100,7 @@ func (b *bench) forecasts(ctx context.Context) error {
 		}
 	}
 	if len(others) == len(all) {
-		return fmt.Errorf("-only %s: there are %s", b.only, strings.Join(others, ", "))
+		return fmt.Errorf("invalid -only %s: expected one of %s", b.only, strings.Join(others, ", "))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	if err := os.WriteFile(scenario, text, 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "\ntold to netsim: start %.2f s, hash %.0f MiB/s\n", start, rate/(1<<20))
+	fmt.Fprintf(b.out, "\nnetsim parameters: start %.2f s, hash %.0f MiB/s\n", start, rate/(1<<20))
 	return b.beside(ctx, scenario, runs, starts.fetching)
 }
 

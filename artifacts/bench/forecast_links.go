@@ -15,7 +15,7 @@ var forecastLinkCases = []linkCase{delayCase, lossCase, burstsCase, canaryCase}
 // forecast prints netsim's prediction for case c side by side with the results of real rollouts.
 func (c linkCase) forecast(b *bench, ctx context.Context) error {
 	if b.scale != 1 {
-		b.say("%s left out: its scenario has a fixed size, so -scale must be 1", c.name)
+		b.say("%s skipped: its scenario has a fixed size, so -scale must be 1", c.name)
 		return nil
 	}
 	im, err := b.image(c.sizeMiB)
@@ -27,7 +27,7 @@ func (c linkCase) forecast(b *bench, ctx context.Context) error {
 	for round := range b.rounds {
 		phases, err := c.phases(ctx, b, im, round)
 		if errors.Is(err, errTimeLimit) {
-			b.say("%s left out: the rollout did not complete within -limit %v", c.name, b.limit)
+			b.say("%s skipped: the rollout did not complete within -limit %v", c.name, b.limit)
 			return nil
 		} else if err != nil {
 			return err

@@ -88,9 +88,9 @@ func (im *image) check(dir string) error {
 			return err
 		}
 		if [sha256.Size]byte(sum.Sum(nil)) != im.sum {
-			return fmt.Errorf("%s is not what was sent", path)
+			return fmt.Errorf("%s differs from the source", path)
 		}
 		return nil
 	}
-	return fmt.Errorf("nothing came to %s", dir)
+	return fmt.Errorf("nothing arrived in %s", dir)
 }

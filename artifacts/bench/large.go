@@ -36,7 +36,7 @@ func (b *bench) large(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
 	var t table
-	t.add("image", "a robot fetches after", "operator's peak MiB", "pack")
+	t.add("image", "first download after", "operator's peak MiB", "pack")
 	if err := f.rollOutLarge(ctx, &t, "new", "1.1", im); err != nil {
 		return err
 	}

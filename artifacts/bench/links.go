@@ -193,7 +193,7 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 	best := c.best(im.size)
 	b.say("best possible: %.1f s", best)
 	var t table
-	t.add("system", "time", "x best", "aim", "CPU s/GiB", "all rounds")
+	t.add("system", "time", "x best", "target", "CPU s/GiB", "all rounds")
 	for i, s := range systems {
 		seconds := medianOf(runs[i], func(r linkResult) float64 { return r.seconds })
 		ratio, cpu, aim := "> "+number(b.limit.Seconds()/best, 2), "-", "-"
@@ -226,7 +226,7 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 // changes. Each number is the maximum over all runs of that system.
 func printStability(b *bench, systems []system, runs [][]linkResult) error {
 	var t table
-	t.add("system", "polls", "most members suspected or dead", "most leader changes", "aim: none")
+	t.add("system", "polls", "most members suspected or dead", "most leader changes", "target: none")
 	for i, s := range systems {
 		if !s.wholeNodes() {
 			continue

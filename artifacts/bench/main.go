@@ -66,18 +66,18 @@ func main() {
 func command(ctx context.Context, args []string, out io.Writer) error {
 	b := &bench{out: out, images: map[int]*image{}}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.IntVar(&b.rounds, "n", 3, "rounds; the systems take turns in each")
-	flags.IntVar(&b.scale, "scale", 1, "divide the sizes of all images by this, to try things out")
-	flags.BoolVar(&b.own, "own", false, "limit uplinks by the systems' own means instead of the kernel's; those without are left out")
+	flags.IntVar(&b.rounds, "n", 3, "number of rounds; each round runs every system once")
+	flags.IntVar(&b.scale, "scale", 1, "divide all image sizes by this factor, for quick runs")
+	flags.BoolVar(&b.own, "own", false, "use each system's own rate limit instead of the kernel's; skip systems that have none")
 	names := flags.String("systems", "", "comma-separated systems to compare, such as nodes,aria2 (default depends on the case)")
-	dir := flags.String("dir", "", "where images and disks are; none is the system's temporary directory")
-	flags.StringVar(&b.older, "old", "", "a directory: the old version of a pair of your own for the case delta")
-	flags.StringVar(&b.newer, "new", "", "the new version")
-	flags.StringVar(&b.command, "command", "", "another build of the starling command, which takes turns with this one in the cases rollout-*, link-*, neighbour* and shared-channel")
+	dir := flags.String("dir", "", "directory for images and disks (default the system's temporary directory)")
+	flags.StringVar(&b.older, "old", "", "directory with the old version of your own software, for the case delta")
+	flags.StringVar(&b.newer, "new", "", "directory with the new version, for the case delta")
+	flags.StringVar(&b.command, "command", "", "another build of the starling command, to compare with this build in the cases rollout-*, link-*, neighbour* and shared-channel")
 	flags.StringVar(&b.bin, "bin", "", "a directory that keeps built programs between runs; programs found there are not rebuilt")
 	flags.DurationVar(&b.limit, "limit", runLimit, "stop a transfer on a bad link after this time, and report the share it reached")
 	flags.Uint64Var(&b.seed, "seed", 1, "seed of the link emulator in the first round")
-	flags.StringVar(&b.only, "only", "", "one rollout of the case forecast, by the name that it prints")
+	flags.StringVar(&b.only, "only", "", "run only the rollout with this name in the case forecast")
 	list := flags.Bool("list", false, "list the cases")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -149,7 +149,7 @@ func choose(names []string) ([]benchCase, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no case is named %q; -list lists them", n)
+			return nil, fmt.Errorf("unknown case %q; to list the cases, use -list", n)
 		}
 	}
 	return out, nil

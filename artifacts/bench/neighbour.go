@@ -65,8 +65,8 @@ func quality(packets []packet, from, until time.Time) streamQuality {
 
 func printNeighbour(b *bench, systems []system, runs [][]linkResult) error {
 	var t table
-	t.add("UDP stream beside", "p95 delay before", "during", fmt.Sprintf("aim +%d ms", maxAddedDelayMillis),
-		"loss before", "during", fmt.Sprintf("aim +%d point", maxAddedLossPercent), "p95 of all rounds")
+	t.add("UDP stream next to", "p95 delay before", "during", fmt.Sprintf("target +%d ms", maxAddedDelayMillis),
+		"loss before", "during", fmt.Sprintf("target +%d point", maxAddedLossPercent), "p95 of all rounds")
 	for i, s := range systems {
 		delayBefore := medianOf(runs[i], func(r linkResult) float64 { return r.before.p95Millis })
 		delayDuring := medianOf(runs[i], func(r linkResult) float64 { return r.during.p95Millis })

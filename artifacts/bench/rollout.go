@@ -142,7 +142,7 @@ func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*n
 			return h.Event, nil
 		}
 	}
-	return nil, fmt.Errorf("member %d has not told what it was waited for: %w", i, context.Cause(ctx))
+	return nil, fmt.Errorf("member %d did not report the expected event: %w", i, context.Cause(ctx))
 }
 
 // cpuSeconds returns the CPU time that all nodes have used so far.

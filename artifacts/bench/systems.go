@@ -32,7 +32,7 @@ func find(name string) (system, error) {
 			return s, nil
 		}
 	}
-	return system{}, fmt.Errorf("no system is named %q", name)
+	return system{}, fmt.Errorf("unknown system %q", name)
 }
 
 // python is the distribution's interpreter, which can import the distribution's Python packages.

@@ -37,7 +37,7 @@ func (t transferred) String() string {
 	return number(t.took.Seconds(), 1)
 }
 
-var errTimeLimit = errors.New("the time limit is over")
+var errTimeLimit = errors.New("time limit exceeded")
 
 // nextVersion is the release that a transfer distributes.
 const nextVersion = "1.1"

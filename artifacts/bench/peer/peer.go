@@ -169,7 +169,7 @@ func (m *member) handleOrder(ctx context.Context, o Order) error {
 	case "cut", "heal":
 		c, ok := m.system.(Cutter)
 		if !ok {
-			return errors.New("this system cannot be cut")
+			return errors.New("this system does not support partitions")
 		}
 		if o.Do == "cut" {
 			c.Cut(o.Peers)
@@ -190,7 +190,7 @@ func (m *member) handleOrder(ctx context.Context, o Order) error {
 		}
 		m.tell(Notice{At: "stats", Stats: &s})
 	default:
-		return errors.New("unknown order")
+		return errors.New("unknown command")
 	}
 	return nil
 }

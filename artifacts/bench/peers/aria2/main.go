@@ -70,7 +70,7 @@ func (p *program) Stats() (peer.Stats, error) {
 	_ = p.Close() // never fails
 	u, ok := p.cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	if !ok {
-		return s, errors.New("this system does not say what a process used")
+		return s, errors.New("this OS does not report process resource usage")
 	}
 	s.CPUSeconds = peer.Seconds(u.Utime) + peer.Seconds(u.Stime) - p.before
 	if s.PeakRSSBytes == 0 { // it has exited; Maxrss may reflect this parent process instead
