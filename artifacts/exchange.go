@@ -157,7 +157,7 @@ const (
 
 // errProtocol is wrapped by errors for protocol violations. The stream is reset, and the violation
 // is counted as a strike against the peer. A peer with too many strikes is banned.
-var errProtocol = errors.New("artifacts: the peer does not keep to the protocol")
+var errProtocol = errors.New("artifacts: the peer violated the protocol")
 
 // An Event is a ChunkRejected, PieceVerified, SafeToLeave or PeerFault.
 type Event interface{ event() }

@@ -38,10 +38,10 @@ func (t *frameLimit) check(f wire.Frame) error {
 		pieces = []uint32{f.Piece}
 	}
 	if t.frames += max(1, len(pieces)); t.frames > 16*t.pieces+1024 {
-		return fmt.Errorf("%w: talks without end", errProtocol)
+		return fmt.Errorf("%w: sent too many control frames", errProtocol)
 	}
 	if i := slices.IndexFunc(pieces, func(i uint32) bool { return i >= uint32(t.pieces) }); i >= 0 {
-		return fmt.Errorf("%w: %T names piece %d of %d", errProtocol, f, pieces[i], t.pieces)
+		return fmt.Errorf("%w: %T refers to piece %d of %d", errProtocol, f, pieces[i], t.pieces)
 	}
 	return nil
 }

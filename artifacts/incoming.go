@@ -134,7 +134,7 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	s, n := in.s, int(d.Chunk)
 	asked, ok := s.chunkArrived(n)
 	if !ok {
-		return fmt.Errorf("%w: sends chunk %d, which nobody asked for", errProtocol, n)
+		return fmt.Errorf("%w: sent chunk %d, which was not requested", errProtocol, n)
 	}
 	s.f.x.rates.addFlow(s.peer, 0, len(d.Bytes))
 	if s.f.store.HasChunk(n) {

@@ -45,7 +45,7 @@ func (PeerFault) event() {}
 
 // errStalled provides the text of a Stalled fault. The session itself is only canceled and does not
 // return this error.
-var errStalled = errors.New("artifacts: the peer owed something, and was silent for a minute")
+var errStalled = errors.New("artifacts: the peer did not respond to a request for a minute")
 
 const (
 	// banDuration is how long a member stays banned. Bans are local to this node. If they were
@@ -107,7 +107,7 @@ func (x *Exchange) admitStream(peer envelope.Key) bool {
 	}
 	ok, flood := x.count(peer)
 	if flood {
-		x.cfg.Events(PeerFault{From: peer, Kind: Flooded, Text: "opened more streams than one member may"})
+		x.cfg.Events(PeerFault{From: peer, Kind: Flooded, Text: "exceeded the limit of streams per member"})
 	}
 	return ok
 }

@@ -21,9 +21,9 @@ import (
 
 var (
 	// errNotHeld means that no store has the chunk.
-	errNotHeld = errors.New("artifacts: chunk not held")
+	errNotHeld = errors.New("artifacts: chunk not stored")
 	// errDone ends a stream normally.
-	errDone = errors.New("artifacts: over")
+	errDone = errors.New("artifacts: transfer ended")
 )
 
 // maxRequests returns how many requests may be outstanding on s. Exceeding it violates the
@@ -146,7 +146,7 @@ func readHello(s Stream, r *wire.Reader) (wire.Hello, error) {
 	}
 	hello, ok := f.(wire.Hello)
 	if !ok {
-		return wire.Hello{}, fmt.Errorf("%w: starts with %T", errProtocol, f)
+		return wire.Hello{}, fmt.Errorf("%w: started with %T", errProtocol, f)
 	}
 	return hello, s.SetReadDeadline(time.Time{})
 }
@@ -175,7 +175,7 @@ func (v *server) read(r *wire.Reader) error {
 		case wire.Cancel:
 			v.cancel(f)
 		default:
-			err = fmt.Errorf("%w: sends %T to a server", errProtocol, f)
+			err = fmt.Errorf("%w: sent %T to an uploader", errProtocol, f)
 		}
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (v *server) read(r *wire.Reader) error {
 // enqueue validates a request and queues it for the writer.
 func (v *server) enqueue(f wire.Ask) error {
 	if n := v.h.pieces[f.Piece].Count; slices.ContainsFunc(f.Chunks.All(), func(k int) bool { return k >= n }) {
-		return fmt.Errorf("%w: asks for chunks beyond the %d of piece %d", errProtocol, n, f.Piece)
+		return fmt.Errorf("%w: requested chunks beyond the %d in piece %d", errProtocol, n, f.Piece)
 	}
 	v.mu.Lock()
 	full := len(v.requests) >= maxRequests(v.s)
@@ -196,7 +196,7 @@ func (v *server) enqueue(f wire.Ask) error {
 	}
 	v.mu.Unlock()
 	if full || twice {
-		return fmt.Errorf("%w: asks for more than %d pieces, or for one twice, at once", errProtocol, maxRequests(v.s))
+		return fmt.Errorf("%w: requested more than %d pieces at once, or the same piece twice", errProtocol, maxRequests(v.s))
 	}
 	notify(v.wake)
 	return nil

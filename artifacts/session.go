@@ -64,7 +64,7 @@ const shortFrameBytes = 512
 const maxRefused = 16
 
 // errFalseHave means that a peer announces pieces but does not send them.
-var errFalseHave = errors.New("artifacts: the peer does not send what it says it holds")
+var errFalseHave = errors.New("artifacts: the peer does not send the pieces that it announced")
 
 func newSession(f *fetch, k envelope.Key, now time.Time, end func()) *session {
 	return &session{
@@ -77,7 +77,7 @@ func newSession(f *fetch, k envelope.Key, now time.Time, end func()) *session {
 type wrongChunk struct{ chunk int }
 
 func (e *wrongChunk) Error() string {
-	return fmt.Sprintf("artifacts: chunk %d has wrong bytes", e.chunk)
+	return fmt.Sprintf("artifacts: chunk %d failed its checksum", e.chunk)
 }
 
 // expect records that the given chunks of a piece were requested.
@@ -337,7 +337,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 		return err
 	}
 	if hello.Manifest != s.f.h.digest {
-		return fmt.Errorf("%w: answers for another image", errProtocol)
+		return fmt.Errorf("%w: responded for a different image", errProtocol)
 	}
 	if hello.Seed {
 		s.seed.Store(true)
@@ -402,7 +402,7 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 		return s.emit(ctx, func(x *fetch) error { x.scheduler.Offered(peer, int(f.Piece)); return nil })
 	case wire.Refuse:
 		if _, ok := s.pieceEnded(int(f.Piece)); !ok {
-			return fmt.Errorf("%w: refuses piece %d, which nobody asked for", errProtocol, f.Piece)
+			return fmt.Errorf("%w: refused piece %d, which was not requested", errProtocol, f.Piece)
 		}
 		if !s.refusal(int(f.Piece)) {
 			return fmt.Errorf("%w: %d pieces in a row", errFalseHave, maxRefused)
@@ -411,7 +411,7 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	case wire.Sent:
 		s.f.x.rates.received(s.peer, in.pieceBytes, s.lap())
 		if left, ok := s.pieceEnded(int(f.Piece)); !ok || left > 0 {
-			return fmt.Errorf("%w: says that piece %d was sent, but it was not", errProtocol, f.Piece)
+			return fmt.Errorf("%w: reported piece %d as sent, but did not send it", errProtocol, f.Piece)
 		}
 		s.markDelivered()
 		pipeline := s.pipelineFrom(in.stream)
@@ -423,5 +423,5 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	case wire.Data:
 		return in.data(ctx, f)
 	}
-	return fmt.Errorf("%w: sends %T to a fetcher", errProtocol, f)
+	return fmt.Errorf("%w: sent %T to a downloader", errProtocol, f)
 }

@@ -20,7 +20,7 @@ import (
 const StripedProtocol = "/starling/exchange/2"
 
 // errNoLane means that the peer cannot accept another connection.
-var errNoLane = errors.New("artifacts: the peer offers no further connection")
+var errNoLane = errors.New("artifacts: the peer accepts no additional connection")
 
 // asLane returns s as a lane, which is one of the parallel connections of a striped stream. It
 // returns false unless the protocol of s is StripedProtocol.

@@ -49,6 +49,6 @@ func tooLarge(name, kind string, limit int64) error {
 	for len(units) > 1 && limit >= 1024 && limit%1024 == 0 {
 		limit, units = limit/1024, units[1:]
 	}
-	return fmt.Errorf("%s is %w for %s (the limit is %d %s): check that it is the right file",
+	return fmt.Errorf("%s is %w for %s (the limit is %d %s): check that this is the right file",
 		name, ErrTooLarge, kind, limit, units[0])
 }

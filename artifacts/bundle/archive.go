@@ -124,7 +124,7 @@ func (t *tree) openArchive(real string) error {
 	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from, t.packed = a, true
 	if !isArchiveName(t.path) && !isArchiveName(real) {
-		t.notes = append(t.notes, Warning{Name: t.path, What: "is an archive, and the image is what is in it", Advice: "to ship the file itself, name a directory that holds it"})
+		t.notes = append(t.notes, Warning{Name: t.path, What: "is an archive, so the release contains its unpacked files", Advice: "to ship the archive itself, specify a directory that contains it"})
 	}
 	f, err := os.Open(real)
 	if err != nil {
@@ -147,7 +147,7 @@ func (t *tree) openArchive(real string) error {
 		if p := l.names[resolve(name, nil, l.names)]; p != nil && p.bytes != nil {
 			return p.bytes, nil
 		}
-		return nil, fmt.Errorf("%s is not in it", name)
+		return nil, fmt.Errorf("%s is not in the archive", name)
 	}
 	if l.names[layoutFile] != nil && l.names[indexFile] != nil {
 		return t.openLayers(a, open)
@@ -160,11 +160,11 @@ func (t *tree) openArchive(real string) error {
 	}
 	for name := range l.names {
 		if l.names["repositories"] != nil && path.Base(name) == "layer.tar" {
-			return fmt.Errorf("image %s is a container image in Docker's first form, which is not read here; docker load and docker save write it anew", t.path)
+			return fmt.Errorf("image %s uses Docker's legacy image format, which is not supported; convert it with docker load and docker save", t.path)
 		}
 	}
 	if t.tag != "" {
-		return fmt.Errorf("image %s: only container images have tags, and it is none; leave out :%s", t.path, t.tag)
+		return fmt.Errorf("image %s: not a container image, so it has no tags; remove :%s", t.path, t.tag)
 	}
 	if isSystemRoot(func(name string) bool { return l.names[name] != nil }) {
 		t.adaptSystemRoot(l.names)

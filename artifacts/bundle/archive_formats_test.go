@@ -48,8 +48,8 @@ func TestWhatIsAnArchive(t *testing.T) {
 // An unreadable file with the name of an archive is an error, and is never shipped as a plain file.
 func TestUnreadArchives(t *testing.T) {
 	for name, c := range map[string]struct{ data, want string }{
-		"a.tar.lzo": {"\x89LZO\x00\r\n\x1a\n", "packed with lzop"}, "a.7z": {"7z\xbc\xaf\x27\x1c", "packed with 7z"}, "a.rar": {"Rar!\x1a\x07\x01\x00", "packed with rar"},
-		"a.tar.Z": {"\x1f\x9d\x90", "packed with compress"}, "a.tar.gpg": {strings.Repeat("?", 600), "no whole tar file"}, "a.zip": {"PK\x03\x04", "packed with zip"},
+		"a.tar.lzo": {"\x89LZO\x00\r\n\x1a\n", "lzop format is not supported"}, "a.7z": {"7z\xbc\xaf\x27\x1c", "7z format is not supported"}, "a.rar": {"Rar!\x1a\x07\x01\x00", "rar format is not supported"},
+		"a.tar.Z": {"\x1f\x9d\x90", "compress format is not supported"}, "a.tar.gpg": {strings.Repeat("?", 600), "truncated tar file"}, "a.zip": {"PK\x03\x04", "zip format is not supported"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := imageOf(t, writeFile(t, name, []byte(c.data)))
@@ -185,7 +185,7 @@ func TestLeftoversAreNamed(t *testing.T) {
 		named{"lib/Thumbs.db", "x", 0}, named{"lib/x.so:Zone.Identifier", "x", 0}, named{"._run", "x", 0})), bundle.Reading{})
 	require.NoError(t, err)
 	require.Len(t, f.Odd, 1, fmt.Sprint(f.Warnings))
-	require.Contains(t, f.Warnings[0], "leftover of macOS or Windows")
+	require.Contains(t, f.Warnings[0], "macOS or Windows metadata file")
 	require.Contains(t, f.Warnings[0], "4 more")
 }
 

@@ -136,21 +136,21 @@ func TestTarRefuses(t *testing.T) {
 		data []byte
 		want string
 	}{
-		"cut":             {appTar(t)[:200<<10], "no whole tar file"},
-		"cut between":     {packTar(t, named{"a", "x", 0}, named{"b", "y", 0})[:1024], "its end is missing"},
-		"cut, zeros":      {packTar(t, named{"a", string(make([]byte, 512)), 0})[:1024], "its end is missing"},
-		"nothing":         {nil, "its end is missing"},
-		"packed and cut":  {gzipped(t, appTar(t))[:1<<10], "cut off or damaged"},
-		"within a file":   {packTar(t, named{"run", "x", 0}, named{"run/x", "y", 0}), `lies in what is no directory there: "run/x" (in a file)`},
-		"climbs out":      {packTar(t, named{"../a", "x", 0}), `leads out of the archive: "../a"`},
-		"link out":        {packTar(t, named{"a", "->../b", 0}), "leaves the image"},
-		"absolute link":   {packTar(t, named{"a", "->/etc/passwd", 0}), "leaves the image"},
+		"cut":             {appTar(t)[:200<<10], "truncated tar file"},
+		"cut between":     {packTar(t, named{"a", "x", 0}, named{"b", "y", 0})[:1024], "the end marker is missing"},
+		"cut, zeros":      {packTar(t, named{"a", string(make([]byte, 512)), 0})[:1024], "the end marker is missing"},
+		"nothing":         {nil, "the end marker is missing"},
+		"packed and cut":  {gzipped(t, appTar(t))[:1<<10], "truncated or corrupt"},
+		"within a file":   {packTar(t, named{"run", "x", 0}, named{"run/x", "y", 0}), `has a parent that is not a directory: "run/x" (in a file)`},
+		"climbs out":      {packTar(t, named{"../a", "x", 0}), `points outside the archive: "../a"`},
+		"link out":        {packTar(t, named{"a", "->../b", 0}), "outside the image"},
+		"absolute link":   {packTar(t, named{"a", "->/etc/passwd", 0}), "outside the image"},
 		"device":          {packTar(t, named{"a", "dev", 0}), `"a" (device)`},
-		"set-id":          {packTar(t, named{"a", "x", 0o4755}), "set-id"},
-		"hard link":       {packTar(t, named{"a", "=>gone", 0}), `does not stand before it in the archive: "a" => gone`},
+		"set-id":          {packTar(t, named{"a", "x", 0o4755}), "setuid or setgid"},
+		"hard link":       {packTar(t, named{"a", "=>gone", 0}), `has no earlier target file in the archive: "a" => gone`},
 		"link to itself":  {packTar(t, named{"d/", "", 0}, named{"a", "=>d", 0}), `"a" => d`},
 		"empty":           {packTar(t), "is empty"},
-		"xz":              {[]byte("\xfd7zXZ\x00 and so on"), "packed with xz, which is not read here"},
+		"xz":              {[]byte("\xfd7zXZ\x00 and so on"), "the xz format is not supported"},
 		"Docker's first":  {packTar(t, named{"ab/layer.tar", "", 0}, named{"repositories", "{}", 0}), "docker load"},
 		"layout of other": {layoutTar(t, "linux/arm64", "linux/amd64"), "linux/amd64, linux/arm64"},
 	} {
@@ -295,7 +295,7 @@ func TestDamagedLayer(t *testing.T) {
 func TestOutIsAFile(t *testing.T) {
 	s := bundle.Spec{Component: "app", Version: "1.0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: writeFile(t, "run", []byte("x"))}}}
 	_, err := bundle.Build(t.Context(), s, builder, os.DevNull, nil)
-	require.ErrorContains(t, err, "is there and no file")
+	require.ErrorContains(t, err, "exists and is not a regular file")
 }
 
 // The error for a missing blob names it.
@@ -319,12 +319,12 @@ func TestLook(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, f.Entries, 7)
 	require.Len(t, f.Warnings, 4, "%v", f.Warnings)
-	for i, want := range []string{"a.tar:.git: the history", "a.tar:app/.env: looks like", "a.tar:etc/tls.key: is a private key", "a.tar:m.gz: is compressed (gzip)"} {
+	for i, want := range []string{"a.tar:.git: the git history", "a.tar:app/.env: may contain secrets", "a.tar:etc/tls.key: is a private key", "a.tar:m.gz: is compressed (gzip)"} {
 		require.Contains(t, f.Warnings[i], want)
 	}
 	f, err = bundle.Look(layout(t, "").write(t), "")
 	require.NoError(t, err)
 	require.Len(t, f.Warnings, 2)
-	require.Contains(t, f.Warnings[0], "set-id bit of 2 files")
+	require.Contains(t, f.Warnings[0], "setgid bits are removed (2 in total)")
 	require.Contains(t, f.Warnings[1], "1 devices")
 }

@@ -81,7 +81,7 @@ type Spec struct {
 // Errors for an invalid spec wrap manifest.ErrInvalid. Other errors name the path that caused them.
 func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out string, progress func(done, total int64)) (*manifest.Release, error) {
 	if len(builder) != ed25519.PrivateKeySize {
-		return nil, errors.New("build release: no builder's key; make one with starling init")
+		return nil, errors.New("build release: no builder key; generate one with starling init")
 	}
 	b := &build{ctx: ctx, images: map[string]*image{}, progress: progress}
 	defer b.close()
@@ -217,7 +217,7 @@ func (b *build) open(spec Spec) error {
 // checkOutput rejects an output path that is not a regular file or lies inside an input.
 func checkOutput(spec Spec, out string) error {
 	if info, err := os.Stat(out); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("build release: %s is there and no file; name a file: -o FILE.star", out) // renaming would replace a device
+		return fmt.Errorf("build release: %s exists and is not a regular file; specify a file with -o FILE.star", out) // renaming would replace a device
 	}
 	for _, v := range spec.Variants {
 		if v.Image != nil {
@@ -249,7 +249,7 @@ func checkOutsideInput(out, in string) error {
 		return fmt.Errorf("build release: %w", err)
 	}
 	if dir == tree || strings.HasPrefix(dir, strings.TrimSuffix(tree, "/")+"/") {
-		return fmt.Errorf("build release: %s lies in the image %s and would be part of the next build; write it elsewhere", out, in)
+		return fmt.Errorf("build release: the output %s is inside the input %s and would be included in the next build; write it elsewhere", out, in)
 	}
 	return nil
 }
@@ -277,7 +277,7 @@ func (b *build) assembleRelease(spec Spec, cut func(*image) (*manifest.Manifest,
 			}
 			i.manifest, i.encoded, done[i] = m, m.Encode(), true
 			if len(i.encoded) > manifest.MaxBytes {
-				return nil, fmt.Errorf("%w image %s: its list of files exceeds %d MiB; use fewer files or shorter paths",
+				return nil, fmt.Errorf("%w image %s: the file list exceeds %d MiB; use fewer files or shorter paths",
 					manifest.ErrInvalid, v.Path, manifest.MaxBytes>>20)
 			}
 		}
@@ -373,7 +373,7 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 func newIndex(r *manifest.Release, spec Spec, builder ed25519.PrivateKey) (*index, error) {
 	p := provenanceOf(r, cmp.Or(spec.Tool, defaultTool()), spec.Source)
 	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes {
-		return nil, fmt.Errorf("build release: tool or source above %d bytes", MaxSourceBytes)
+		return nil, fmt.Errorf("build release: the tool name or source revision exceeds %d bytes", MaxSourceBytes)
 	}
 	if err := envelope.Fits(envelope.Builder, p); err != nil {
 		return nil, fmt.Errorf("build release: %w", err)
@@ -382,7 +382,7 @@ func newIndex(r *manifest.Release, spec Spec, builder ed25519.PrivateKey) (*inde
 	r.Provenance = manifest.Sum(x.Provenance)
 	x.Release = r.Encode()
 	if len(x.Release) > manifest.MaxReleaseBytes {
-		return nil, fmt.Errorf("build release: %w: %d bytes encoded, the limit is %d; use fewer variants, or shorter commands to run",
+		return nil, fmt.Errorf("build release: %w: %d bytes encoded, the limit is %d; use fewer variants, or shorter --run commands",
 			canonical.ErrTooLarge, len(x.Release), manifest.MaxReleaseBytes)
 	}
 	return x, nil

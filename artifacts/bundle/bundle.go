@@ -121,7 +121,7 @@ func (b *Bundle) load() error {
 		return b.damaged("release", err)
 	}
 	if manifest.Sum(b.index.Provenance) != b.release.Provenance {
-		return b.damaged("provenance", errors.New("it is not the one that the release names"))
+		return b.damaged("provenance", errors.New("checksum does not match the release"))
 	}
 	if b.provenance, b.builder, err = openProvenance(b.index.Provenance, b.release); err != nil {
 		return b.damaged("provenance", err)
@@ -146,7 +146,7 @@ func (b *Bundle) locate() error {
 		chunksAt, at = at, at+stored
 	}
 	if end := headerBytes + int64(b.header.data); at > end {
-		return b.damaged("data", fmt.Errorf("it has %d bytes, its chunks and manifests need %d", b.header.data, at-headerBytes))
+		return b.damaged("data", fmt.Errorf("the section has %d bytes, but its chunks and manifests need %d", b.header.data, at-headerBytes))
 	}
 	need := uint(Format)
 	for _, v := range b.release.Variants {
@@ -156,17 +156,17 @@ func (b *Bundle) locate() error {
 		}
 		need = max(need, formatFor(m))
 		if uint64(m.Bytes()) != v.Bytes {
-			return b.damaged("variant "+v.Name, fmt.Errorf("the release promises %d bytes, the manifest %d", v.Bytes, m.Bytes()))
+			return b.damaged("variant "+v.Name, fmt.Errorf("the release lists %d bytes, but the manifest lists %d", v.Bytes, m.Bytes()))
 		}
 		if chunksAt, err = b.locateChunks(m, chunksAt); err != nil {
 			return err
 		}
 	}
 	if b.index.Format > packsFormat && b.index.Format != need {
-		return b.damaged("index", fmt.Errorf("format %d, and its images need %d", b.index.Format, need))
+		return b.damaged("index", fmt.Errorf("format is %d, but the images need format %d", b.index.Format, need))
 	}
 	if at = b.locatePacks(at); at != headerBytes+int64(b.header.data) || len(b.chunks) != len(b.index.Stored) {
-		return b.damaged("data", fmt.Errorf("it holds %d chunks in %d bytes, the manifests need %d chunks, with %d packs in %d bytes",
+		return b.damaged("data", fmt.Errorf("found %d chunks in %d bytes, expected %d chunks and %d packs in %d bytes",
 			len(b.index.Stored), b.header.data, len(b.chunks), len(b.packs), at-headerBytes))
 	}
 	return nil
@@ -190,17 +190,17 @@ func (b *Bundle) locateChunks(m *manifest.Manifest, at int64) (int64, error) {
 	for _, c := range m.Chunks {
 		if s, ok := b.chunks[c.Digest]; ok {
 			if s.bytes != c.Bytes {
-				return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("listed with %d bytes and with %d", s.bytes, c.Bytes))
+				return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("listed with two sizes, %d and %d bytes", s.bytes, c.Bytes))
 			}
 			continue
 		}
 		i := len(b.chunks)
 		if i >= len(b.index.Stored) {
-			return 0, b.damaged("data", fmt.Errorf("it holds only %d chunks", i))
+			return 0, b.damaged("data", fmt.Errorf("the section has only %d chunks", i))
 		}
 		stored := b.index.Stored[i]
 		if stored == 0 || stored > c.Bytes {
-			return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("stored in %d bytes, its length is %d", stored, c.Bytes))
+			return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("invalid stored size of %d bytes for a chunk of %d bytes", stored, c.Bytes))
 		}
 		b.chunks[c.Digest] = span{offset: at, stored: int64(stored), bytes: c.Bytes}
 		at += int64(stored)

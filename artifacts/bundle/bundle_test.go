@@ -363,7 +363,7 @@ func TestBuildRefuses(t *testing.T) {
 		"no path":        {spec: func(s *bundle.Spec) { s.Variants[0].Path = filepath.Join(dir, "gone") }, want: "no such file"},
 		"overlap":        {spec: func(s *bundle.Spec) { s.Variants = append(s.Variants, bundle.VariantSpec{Name: "other", Path: dir}) }, want: "overlap"},
 		"out in image":   {out: filepath.Join(dir, "bin", "nav.star"), want: "write it elsewhere"},
-		"long source":    {spec: func(s *bundle.Spec) { s.Source = string(make([]byte, 201)) }, want: "above 200 bytes"},
+		"long source":    {spec: func(s *bundle.Spec) { s.Source = string(make([]byte, 201)) }, want: "exceeds 200 bytes"},
 		"no out":         {out: filepath.Join(dir, "..", "gone", "x.star"), want: "no such file"},
 		"too many words": {spec: func(s *bundle.Spec) { oversized(s) }, want: "use fewer variants"},
 	} {

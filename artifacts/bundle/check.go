@@ -83,10 +83,10 @@ func (t *tree) checkLimits() error {
 	case len(t.entries) > manifest.MaxEntries:
 		return fmt.Errorf("image %s: %w", t.path, errNames)
 	case uint64(t.bytes) > maxImageBytes: // unsigned, because a sparse file can overflow the sum
-		return fmt.Errorf("image %s: its files total more than %d GiB, which no image can hold; "+
-			"remove large files, or split it into components", t.path, int64(maxImageBytes>>30))
+		return fmt.Errorf("image %s: the files total more than the limit of %d GiB; "+
+			"remove large files, or split the software into several components", t.path, int64(maxImageBytes>>30))
 	}
 	return nil
 }
 
-var errNames = fmt.Errorf("more than %d names; pack the tree into fewer files", manifest.MaxEntries)
+var errNames = fmt.Errorf("more than %d files, directories and links; combine them into fewer files", manifest.MaxEntries)

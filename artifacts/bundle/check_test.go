@@ -24,9 +24,9 @@ func archiveSpec(t *testing.T, headers ...tar.Header) Spec {
 func TestDeepNamesInArchives(t *testing.T) {
 	deep := strings.Repeat("a/", 40_000) + "f"
 	for want, headers := range map[string][]tar.Header{
-		`1 name cannot be.*\(80001 bytes\)`: {{Name: deep}},
-		`1 link cannot be`:                  {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: deep}, {Name: "l/f"}},
-		`1 name cannot be.*\(\d{5} bytes\)`: {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "l/" + deep[:1000]}, {Name: "l/f"}},
+		`1 path is invalid.*\(80001 bytes\)`: {{Name: deep}},
+		`1 symlink has an invalid target`:    {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: deep}, {Name: "l/f"}},
+		`1 path is invalid.*\(\d{5} bytes\)`: {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "l/" + deep[:1000]}, {Name: "l/f"}},
 	} {
 		err := Check(t.Context(), archiveSpec(t, headers...))
 		require.Error(t, err)
@@ -55,7 +55,7 @@ func TestCheckRefusesAnOversizedManifest(t *testing.T) {
 	for i := range 300 {
 		headers = append(headers, tar.Header{Name: fmt.Sprint(i) + strings.Repeat("/a", 500)})
 	}
-	require.ErrorContains(t, Check(t.Context(), archiveSpec(t, headers...)), "list of files exceeds 64 MiB")
+	require.ErrorContains(t, Check(t.Context(), archiveSpec(t, headers...)), "file list exceeds 64 MiB")
 }
 
 func TestCancellationStopsListingAndUnpacking(t *testing.T) {

@@ -98,13 +98,13 @@ func decompressor(r io.Reader) (io.ReadCloser, error) {
 		return io.NopCloser(u), nil
 	}
 	if kind := PackedAs(head); kind != "" && archiveFormatOf(string(head)) == nil {
-		return nil, fmt.Errorf("it is packed with %s, which is not read here; pack it with tar and gzip or zstd, or unpack it", kind)
+		return nil, fmt.Errorf("the %s format is not supported; use tar with gzip or zstd, or unpack the file", kind)
 	}
 	return nil, nil
 }
 
 func decompressError(err error) error {
-	return fmt.Errorf("it is packed, and cut off or damaged (%w); copy or pack it again", err)
+	return fmt.Errorf("the compressed data is truncated or corrupt (%w); copy or create the archive again", err)
 }
 
 // archiveExtensions lists the file extensions of archives, apart from .tar and .tar.*. The actual

@@ -36,7 +36,7 @@ func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n i
 	}
 	t.imagePlatform = d.ociPlatform
 	if len(d.RootFS.DiffIDs) != n {
-		return fmt.Errorf("image %s: its config names %d layers, and it has %d; save the image again", t.path, len(d.RootFS.DiffIDs), n)
+		return fmt.Errorf("image %s: the config lists %d layers, but the image has %d; save the image again", t.path, len(d.RootFS.DiffIDs), n)
 	}
 	file := func(r *io.SectionReader) *archiveEntry { return &archiveEntry{mode: 0o644, bytes: r} }
 	names := map[string]*archiveEntry{containerConfig: file(config), "layers": {mode: fs.ModeDir | 0o755}}
@@ -51,7 +51,7 @@ func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n i
 			return fmt.Errorf("image %s: layer %d of %d: %w", t.path, i+1, n, err)
 		}
 		if d.RootFS.DiffIDs[i] != "sha256:"+sum.String() {
-			return fmt.Errorf("image %s: layer %d of %d is not the one that its config names, and no robot would load it; import the tree unpacked, and save the image again", t.path, i+1, n)
+			return fmt.Errorf("image %s: layer %d of %d does not match the image config, so robots cannot load the image; import the root file system from an uncompressed tar file, then save the image again", t.path, i+1, n)
 		}
 		name := containerLayers + sum.String() + ".tar"
 		names[name] = file(b)
@@ -82,5 +82,5 @@ func digestOf(r *io.SectionReader) (manifest.Digest, error) {
 
 // notContainerError returns the error for an input that must be a container image but is not.
 func (t *tree) notContainerError() error {
-	return fmt.Errorf("image %s is no container image, and the driver %s takes nothing else; save one: podman save NAME -o FILE.tar, or docker save", t.path, ContainerDriver)
+	return fmt.Errorf("image %s is not a container image, which driver %s requires; create one with podman save NAME -o FILE.tar, or docker save", t.path, ContainerDriver)
 }

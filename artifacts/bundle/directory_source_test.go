@@ -45,9 +45,9 @@ func TestOnlyWhatWasListedIsRead(t *testing.T) {
 			require.ErrorContains(t, err, "not a directory")
 		case "etc/deep/conf":
 			_, err := tr.from.open(e)
-			require.ErrorContains(t, err, "changed while it was read")
+			require.ErrorContains(t, err, "changed during the build")
 		}
 	}
-	require.ErrorContains(t, tr.from.checkUnchanged(), "changed while it was read")
+	require.ErrorContains(t, tr.from.checkUnchanged(), "changed during the build")
 	require.NoError(t, tr.close())
 }

@@ -68,7 +68,7 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 		for _, s := range all {
 			have = append(have, s.RepoTags...)
 		}
-		return fmt.Errorf("image %s: it holds none of that tag, but %s: %w", t.path, strings.Join(have, ", "), ErrTags)
+		return fmt.Errorf("image %s: tag not found (available: %s): %w", t.path, strings.Join(have, ", "), ErrTags)
 	}
 	l, err := c.choose()
 	t.notice(c)
@@ -108,14 +108,14 @@ func verifyLayer(r *io.SectionReader, sums []string, i int, layers []string) err
 		return nil
 	}
 	if len(sums) != len(layers) {
-		return errors.New("its config names another number of layers; save the image again")
+		return errors.New("the image config lists a different number of layers; save the image again")
 	}
 	got, err := digestOf(r)
 	if err != nil {
 		return err
 	}
 	if want, err := manifest.ParseDigest(sums[i]); (err != nil || got != want) && path.Base(layers[i]) != got.String()+".tar" {
-		return fmt.Errorf("it is damaged: %w; save the image again", manifest.ErrDigest)
+		return fmt.Errorf("the layer is corrupt: %w; save the image again", manifest.ErrDigest)
 	}
 	return nil
 }

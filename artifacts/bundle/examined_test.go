@@ -59,5 +59,5 @@ func TestFaultsThatWereExaminedStopABuild(t *testing.T) {
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	_, err = bundle.Build(t.Context(), s, key, filepath.Join(t.TempDir(), "a.star"), nil)
-	require.ErrorContains(t, err, "leaves the image")
+	require.ErrorContains(t, err, "outside the image")
 }

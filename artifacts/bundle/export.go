@@ -141,7 +141,7 @@ func (e *Export) chunks(ctx context.Context, w io.Writer, i Held, seen map[manif
 			return err
 		}
 		if len(data) != int(c.Bytes) {
-			return errors.New("a chunk of another length")
+			return errors.New("unexpected chunk length")
 		}
 		if _, err := w.Write(data); err != nil {
 			return err

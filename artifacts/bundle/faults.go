@@ -19,7 +19,7 @@ const (
 // A Fault is one reason why a tree cannot become an image, with all the names that it affects.
 type Fault struct {
 	Image string // the input path, as given by the caller
-	What  string // the problem: "5 links lead to other files of this machine"
+	What  string // the problem: "5 symlinks point outside the image"
 	// Names lists at most MaxNamed affected names, formatted for display. Links include their
 	// target. More is the number of further names.
 	Names  []string
@@ -83,27 +83,27 @@ const (
 // packed, if not empty, replaces the advice for a tree in an archive. IMAGE stands for the path of
 // the tree.
 var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
-	badName: {"name cannot be in an image (at most 1024 bytes of UTF-8, 255 for each part)", "names cannot be in an image (at most 1024 bytes of UTF-8, 255 for each part)", "rename it", ""},
-	setID: {"file is set-id, which an image cannot hold", "files are set-id, which an image cannot hold",
-		"clear it with chmod ug-s, and give the right by a systemd unit (AmbientCapabilities=)", ""},
-	special: {"name is no file, directory or link, which is all that an image can hold", "names are no files, directories or links, which is all that an image can hold",
-		"remove it; the program can make it when it starts", ""},
-	linkOut: {"link leads to other files of this machine, and leaves the image", "links lead to other files of this machine, and leave the image",
-		"--follow-links puts what they lead to into the image", "pack the tree with what they lead to: tar --dereference"},
-	linkSystem: {"link leads to the system's own files, and leaves the image", "links lead to the system's own files, and leave the image",
-		"--follow-links puts this machine's files in their place, which suits robots of the same system, as for the python3 of a venv; or remove them, and have the program use the robot's own by their full path",
-		"unpack the tree and build it with --follow-links; or leave them out, and have the program use the robot's own by their full path"},
-	linkNowhere: {"link leaves the image, and leads to nothing on this machine", "links leave the image, and lead to nothing on this machine",
-		"remove it; what only the robots have, the program can use by its full path", ""},
-	linkLoop: {"link leads to a directory that it lies in", "links lead to a directory that they lie in", "remove it, or name a smaller directory", ""},
-	linkBad: {"link cannot be in an image (at most 1024 bytes of UTF-8)", "links cannot be in an image (at most 1024 bytes of UTF-8)",
-		"rename what they lead to", ""},
-	unreadable:     {"name cannot be read by you", "names cannot be read by you", "sudo chown -R \"$USER\" IMAGE, or remove them", ""},
-	escapesArchive: {"name leads out of the archive", "names lead out of the archive", "pack the tree from within its directory: tar -C DIR .", ""},
-	hardLink: {"hard link is to a file that does not stand before it in the archive", "hard links are to files that do not stand before them in the archive",
-		"pack the tree again, whole", ""},
-	unsupportedType: {"name is of a kind that is not read here", "names are of kinds that are not read here", "pack the tree again with GNU tar, or zip", ""},
-	parentNotDir:    {"name lies in what is no directory there", "names lie in what is no directory there", "pack the tree again from a directory", ""},
+	badName: {"path is invalid (the limit is 1024 bytes of UTF-8, and 255 per file name)", "paths are invalid (the limit is 1024 bytes of UTF-8, and 255 per file name)", "rename the files", ""},
+	setID: {"file is setuid or setgid, which a release does not support", "files are setuid or setgid, which a release does not support",
+		"clear the bit with chmod ug-s, and grant the privilege in a systemd unit (AmbientCapabilities=)", ""},
+	special: {"path is not a regular file, directory or symlink", "paths are not regular files, directories or symlinks",
+		"remove these special files, and have the program create them at startup", ""},
+	linkOut: {"symlink points outside the image", "symlinks point outside the image",
+		"add --follow-links to copy the targets into the image", "create the archive with tar --dereference to include the targets"},
+	linkSystem: {"symlink points to a system file outside the image", "symlinks point to system files outside the image",
+		"if the robots run the same OS as this machine, add --follow-links to copy the targets (such as the python3 of a venv); otherwise remove the symlinks and use absolute paths in the program",
+		"unpack the archive and build with --follow-links, or remove the symlinks and use absolute paths in the program"},
+	linkNowhere: {"symlink points to a missing file outside the image", "symlinks point to missing files outside the image",
+		"remove the symlinks; the program can open files that exist only on robots by absolute path", ""},
+	linkLoop: {"symlink forms a loop (it points to a directory above itself)", "symlinks form loops (they point to directories above themselves)", "remove the symlinks, or build from a subdirectory", ""},
+	linkBad: {"symlink has an invalid target (the limit is 1024 bytes of UTF-8)", "symlinks have invalid targets (the limit is 1024 bytes of UTF-8)",
+		"rename the targets", ""},
+	unreadable:     {"path is not readable by your user", "paths are not readable by your user", "remove the files, or run: sudo chown -R \"$USER\" IMAGE", ""},
+	escapesArchive: {"path points outside the archive", "paths point outside the archive", "create the archive from inside the directory: tar -C DIR .", ""},
+	hardLink: {"hard link has no earlier target file in the archive", "hard links have no earlier target file in the archive",
+		"create the archive again from the complete directory", ""},
+	unsupportedType: {"archive entry has an unsupported type", "archive entries have unsupported types", "create the archive again with GNU tar or zip", ""},
+	parentNotDir:    {"path has a parent that is not a directory", "paths have a parent that is not a directory", "create the archive again from a directory", ""},
 }
 
 // faults collects the faults of one tree.

@@ -92,14 +92,14 @@ func readHeader(f file, path string) (header, error) {
 		return h, fmt.Errorf("read bundle %s: %w", path, err)
 	}
 	if n < len(magic) || string(b[:len(magic)]) != magic {
-		return h, fmt.Errorf("%w: %s does not start with %q; starling release build makes one", ErrNotBundle, path, magic)
+		return h, fmt.Errorf("%w: %s does not start with %q; create a .star file with starling release build", ErrNotBundle, path, magic)
 	}
 	if n < headerBytes {
 		return h, &DamagedError{path, "header", fmt.Errorf("the file ends after %d bytes", n)}
 	}
 	h.format = binary.BigEndian.Uint32(b[4:])
 	if h.format > BackslashFormat {
-		return h, fmt.Errorf("bundle %s: %w: format %d, this build reads up to %d; update starling", path, canonical.ErrFuture, h.format, BackslashFormat)
+		return h, fmt.Errorf("bundle %s: %w: format %d, this version supports up to %d; update starling", path, canonical.ErrFuture, h.format, BackslashFormat)
 	}
 	h.data, h.index = binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])
 	copy(h.digest[:], b[24:])
@@ -112,9 +112,9 @@ func readHeader(f file, path string) (header, error) {
 	case h.format == 0:
 		return h, &DamagedError{path, "header", errors.New("format 0")}
 	case h.index > maxIndexBytes:
-		return h, &DamagedError{path, "header", fmt.Errorf("an index of %d bytes, the limit is %d", h.index, maxIndexBytes)}
+		return h, &DamagedError{path, "header", fmt.Errorf("the index has %d bytes, the limit is %d", h.index, maxIndexBytes)}
 	case h.data > size || size-h.data != h.index+headerBytes:
-		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, its header asks for %d + %d + %d", sizeSubject(f), size, headerBytes, h.data, h.index)}
+		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, but the header specifies %d + %d + %d", sizeSubject(f), size, headerBytes, h.data, h.index)}
 	}
 	return h, nil
 }

@@ -63,32 +63,32 @@ func TestForgedBundles(t *testing.T) {
 		want  string
 	}{
 		"as built":             {},
-		"other counter":        {index: release(func(r *manifest.Release) { r.Counter++ }), want: "another release"},
-		"other command":        {index: release(func(r *manifest.Release) { r.Variants[0].Run = []string{"sh"} }), want: "another release"},
-		"other length":         {index: longer, want: "promises 4501 bytes, the manifest 4500"},
+		"other counter":        {index: release(func(r *manifest.Release) { r.Counter++ }), want: "a different release"},
+		"other command":        {index: release(func(r *manifest.Release) { r.Variants[0].Run = []string{"sh"} }), want: "a different release"},
+		"other length":         {index: longer, want: "lists 4501 bytes, but the manifest lists 4500"},
 		"no provenance":        {index: release(func(r *manifest.Release) { r.Provenance = manifest.Digest{} }), want: "provenance"},
 		"provenance of nobody": {index: func(x *index) { x.Provenance = nil }, want: "provenance"},
 		"no chunks":            {index: func(x *index) { x.Stored = nil }, want: "manifest"},
 		"more chunks":          {index: func(x *index) { x.Stored = append([]uint32{x.Stored[0]}, 1) }, want: "chunks"},
-		"chunk of nothing":     {index: func(x *index) { x.Stored = []uint32{0, x.Stored[0]} }, want: "stored in 0 bytes"},
-		"chunk above its size": {index: func(x *index) { x.Stored = []uint32{4501} }, data: func(d []byte) []byte { return append(make([]byte, 4501-good.Stored[0]), d...) }, want: "stored in 4501 bytes"},
+		"chunk of nothing":     {index: func(x *index) { x.Stored = []uint32{0, x.Stored[0]} }, want: "stored size of 0 bytes"},
+		"chunk above its size": {index: func(x *index) { x.Stored = []uint32{4501} }, data: func(d []byte) []byte { return append(make([]byte, 4501-good.Stored[0]), d...) }, want: "stored size of 4501 bytes"},
 		"chunk beyond all":     {index: func(x *index) { x.Stored = []uint32{1 << 30} }, want: "need 10737"},
-		"data behind":          {data: func(d []byte) []byte { return append(d, 1) }, want: "need 1 chunks"},
+		"data behind":          {data: func(d []byte) []byte { return append(d, 1) }, want: "expected 1 chunks"},
 		"no data":              {data: func([]byte) []byte { return nil }, want: "its chunks and manifests need"},
 		"a bomb":               {data: bomb(good), index: func(x *index) { x.Stored = []uint32{uint32(len(bombFrame(t)))} }, want: "chunk"},
 		"fat metadata":         {index: func(x *index) { x.Metadata = make([]byte, MaxMetadataBytes+1) }, want: "too large"},
-		"format 5 inside":      {index: func(x *index) { x.Format = 5 }, want: "from the future", older: 1},
-		"format 4 for nothing": {index: func(x *index) { x.Format = 4 }, want: "format 4, and its images need 3"},
+		"format 5 inside":      {index: func(x *index) { x.Format = 5 }, want: "format is too new", older: 1},
+		"format 4 for nothing": {index: func(x *index) { x.Format = 4 }, want: "format is 4, but the images need format 3"},
 		"another in front":     {older: 1, want: "format 3 in a file of format 2"},
 		"format 2, no packs":   {index: func(x *index) { x.Format = 2 }, want: "with 0 packs"},
 		"packs in format 1":    {index: func(x *index) { x.Format, x.Packs = 1, make([]packEntry, 1) }, want: "with 1 packs"},
 		"an empty pack":        {index: packs(make([]packEntry, 1))}, // useless but harmless
 		"packs and packs":      {index: packs(make([]packEntry, MaxPacks+1)), want: "65 packs"},
 		"a million packs":      {index: packs(make([]packEntry, 1<<20)), want: "too large"},
-		"an endless pack":      {index: packs([]packEntry{{Bytes: 1 << 63}}), want: "more bytes than the data"},
-		"packs that go round":  {index: packs([]packEntry{{Bytes: 1 << 63}, {Bytes: 1 << 63}}), want: "more bytes than the data"},
-		"a pack beyond all":    {index: packs([]packEntry{{Bytes: 1<<64 - 1, Manifest: 2}}), want: "more bytes than the data"},
-		"a pack too many":      {index: packs([]packEntry{{Bytes: 1}}), want: "with 1 packs in"},
+		"an endless pack":      {index: packs([]packEntry{{Bytes: 1 << 63}}), want: "larger than the data section"},
+		"packs that go round":  {index: packs([]packEntry{{Bytes: 1 << 63}, {Bytes: 1 << 63}}), want: "larger than the data section"},
+		"a pack beyond all":    {index: packs([]packEntry{{Bytes: 1<<64 - 1, Manifest: 2}}), want: "larger than the data section"},
+		"a pack too many":      {index: packs([]packEntry{{Bytes: 1}}), want: "and 1 packs in"},
 		"fat manifest of one":  {index: packs([]packEntry{{Manifest: manifest.MaxBytes + 1}}), want: "too large"},
 		"fat notice":           {index: packs([]packEntry{{Notice: make([]byte, 1<<16)}}), want: "too large"},
 	} {
@@ -134,7 +134,7 @@ func TestAForgedPackLength(t *testing.T) {
 	require.NoError(t, err)
 	defer b.Close()
 	_, err = b.Packs()[0].Image()
-	require.ErrorContains(t, err, "its manifest lists 4500 bytes, and it has 4501")
+	require.ErrorContains(t, err, "the manifest lists 4500 bytes, but the pack has 4501")
 }
 
 // packs returns a function that sets the packs of an index.

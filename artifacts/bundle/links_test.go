@@ -81,7 +81,7 @@ func TestLinksFromTheRoot(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, f.Faults)
 		require.Equal(t, "x.so.1", f.Entries[3].Target)
-		require.Contains(t, f.Warnings[0], "1 links from / lead to what the tree has there")
+		require.Contains(t, f.Warnings[0], "were made relative (1 in total)")
 	}
 	link(t, "/etc", dir, "etc")
 	link(t, "/etc/hostname", dir, "hostname")

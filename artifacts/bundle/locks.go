@@ -18,7 +18,7 @@ const (
 // addLocks adds LocksFile to the tree, unless record is nil.
 func (t *tree) addLocks(record []byte) error {
 	if len(record) > MaxLocksBytes {
-		return fmt.Errorf("image %s: its lock files pin more than %d bytes can say", t.path, MaxLocksBytes)
+		return fmt.Errorf("image %s: the lockfile record exceeds the limit of %d bytes", t.path, MaxLocksBytes)
 	}
 	if record != nil {
 		t.put(LocksFile, record)

@@ -52,5 +52,5 @@ func TestProvenanceOfAnotherRelease(t *testing.T) {
 	other := *b.Release()
 	other.Provenance = a.Release().Provenance
 	_, _, err = bundle.OpenProvenance(a.ProvenanceBytes(), &other)
-	require.ErrorContains(t, err, "another release")
+	require.ErrorContains(t, err, "a different release")
 }

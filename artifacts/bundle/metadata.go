@@ -25,7 +25,7 @@ func SetMetadata(path string, metadata []byte) error {
 	defer b.Close()
 	whole, ok := b.file.(wholeFile)
 	if !ok {
-		return fmt.Errorf("bundle metadata: %s is in parts, which are only read; join them: cat FILE.star.* > FILE.star", path)
+		return fmt.Errorf("bundle metadata: %s is split into parts, which cannot be modified; join the parts first: cat FILE.star.* > FILE.star", path)
 	}
 	x := b.index
 	x.Metadata = metadata

@@ -127,7 +127,7 @@ func (t *tree) openLayers(a *archiveSource, open blobs) error {
 // explicitly.
 func (t *tree) notice(c *imageSelector) {
 	if c.notice != "" {
-		t.notes = append(t.notes, Warning{Name: t.path, What: c.notice, Advice: "a variant's label platform= names another"})
+		t.notes = append(t.notes, Warning{Name: t.path, What: c.notice, Advice: "to select a different image, set the variant's platform= label"})
 	}
 }
 
@@ -159,7 +159,7 @@ func (d *descriptor) open(open blobs) (*io.SectionReader, error) {
 	hex, ok := strings.CutPrefix(d.Digest, "sha256:")
 	want, err := manifest.ParseDigest(hex)
 	if !ok || err != nil {
-		return nil, fmt.Errorf("blob %q: only sha256 digests are read here", d.Digest)
+		return nil, fmt.Errorf("blob %q: only sha256 digests are supported", d.Digest)
 	}
 	b, err := open(path.Join("blobs", "sha256", hex))
 	if err != nil {

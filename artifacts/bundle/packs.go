@@ -41,7 +41,7 @@ func (x *index) checkPacks(h header) error {
 			return fmt.Errorf("pack %d: %w", i, canonical.ErrTooLarge)
 		}
 		if e.Bytes > left || e.bytes() > left {
-			return fmt.Errorf("pack %d: it has more bytes than the data", i)
+			return fmt.Errorf("pack %d is larger than the data section", i)
 		}
 		left -= e.bytes()
 	}
@@ -119,7 +119,7 @@ func (p *Pack) Image() (*PackImage, error) {
 		return nil, p.damaged(err)
 	}
 	if uint64(m.Bytes()) != p.entry.Bytes {
-		return nil, p.damaged(fmt.Errorf("its manifest lists %d bytes, and it has %d", m.Bytes(), p.entry.Bytes))
+		return nil, p.damaged(fmt.Errorf("the manifest lists %d bytes, but the pack has %d", m.Bytes(), p.entry.Bytes))
 	}
 	return &PackImage{p: p, layout: manifest.NewLayout(m), m: m}, nil
 }

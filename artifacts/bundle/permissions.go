@@ -71,19 +71,19 @@ func (t *tree) capabilities(e *manifest.Entry) string {
 func (w *warnings) warnCapabilities(t *tree) {
 	for _, set := range slices.Sorted(maps.Keys(w.withCapabilities)) {
 		// In a root file system, capabilities belong to system tools, as set-id bits do.
-		w.add(Warning{Name: w.withCapabilities[set][0], Fails: !t.system, What: fmt.Sprintf("has file capabilities (%s), which an image does not keep%s", set, andMore(w.withCapabilities[set], ", as do")),
-			Advice: "give them to the program by its systemd unit: AmbientCapabilities=" + set})
+		w.add(Warning{Name: w.withCapabilities[set][0], Fails: !t.system, What: fmt.Sprintf("has file capabilities (%s), which a release does not preserve%s", set, andMore(w.withCapabilities[set])),
+			Advice: "grant the capabilities in the program's systemd unit: AmbientCapabilities=" + set})
 	}
 }
 
 // andMore returns the ending for a warning that mentions the first of several names. The ending has
-// the form "WORDS 3 more: b, c, d", and lists only the first few of the remaining names. If there
+// the form " (and 3 more: b, c, d)", and lists only the first few of the remaining names. If there
 // is only one name, andMore returns "".
-func andMore(names []string, words string) string {
+func andMore(names []string) string {
 	if len(names) == 1 {
 		return ""
 	}
-	return fmt.Sprintf("%s %d more: %s", words, len(names)-1, strings.Join(names[1:min(len(names), shownNames)], ", "))
+	return fmt.Sprintf(" (and %d more: %s)", len(names)-1, strings.Join(names[1:min(len(names), shownNames)], ", "))
 }
 
 // modes collects the permissions and owners of a tree that its image does not preserve.
@@ -123,13 +123,13 @@ func (m *modes) add(p string, mode fs.FileMode) {
 func (w *warnings) warnModes(t *tree) {
 	if o := t.modes.owners; len(o) > 1 {
 		users := slices.Sorted(maps.Keys(o))
-		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("belongs to user %d, and other files to user %d: an image keeps no owners", users[1], users[0]),
-			"on robots all belongs to whoever runs starlingd; what the program writes, it keeps in $STARLING_DATA")
+		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("is owned by user %d and other files by user %d, but a release does not preserve owners", users[1], users[0]),
+			"on robots, the user that runs starlingd owns all files, and the program should write only to $STARLING_DATA")
 	}
 	if n := t.modes.dirs; len(n) > 0 {
-		w.warn(t.displayPath(n[0]), "has a set-id or sticky bit, which an image does not keep"+andMore(n, ", as do"), "directories that need one, the program can make when it starts, in $STARLING_DATA")
+		w.warn(t.displayPath(n[0]), "has a setuid, setgid or sticky bit, which a release does not preserve"+andMore(n), "have the program create such directories in $STARLING_DATA at startup")
 	}
 	if n := t.modes.private; len(n) > 0 && t.modes.public > 0 {
-		w.warn(t.displayPath(n[0]), "may be read by everybody on a robot, and not by everybody here"+andMore(n, ", as may"), "keep secrets in the robot's own configuration")
+		w.warn(t.displayPath(n[0]), "is private on this machine, but will be world-readable on robots"+andMore(n), "keep secrets in the robot's own configuration")
 	}
 }

@@ -47,7 +47,7 @@ func TestCapabilitiesAreTold(t *testing.T) {
 			require.Len(t, f.Odd, 1)
 			require.True(t, f.Odd[0].Fails)
 			require.Contains(t, f.Odd[0].Name, "bin/can")
-			require.Contains(t, f.Odd[0].What, "(CAP_NET_RAW CAP_SYS_NICE), which an image does not keep, as do 1 more")
+			require.Contains(t, f.Odd[0].What, "(CAP_NET_RAW CAP_SYS_NICE), which a release does not preserve (and 1 more")
 			require.Contains(t, f.Odd[0].Advice, "AmbientCapabilities=CAP_NET_RAW CAP_SYS_NICE")
 		})
 	}
@@ -70,7 +70,7 @@ func TestOwnersAreTold(t *testing.T) {
 	f, err = bundle.Examine(packed(0, 33, 0), bundle.Reading{})
 	require.NoError(t, err)
 	require.Len(t, f.Odd, 1)
-	require.Contains(t, f.Warnings[0], ":b: belongs to user 33, and other files to user 0: an image keeps no owners")
+	require.Contains(t, f.Warnings[0], ":b: is owned by user 33 and other files by user 0, but a release does not preserve owners")
 }
 
 // Only the lost modes that matter cause a warning.
@@ -81,8 +81,8 @@ func TestModesAreTold(t *testing.T) {
 	f, err := bundle.Examine(dir, bundle.Reading{})
 	require.NoError(t, err)
 	require.Len(t, f.Odd, 2)
-	require.Contains(t, f.Warnings[0], "tmp: has a set-id or sticky bit")
-	require.Contains(t, f.Warnings[1], "etc/password: may be read by everybody on a robot")
+	require.Contains(t, f.Warnings[0], "tmp: has a setuid, setgid or sticky bit")
+	require.Contains(t, f.Warnings[1], "etc/password: is private on this machine, but will be world-readable")
 
 	require.NoError(t, os.Chmod(filepath.Join(dir, "tmp"), 0o755))
 	require.NoError(t, os.Chmod(filepath.Join(dir, "tmp/x"), 0o600))

@@ -24,7 +24,7 @@ func (w *warnings) program(shown, p string, head []byte) {
 	w.programs[p] = f
 	switch {
 	case f.Windows:
-		w.warn(shown, "its first line ends as on Windows, so that robots look for another program than "+f.Interpreter, "sed -i 's/\\r$//' "+shown)
+		w.warn(shown, "has a Windows line ending in its #! line, so robots will not find "+f.Interpreter, "sed -i 's/\\r$//' "+shown)
 	case isHostPath(f.Interpreter):
 		w.hostScripts[f.Interpreter] = append(w.hostScripts[f.Interpreter], shown)
 	}
@@ -35,7 +35,7 @@ func (w *warnings) program(shown, p string, head []byte) {
 func (w *warnings) warnHostInterpreters() {
 	for _, by := range slices.Sorted(maps.Keys(w.hostScripts)) {
 		files := w.hostScripts[by]
-		w.warn(files[0], fmt.Sprintf("is started by %s, which robots do not have%s", by, andMore(files, ", as are")), "let it begin with #!/usr/bin/env "+path.Base(by)+", or start it by a program in the image, such as venv/bin/python3 FILE")
+		w.warn(files[0], fmt.Sprintf("uses the interpreter %s, which robots do not have%s", by, andMore(files)), "change the first line to #!/usr/bin/env "+path.Base(by)+", or run the script with an interpreter in the image, such as venv/bin/python3 FILE")
 	}
 }
 
@@ -52,7 +52,7 @@ func isPythonPathFile(p string) bool {
 // that exists only on the build machine. head holds the first bytes of the file, and shown is its
 // name for messages.
 func (w *warnings) python(shown, p string, head []byte) {
-	advice := "install the package itself: colcon build without --symlink-install, pip install without -e"
+	advice := "install a copy of the package: colcon build without --symlink-install, pip install without -e"
 	for line := range strings.Lines(string(head)) {
 		line = strings.TrimSpace(line)
 		if path.Base(p) == venvFile {
@@ -60,10 +60,10 @@ func (w *warnings) python(shown, p string, head []byte) {
 			if strings.TrimSpace(key) != "home" {
 				continue
 			}
-			line, advice = strings.TrimSpace(value), "make the environment with a Python that robots have: /usr/bin/python3 -m venv DIR"
+			line, advice = strings.TrimSpace(value), "create the venv with a Python that robots have: /usr/bin/python3 -m venv DIR"
 		}
 		if isHostPath(line) {
-			w.add(Warning{Name: shown, What: fmt.Sprintf("leads Python to %s, which robots do not have", line), Advice: advice, Fails: true})
+			w.add(Warning{Name: shown, What: fmt.Sprintf("points Python to %s, which robots do not have", line), Advice: advice, Fails: true})
 			return
 		}
 	}
@@ -79,22 +79,22 @@ func (f *Found) Runs(command, platform string) []Warning {
 	}
 	e := f.File(command)
 	if e == nil || e.Kind != manifest.File {
-		return fail("is to be run, and is not in the image", "name what is there with --run")
+		return fail("the program to run is not in the image", "specify an existing program with --run")
 	}
 	if e.Mode&0o100 == 0 {
 		if f.packed {
-			return fail("is to be run, and is not executable", "chmod +x "+human.ShellQuote(command)+", and pack the tree again; some packers for Windows lose it")
+			return fail("the program to run is not executable", "chmod +x "+human.ShellQuote(command)+", then create the archive again (some Windows tools drop the executable bit)")
 		}
-		fail("is to be run, and is not executable", "chmod +x "+human.ShellQuote(f.displayPath(command)))
+		fail("the program to run is not executable", "chmod +x "+human.ShellQuote(f.displayPath(command)))
 	}
 	p := f.programs[e.Path]
 	switch {
 	case p.Windows:
-		return fail("is to be run, and its first line ends as on Windows", "sed -i 's/\\r$//' "+f.displayPath(command))
+		return fail("the program to run has a Windows line ending in its #! line", "sed -i 's/\\r$//' "+f.displayPath(command))
 	case isHostPath(p.Interpreter):
-		return fail("is to be run, and robots cannot start it", "give it a first line that they know, such as #!/bin/sh")
+		return fail("the program to run needs an interpreter that robots do not have", "use an interpreter that exists on robots, such as #!/bin/sh")
 	case !runsOn(p, platform):
-		return fail("is to be run, and is a program for "+p.Platform, "build it for the robots: "+cmp.Or(platform, "linux"))
+		return fail("the program to run is built for "+p.Platform, "build it for the robots' platform: "+cmp.Or(platform, "linux"))
 	}
 	return out
 }

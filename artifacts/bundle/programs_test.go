@@ -24,14 +24,14 @@ func TestPrograms(t *testing.T) {
 	for name, c := range map[string]struct{ body, platform, want string }{
 		"script":               {"#!/bin/sh\n", "", ""},
 		"by env":               {"#!/usr/bin/env python3\n", "", ""},
-		"from Windows":         {"#!/bin/sh\r\nexit\r\n", "", "first line ends as on Windows"},
-		"by this machine's":    {"#!/home/me/ws/venv/bin/python3\n", "", "robots cannot start it"},
+		"from Windows":         {"#!/bin/sh\r\nexit\r\n", "", "has a Windows line ending"},
+		"by this machine's":    {"#!/home/me/ws/venv/bin/python3\n", "", "an interpreter that robots do not have"},
 		"for any":              {elfFor(62), "", ""},
 		"for this processor":   {elfFor(183), "linux/arm64", ""},
-		"for another":          {elfFor(62), "aarch64", "is a program for linux/amd64"},
+		"for another":          {elfFor(62), "aarch64", "is built for linux/amd64"},
 		"for an older one":     {elfFor(40), "linux/arm64", ""},
-		"for a Mac":            {"\xcf\xfa\xed\xfe", "", "is a program for darwin"},
-		"for a Mac, by a name": {"\xcf\xfa\xed\xfe", "linux/amd64", "is a program for darwin"},
+		"for a Mac":            {"\xcf\xfa\xed\xfe", "", "is built for darwin"},
+		"for a Mac, by a name": {"\xcf\xfa\xed\xfe", "linux/amd64", "is built for darwin"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := writeTree(t, map[string]string{"bin/nav": c.body})
@@ -88,6 +88,6 @@ func TestManyWarnings(t *testing.T) {
 	f, err := bundle.Examine(writeTree(t, files), bundle.Reading{})
 	require.NoError(t, err)
 	require.Len(t, f.Odd, bundle.MaxWarnings+2)
-	require.Contains(t, f.Odd[bundle.MaxWarnings].What, "leads Python")
+	require.Contains(t, f.Odd[bundle.MaxWarnings].What, "points Python")
 	require.Contains(t, f.Odd[bundle.MaxWarnings+1].What, "7 more warnings")
 }

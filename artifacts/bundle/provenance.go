@@ -70,7 +70,7 @@ func (p *Provenance) seal(builder ed25519.PrivateKey) *envelope.Envelope {
 // builder's key.
 func OpenProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	if manifest.Sum(data) != r.Provenance {
-		return nil, envelope.Key{}, errors.New("it is not the one that the release names")
+		return nil, envelope.Key{}, errors.New("checksum does not match the release")
 	}
 	return openProvenance(data, r)
 }
@@ -83,7 +83,7 @@ func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key
 	}
 	key, ok := e.Signer()
 	if !ok {
-		return nil, envelope.Key{}, fmt.Errorf("%w: %d builders signed it, want one", envelope.ErrUnsigned, len(e.Signatures))
+		return nil, envelope.Key{}, fmt.Errorf("%w: signed by %d builders, expected one", envelope.ErrUnsigned, len(e.Signatures))
 	}
 	if err := e.Verify(BuildScope, envelope.Only(key)); err != nil {
 		return nil, envelope.Key{}, err
@@ -96,7 +96,7 @@ func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key
 	bare.Provenance = manifest.Digest{}
 	want := provenanceOf(&bare, p.Tool, p.Source)
 	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes || !p.equal(want) {
-		return nil, envelope.Key{}, errors.New("it speaks of another release")
+		return nil, envelope.Key{}, errors.New("the statement describes a different release")
 	}
 	return &p, key, nil
 }

@@ -26,12 +26,12 @@ const (
 var (
 	// ErrPlatforms is returned for an OCI layout that does not contain exactly one image for the
 	// requested platform. The error text lists the available platforms.
-	ErrPlatforms = errors.New("it holds images for other platforms, or several")
+	ErrPlatforms = errors.New("no unique container image for the platform")
 	// ErrTags is returned for an OCI layout that contains several images for the platform, or none
 	// with the requested tag. The error text lists the tags to use in PATH:TAG.
-	ErrTags = errors.New("name the image by its tag, PATH:TAG")
+	ErrTags = errors.New("select an image with PATH:TAG")
 
-	errNoLayers = errors.New("it holds no image with layers")
+	errNoLayers = errors.New("no container image with layers found")
 )
 
 // maxListed bounds the number of images in all indexes of a layout.
@@ -70,7 +70,7 @@ func (c *imageSelector) pick(index *io.SectionReader) (*document, error) {
 		if err := c.list(d.Manifests, "", 0); err != nil {
 			return nil, err
 		}
-		return nil, fmt.Errorf("it holds none of that tag, but %s: %w", tags(c.candidates), ErrTags)
+		return nil, fmt.Errorf("tag not found (available: %s): %w", tags(c.candidates), ErrTags)
 	}
 	m, err := c.choose()
 	if err != nil {
@@ -92,7 +92,7 @@ func (d *descriptor) hasTag(tag string) bool {
 // list adds the images of an index as candidates. Images in a nested index inherit its tag.
 func (c *imageSelector) list(all []descriptor, tag string, depth int) error {
 	if depth > maxNested {
-		return fmt.Errorf("indexes %d deep are not read here", depth)
+		return fmt.Errorf("image indexes nested %d levels deep are not supported", depth)
 	}
 	for _, d := range all {
 		if d.Platform.OS == "unknown" { // an attestation, not an image
@@ -148,7 +148,7 @@ func (c *imageSelector) add(l candidate, tag string) error {
 		i, c.candidates = len(c.candidates), append(c.candidates, l)
 	}
 	if len(c.candidates) > maxListed {
-		return fmt.Errorf("it holds more than %d images", maxListed)
+		return fmt.Errorf("more than %d container images found", maxListed)
 	}
 	if tag != "" && !slices.Contains(c.candidates[i].tags, tag) {
 		c.candidates[i].tags = append(c.candidates[i].tags, tag)
@@ -175,7 +175,7 @@ func (c *imageSelector) choose() (*candidate, error) {
 	}
 	several := slices.ContainsFunc(fit, func(l candidate) bool { return len(l.tags) > 0 && !slices.Equal(l.tags, fit[0].tags) })
 	if near := want.nearest(fit); c.platform != "" && !several && len(near) == 1 && len(fit) > 1 {
-		c.notice = fmt.Sprintf("of its images (%s) the one for %s is taken", strings.Join(have, ", "), near[0].platform)
+		c.notice = fmt.Sprintf("contains several images (%s), and the release uses the image for %s", strings.Join(have, ", "), near[0].platform)
 		fit = near
 	}
 	switch {
@@ -184,11 +184,11 @@ func (c *imageSelector) choose() (*candidate, error) {
 	case len(fit) == 1:
 		return &fit[0], nil
 	case several:
-		return nil, fmt.Errorf("it holds several, %s: %w", tags(fit), ErrTags)
+		return nil, fmt.Errorf("several images found (%s): %w", tags(fit), ErrTags)
 	case c.platform == "":
-		return nil, fmt.Errorf("%w (%s); name one with the variant's label platform=", ErrPlatforms, strings.Join(have, ", "))
+		return nil, fmt.Errorf("%w (available: %s); select one with the variant's platform= label", ErrPlatforms, strings.Join(have, ", "))
 	}
-	return nil, fmt.Errorf("%w (%s), and %d of them are for %s", ErrPlatforms, strings.Join(have, ", "), len(fit), c.platform)
+	return nil, fmt.Errorf("%w (available: %s): found %d for %s", ErrPlatforms, strings.Join(have, ", "), len(fit), c.platform)
 }
 
 // tags formats the tags of the images with their platforms.
@@ -214,7 +214,7 @@ func (c *imageSelector) read(d *descriptor) (*document, error) {
 
 func readDocument(r *io.SectionReader) (*document, error) {
 	if r.Size() > maxDocument {
-		return nil, fmt.Errorf("an index or manifest of %d bytes is not read here", r.Size())
+		return nil, fmt.Errorf("the image index or manifest is too large (%d bytes)", r.Size())
 	}
 	var d document
 	data, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
@@ -222,7 +222,7 @@ func readDocument(r *io.SectionReader) (*document, error) {
 		err = json.NewDecoder(bytes.NewReader(data)).Decode(&d)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("its index or manifest is not readable: %w", err)
+		return nil, fmt.Errorf("cannot parse the image index or manifest: %w", err)
 	}
 	return &d, nil
 }

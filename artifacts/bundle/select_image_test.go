@@ -110,10 +110,10 @@ func TestChoiceOfAnImage(t *testing.T) {
 	}{
 		"the only one":                  {layout: one("arm64"), got: "v1"},
 		"its config says the platform":  {layout: one("arm64"), platform: "linux/arm64", got: "v1"},
-		"the config says another":       {layout: one("amd64"), platform: "linux/arm64", err: bundle.ErrPlatforms, says: "(linux/amd64), and 0 of them are for linux/arm64"},
+		"the config says another":       {layout: one("amd64"), platform: "linux/arm64", err: bundle.ErrPlatforms, says: "(available: linux/amd64): found 0 for linux/arm64"},
 		"the config is no image's":      {layout: one(""), platform: "linux/arm64", got: "v1"},
 		"its tag":                       {layout: one("arm64"), tag: ":v1", got: "v1"},
-		"no such tag":                   {layout: one("arm64"), tag: ":v3", err: bundle.ErrTags, says: "none of that tag, but v1 (linux/arm64)"},
+		"no such tag":                   {layout: one("arm64"), tag: ":v3", err: bundle.ErrTags, says: "tag not found (available: v1 (linux/arm64))"},
 		"several tags":                  {layout: three, err: bundle.ErrTags, says: "latest (linux/arm64), pc (linux/amd64), v1 (linux/arm64), v2 (linux/arm64)"},
 		"several tags for the platform": {layout: three, platform: "linux/arm64", err: bundle.ErrTags, says: "latest (linux/arm64), v1 (linux/arm64), v2 (linux/arm64): name"},
 		"one tag for the platform":      {layout: three, platform: "linux/amd64", got: "pc"},
@@ -122,12 +122,12 @@ func TestChoiceOfAnImage(t *testing.T) {
 		"a tag of another platform":     {layout: three, tag: ":pc", platform: "linux/arm64", err: bundle.ErrPlatforms},
 		"in one of several indexes":     {layout: lists, tag: ":new", platform: "linux/arm64", got: "new-arm"},
 		"in several indexes":            {layout: lists, platform: "linux/arm64", err: bundle.ErrTags, says: "new (linux/arm64), old (linux/arm64)"},
-		"an index of two":               {layout: lists, tag: ":old", err: bundle.ErrPlatforms, says: "(linux/amd64, linux/arm64); name one"},
-		"two of one platform":           {layout: arms("arm", "arm'"), platform: "linux/arm", err: bundle.ErrPlatforms, says: "and 2 of them are for linux/arm"},
+		"an index of two":               {layout: lists, tag: ":old", err: bundle.ErrPlatforms, says: "(available: linux/amd64, linux/arm64); select one"},
+		"two of one platform":           {layout: arms("arm", "arm'"), platform: "linux/arm", err: bundle.ErrPlatforms, says: "found 2 for linux/arm"},
 		"a processor's variant":         {layout: arms("arm/v6", "arm/v7"), platform: "linux/arm/v6", got: "arm-v6"},
 		"another variant":               {layout: arms("arm/v6", "arm/v7"), platform: "linux/arm/v7", got: "arm-v7"},
 		"the best that runs there":      {layout: arms("arm/v5", "arm/v6", "arm/v8"), platform: "linux/arm/v7", got: "arm-v6"},
-		"none that runs there":          {layout: arms("arm/v7", "arm64"), platform: "linux/arm/v6", err: bundle.ErrPlatforms, says: "(linux/arm/v7, linux/arm64), and 0 of them are for linux/arm/v6"},
+		"none that runs there":          {layout: arms("arm/v7", "arm64"), platform: "linux/arm/v6", err: bundle.ErrPlatforms, says: "(available: linux/arm/v7, linux/arm64): found 0 for linux/arm/v6"},
 		"the usual variant":             {layout: arms("arm/v5", "arm/v6", "arm/v7", "arm64/v8"), platform: "linux/arm", got: "arm-v7"},
 		"a variant by another name":     {layout: arms("arm/v7", "arm64/v8"), platform: "linux/arm64", got: "arm64-v8"},
 		"as people say it":              {layout: arms("arm/v6", "arm/v7", "arm64/v8"), platform: "arm/v6", got: "arm-v6"},
@@ -136,8 +136,8 @@ func TestChoiceOfAnImage(t *testing.T) {
 		"with the usual variant":        {layout: arms("arm/v7", "arm64"), platform: "linux/arm64/v8", got: "arm64"},
 		"any rather than none":          {layout: arms("amd64/v3", "arm64"), platform: "linux/amd64", got: "amd64-v3"},
 		"an attestation beside it":      {layout: attested, got: "app"},
-		"indexes without end":           {layout: deep, says: "indexes 5 deep are not read here"},
-		"nothing":                       {layout: func() layoutDir { l := empty(); l["index.json"] = l.index(t); return l }, says: "no image with layers"},
+		"indexes without end":           {layout: deep, says: "indexes nested 5 levels deep are not supported"},
+		"nothing":                       {layout: func() layoutDir { l := empty(); l["index.json"] = l.index(t); return l }, says: "no container image with layers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := c.layout().write(t) + c.tag
@@ -173,10 +173,10 @@ func TestVariantOfAProcessor(t *testing.T) {
 
 	found, err := bundle.Look(path, "linux/arm")
 	require.NoError(t, err)
-	require.Contains(t, strings.Join(found.Warnings, "\n"), "of its images (linux/arm/v6, linux/arm/v7) the one for linux/arm/v7 is taken")
+	require.Contains(t, strings.Join(found.Warnings, "\n"), "several images (linux/arm/v6, linux/arm/v7), and the release uses the image for linux/arm/v7")
 	found, err = bundle.Look(path, "linux/arm/v7")
 	require.NoError(t, err)
-	require.NotContains(t, strings.Join(found.Warnings, "\n"), "is taken")
+	require.NotContains(t, strings.Join(found.Warnings, "\n"), "uses the image for")
 }
 
 // A layer's hard link may go through a symbolic link of a lower layer. It may also point to a
@@ -237,7 +237,7 @@ func TestPathWithAColon(t *testing.T) {
 	require.Equal(t, "run", m.Entries[0].Path)
 	require.False(t, bundle.IsArchive(dir+"/a:c"))
 	_, err = imageOf(t, writeFile(t, "a.tar", appTar(t))+":v1")
-	require.ErrorContains(t, err, "only container images have tags")
+	require.ErrorContains(t, err, "so it has no tags")
 }
 
 // A release uses the architecture names that robots report, whichever alias was given.

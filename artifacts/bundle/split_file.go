@@ -95,7 +95,7 @@ func openParts(whole string, digits int, first *os.File) (file, error) {
 // sizeSubject returns the start of an error message about the size of f.
 func sizeSubject(f file) string {
 	if p, ok := f.(*splitFile); ok {
-		return fmt.Sprintf("its parts 1 to %d have together", len(p.parts))
+		return fmt.Sprintf("parts 1 to %d have a total of", len(p.parts))
 	}
 	return "the file has"
 }

@@ -35,13 +35,13 @@ func TestParts(t *testing.T) {
 			require.NoError(t, b.Verify(t.Context()))
 			require.Equal(t, want, unpack(t, b, r.Variants[0].Manifest))
 		}
-		require.ErrorContains(t, bundle.SetMetadata(first, []byte("x")), "is in parts")
+		require.ErrorContains(t, bundle.SetMetadata(first, []byte("x")), "is split into parts")
 		if size > 30_000 {
 			continue
 		}
 		require.NoError(t, os.Remove(fmt.Sprintf(whole+form, 3)))
 		_, err := bundle.Open(whole)
-		require.ErrorContains(t, err, "its parts 1 to 2 have together")
+		require.ErrorContains(t, err, "parts 1 to 2 have a total of")
 	}
 	_, err := bundle.Open(filepath.Join(t.TempDir(), "none.star"))
 	require.ErrorIs(t, err, os.ErrNotExist)

@@ -37,7 +37,7 @@ func (a *archiveSource) spoolAll(r io.Reader) (*io.SectionReader, error) {
 	}
 	var full *fs.PathError // an error of the spool file, not of the archive
 	if errors.As(err, &full) {
-		return nil, fmt.Errorf("unpack it to %s (another place: TMPDIR): %w", os.TempDir(), err)
+		return nil, fmt.Errorf("unpack to %s (set TMPDIR to use another directory): %w", os.TempDir(), err)
 	}
 	if errors.Is(err, errSpool) {
 		return nil, err
@@ -57,7 +57,7 @@ var zeros [spoolBytes]byte
 // to any number of zeros.
 const maxSpool = maxImageBytes
 
-var errSpool = fmt.Errorf("it unpacks to more than %d GiB, which no image can hold", int64(maxSpool>>30))
+var errSpool = fmt.Errorf("the unpacked size exceeds the limit of %d GiB", int64(maxSpool>>30))
 
 // Write implements io.Writer.
 func (s *spool) Write(p []byte) (int, error) {

@@ -28,8 +28,8 @@ func TestRootOfASystem(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, f.Faults)
 		require.Len(t, f.Odd, 2)
-		require.Contains(t, f.Warnings[0], "the set-id bit of 1 files is not kept")
-		require.Contains(t, f.Warnings[1], "1 devices, pipes or sockets are left out")
+		require.Contains(t, f.Warnings[0], "setgid bits are removed (1 in total)")
+		require.Contains(t, f.Warnings[1], "sockets are omitted (1 in total)")
 		out, r := build(t, spec(path))
 		require.Equal(t, want, unpack(t, open(t, out), r.Variants[0].Manifest))
 	}

@@ -50,7 +50,7 @@ func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) err
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("it is no whole tar file: %w", err)
+			return fmt.Errorf("invalid or truncated tar file: %w", err)
 		}
 		if entries > maxArchiveEntries {
 			return errNames
@@ -104,7 +104,7 @@ func checkTarEnd(r io.ReaderAt, end int64) error {
 		return err
 	}
 	if n < len(block) || block != [tarBlock]byte{} {
-		return errors.New("it is no whole tar file: its end is missing; copy or pack it again")
+		return errors.New("truncated tar file: the end marker is missing; copy or create the archive again")
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func TestLayoutsOfTools(t *testing.T) {
 	t.Run("skopeo's other forms", func(t *testing.T) {
 		tool(t, dir, "skopeo", "--insecure-policy", "copy", "oci:img:v2", "dir:copy")
 		_, err := bundle.Look(filepath.Join(dir, "copy"), "")
-		require.ErrorContains(t, err, "convert it: skopeo copy ")
+		require.ErrorContains(t, err, "to convert it, run: skopeo copy ")
 		same(t, "docker.tar")
 	})
 }

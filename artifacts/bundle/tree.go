@@ -90,7 +90,7 @@ func (how Reading) lister(p string) (file string, list func(*tree, string, fs.Fi
 		case isArchiveFile(file, info) || isArchiveFile(real, info):
 			return t.openArchive(real)
 		case isSkopeoDir(real, info):
-			return fmt.Errorf("image %s is a container image in a form of skopeo's own; convert it: skopeo copy dir:%s oci:DIR", t.path, t.path)
+			return fmt.Errorf("image %s uses skopeo's dir: format, which is not supported; to convert it, run: skopeo copy dir:%s oci:DIR", t.path, t.path)
 		case t.container:
 			return t.notContainerError()
 		}
@@ -117,7 +117,7 @@ func (t *tree) check() error {
 		return err
 	}
 	if len(t.entries) == 0 {
-		return fmt.Errorf("image %s is empty; name the directory that holds the build's output", t.path)
+		return fmt.Errorf("image %s is empty; specify the directory that contains the build output", t.path)
 	}
 	return nil
 }
@@ -312,7 +312,7 @@ func (s *stream) advance() error {
 
 // changedError returns the error for a file that has changed since it was listed.
 func changedError(tree, file string) error {
-	return fmt.Errorf("image %s: %q changed while it was read; stop what writes there and build again", tree, file)
+	return fmt.Errorf("image %s: %q changed during the build; stop the process that writes to it, then build again", tree, file)
 }
 
 func (s *stream) close() error {

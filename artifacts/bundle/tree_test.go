@@ -19,7 +19,7 @@ func TestBuildImageRefuses(t *testing.T) {
 	}{
 		"pipe": {func(t *testing.T, dir string) {
 			require.NoError(t, unix.Mkfifo(filepath.Join(dir, "sub", "pipe"), 0o644))
-		}, []string{"sub/pipe", "named pipe", "remove it"}},
+		}, []string{"sub/pipe", "named pipe", "remove these special files"}},
 		"socket": {func(t *testing.T, dir string) {
 			l, err := net.Listen("unix", filepath.Join(dir, "s"))
 			require.NoError(t, err)
@@ -29,20 +29,20 @@ func TestBuildImageRefuses(t *testing.T) {
 			p := filepath.Join(dir, "sub", "su")
 			require.NoError(t, os.WriteFile(p, []byte("x"), 0o755))
 			require.NoError(t, os.Chmod(p, 0o755|os.ModeSetuid))
-		}, []string{"sub/su", "set-id", "chmod ug-s"}},
+		}, []string{"sub/su", "setuid", "chmod ug-s"}},
 		"absolute link": {func(t *testing.T, dir string) {
 			require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(dir, "sub", "l")))
-		}, []string{"sub/l", "/etc/passwd", "leaves the image", "--follow-links"}},
+		}, []string{"sub/l", "/etc/passwd", "outside the image", "--follow-links"}},
 		"link above": {func(t *testing.T, dir string) {
 			require.NoError(t, os.Symlink("../../x", filepath.Join(dir, "sub", "l")))
-		}, []string{"sub/l", "leaves the image"}},
+		}, []string{"sub/l", "outside the image"}},
 		"link through a link": {func(t *testing.T, dir string) {
 			require.NoError(t, os.Symlink("..", filepath.Join(dir, "sub", "up")))
 			require.NoError(t, os.Symlink("sub/up/../../gone", filepath.Join(dir, "l")))
-		}, []string{`"l"`, "leaves the image"}},
+		}, []string{`"l"`, "outside the image"}},
 		"not UTF-8": {func(t *testing.T, dir string) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "a\xff"), nil, 0o644))
-		}, []string{`a\xff`, "rename it"}},
+		}, []string{`a\xff`, "rename the files"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -46,8 +46,8 @@ func (v *virtualEnvs) warning(reader string) *Warning {
 	if v.activate == "" {
 		return nil
 	}
-	return &Warning{Name: reader, What: "reads " + v.activate + ", which leads to " + v.createdIn + ", and robots have it elsewhere",
-		Advice: "start the environment's own bin/python3, which finds its packages without it", Fails: true}
+	return &Warning{Name: reader, What: "sources " + v.activate + ", which hard-codes " + v.createdIn + ", but the venv has a different path on robots",
+		Advice: "run the venv's bin/python3 directly, which needs no activation", Fails: true}
 }
 
 // Activates returns a warning if the given command line sources the activate script of a Python

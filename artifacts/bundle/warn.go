@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/executable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -18,7 +19,7 @@ const MaxWarnings = 50
 // A Warning describes a problem in an image that does not stop the build.
 type Warning struct {
 	Name   string // display path: "app/.git", "app.tar:.git"
-	What   string // the problem: "is a private key, readable by whoever holds a robot"
+	What   string // the problem: "is a private key that anyone with access to a robot could read"
 	Advice string // the suggested remedy
 	// Fails is true if the file works on the build machine but will be missing or fail on robots.
 	Fails bool
@@ -70,7 +71,7 @@ func (w *warnings) warn(name, what, advice string) {
 // states how many.
 func (w *warnings) all(path string) []Warning {
 	if w.more > 0 {
-		w.out = append(w.out, Warning{Name: path, What: fmt.Sprintf("%d more warnings", w.more), Advice: "mend these, and look again"})
+		w.out = append(w.out, Warning{Name: path, What: fmt.Sprintf("%d more warnings", w.more), Advice: "fix the warnings above, then check again"})
 	}
 	return w.out
 }
@@ -88,9 +89,9 @@ func texts(all []Warning) []string {
 func (w *warnings) inspectName(shown, p string) bool {
 	switch base := path.Base(filepath.ToSlash(p)); {
 	case base == ".git":
-		w.warn(shown, "the history of the source would go to every robot", "build from an export, or leave it out")
+		w.warn(shown, "the git history would be sent to every robot", "build from an export (git archive), or remove the directory from the input")
 	case base == ".env" || strings.HasPrefix(base, ".env."):
-		w.warn(shown, "looks like settings with secrets, readable by whoever holds a robot", "if it has any, move them to env in robot.yaml")
+		w.warn(shown, "may contain secrets, which anyone with access to a robot could read", "move any secrets to env in robot.yaml")
 	case isLeftover(base):
 		w.metadataFiles = append(w.metadataFiles, shown)
 	default:
@@ -114,7 +115,7 @@ func (w *warnings) warnLeftovers() {
 	if len(w.metadataFiles) == 0 {
 		return
 	}
-	w.warn(w.metadataFiles[0], "is a leftover of macOS or Windows, of no use to robots"+andMore(w.metadataFiles, ", as are"), "delete it, and pack again without (zip -x '__MACOSX/*' '*.DS_Store', COPYFILE_DISABLE=1 tar)")
+	w.warn(w.metadataFiles[0], "is a macOS or Windows metadata file that robots do not need"+andMore(w.metadataFiles), "delete such files, or exclude them from the archive (zip -x '__MACOSX/*' '*.DS_Store', COPYFILE_DISABLE=1 tar)")
 }
 
 // worthInspecting reports whether the first bytes of a file could cause a warning. If it returns
@@ -126,7 +127,7 @@ func worthInspecting(shown string, e *manifest.Entry) bool {
 // inspect examines head, the first bytes of a file.
 func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 	if mayBeKey(shown) && bytes.Contains(head, []byte("PRIVATE KEY-----")) {
-		w.warn(shown, "is a private key, readable by whoever holds a robot", "give each robot its own")
+		w.warn(shown, "is a private key that anyone with access to a robot could read", "give each robot its own key")
 	}
 	if e.Mode&0o100 != 0 {
 		w.program(shown, e.Path, head)
@@ -140,7 +141,7 @@ func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 		return
 	}
 	if name := PackedAs(head); name != "" {
-		w.warn(shown, fmt.Sprintf("is compressed (%s), so each change sends all of its %d bytes", name, e.Bytes), "ship it unpacked, chunks are compressed on the way")
+		w.warn(shown, fmt.Sprintf("is compressed (%s), so robots download the whole file (%s) after any change", name, human.FormatBytes(int64(e.Bytes))), "ship it uncompressed, because Starling compresses transfers")
 	}
 }
 

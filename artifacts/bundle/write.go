@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-var errChunks = fmt.Errorf("%w: more than %d different chunks; make two components of it", canonical.ErrTooLarge, MaxChunks)
+var errChunks = fmt.Errorf("%w: more than %d different chunks; split the software into several components", canonical.ErrTooLarge, MaxChunks)
 
 // A writer writes a bundle while its images are read, and stores each chunk once.
 type writer struct {

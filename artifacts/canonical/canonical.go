@@ -28,7 +28,7 @@ var (
 	ErrTooLarge = errors.New("canonical: document too large")
 	// ErrFuture is returned for a format that is newer than this build supports. The document may
 	// be valid, and Starling on this machine needs an update.
-	ErrFuture = errors.New("canonical: format from the future")
+	ErrFuture = errors.New("canonical: format is too new")
 )
 
 var (
@@ -101,7 +101,7 @@ func DecodeFormat(data []byte, limit int, what string, newest uint, v any) error
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	if format > newest {
-		return fmt.Errorf("%s: %w: format %d, this build reads up to %d; update starling", what, ErrFuture, format, newest)
+		return fmt.Errorf("%s: %w: format %d, this version supports up to %d; update starling", what, ErrFuture, format, newest)
 	}
 	if err := Decode(data, limit, v); err != nil {
 		return fmt.Errorf("%s: %w", what, err)

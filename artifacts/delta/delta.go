@@ -56,7 +56,7 @@ var (
 	ErrNotPack = errors.New("delta: not a pack")
 	// ErrBad means that a pack is inconsistent or produces wrong output, through a mistake of its
 	// signer. Discard the pack and download the chunks.
-	ErrBad = errors.New("delta: the pack is of no use")
+	ErrBad = errors.New("delta: the pack is not useful")
 	// ErrOther is returned for a pack between two other images.
 	ErrOther = errors.New("delta: the pack is for other images")
 )

@@ -137,7 +137,7 @@ func (s *Segment) checkBase() error {
 		}
 		next = r.end()
 		if sum += uint64(r.Bytes); sum > MaxBaseBytes {
-			return bad("it needs more than %d bytes of the old image", MaxBaseBytes)
+			return bad("needs more than %d bytes of the old image", MaxBaseBytes)
 		}
 	}
 	return nil
@@ -148,17 +148,17 @@ func (s *Segment) checkBase() error {
 // not have, it returns ErrBad.
 func (x *Index) fits(from, to *manifest.Manifest) error {
 	if f, t := from.Digest(), to.Digest(); f != x.From || t != x.To {
-		return fmt.Errorf("%w: from %s to %s, wanted from %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
+		return fmt.Errorf("%w: from %s to %s, expected from %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
 	}
 	old := uint64(from.Bytes())
 	for i := range x.Segments {
 		s := &x.Segments[i]
 		last := s.Runs[len(s.Runs)-1]
 		if uint64(last.First)+uint64(last.Count) > uint64(len(to.Chunks)) {
-			return bad("segment %d makes chunks that the image does not have", i)
+			return bad("segment %d produces chunks that the image does not have", i)
 		}
 		if n := s.bytes(to); n > MaxSegmentBytes {
-			return bad("segment %d makes %d bytes, the limit is %d", i, n, MaxSegmentBytes)
+			return bad("segment %d produces %d bytes, the limit is %d", i, n, MaxSegmentBytes)
 		}
 		if n := len(s.Base); n > 0 && s.Base[n-1].end() > old {
 			return bad("segment %d needs bytes that the old image does not have", i)
@@ -185,11 +185,11 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 		return nil, err
 	}
 	if string(head[:len(magic)]) != magic {
-		return nil, fmt.Errorf("%w: it does not start with %q", ErrNotPack, magic)
+		return nil, fmt.Errorf("%w: the data does not start with %q", ErrNotPack, magic)
 	}
 	switch f := binary.BigEndian.Uint32(head[len(magic):]); {
 	case f > Format:
-		return nil, fmt.Errorf("pack: %w: format %d, this build reads up to %d; update starling", canonical.ErrFuture, f, Format)
+		return nil, fmt.Errorf("pack: %w: format %d, this version supports up to %d; update starling", canonical.ErrFuture, f, Format)
 	case f == 0:
 		return nil, bad("format 0")
 	}
@@ -205,7 +205,7 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 		return nil, err
 	}
 	if sum := manifest.Sum(data); string(sum[:]) != string(tail[8:]) {
-		return nil, bad("its index is damaged")
+		return nil, bad("the index is corrupt")
 	}
 	x, err := DecodeIndex(data)
 	if err != nil {
@@ -218,7 +218,7 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 		at += int64(x.Segments[i].Stored)
 	}
 	if at != size-tailBytes-int64(n) {
-		return nil, bad("its segments take %d bytes, the index says %d", size-tailBytes-int64(n)-headBytes, at-headBytes)
+		return nil, bad("the segments have %d bytes, but the index lists %d", size-tailBytes-int64(n)-headBytes, at-headBytes)
 	}
 	return p, nil
 }
@@ -234,7 +234,7 @@ func readAt(r io.ReaderAt, b []byte, at int64) error {
 	case n == len(b):
 		return nil
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w: it ends after %d bytes", ErrNotPack, at+int64(n))
+		return fmt.Errorf("%w: truncated after %d bytes", ErrNotPack, at+int64(n))
 	}
 	return fmt.Errorf("read pack: %w", err)
 }

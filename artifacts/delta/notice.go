@@ -55,10 +55,10 @@ func (n *Notice) Seal(root manifest.Digest, key ed25519.PrivateKey) *envelope.En
 // check validates the digests and sizes of n.
 func (n *Notice) check() error {
 	if n.From.IsZero() || n.To.IsZero() || n.From == n.To || n.Pack.IsZero() {
-		return bad("a notice of pack %s from %s to %s", n.Pack.Short(), n.From.Short(), n.To.Short())
+		return bad("invalid announcement of pack %s from %s to %s", n.Pack.Short(), n.From.Short(), n.To.Short())
 	}
 	if n.Bytes == 0 || n.Bytes >= n.Wire || n.Wire > n.Covers {
-		return bad("a notice of %d bytes in place of %d, which hold %d", n.Bytes, n.Wire, n.Covers)
+		return bad("invalid announcement: a pack of %d bytes replaces %d bytes that cover %d", n.Bytes, n.Wire, n.Covers)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func OpenNoticeOf(data []byte, root manifest.Digest, keys envelope.Keys, rel *ma
 		return nil, err
 	}
 	if !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == n.To }) {
-		return nil, fmt.Errorf("%w: to %s, which is not of %s", ErrOther, n.To.Short(), rel.Describe())
+		return nil, fmt.Errorf("%w: target image %s is not part of %s", ErrOther, n.To.Short(), rel.Describe())
 	}
 	return OpenNotice(data, root, keys, n.From, n.To)
 }
@@ -126,7 +126,7 @@ func (n *Notice) Worth(missing int64) bool {
 // error is ErrOther or ErrBad.
 func (n *Notice) Fits(m *manifest.Manifest) error {
 	if got := m.Digest(); got != n.Pack {
-		return fmt.Errorf("%w: it is %s, and the notice is of %s", ErrOther, got.Short(), n.Pack.Short())
+		return fmt.Errorf("%w: the pack is %s, but the announcement is for %s", ErrOther, got.Short(), n.Pack.Short())
 	}
 	if len(m.Entries) != 1 || m.Entries[0].Kind != manifest.File || m.Entries[0].Path != PackFile || m.Entries[0].Bytes != n.Bytes {
 		return bad("image %s is not one file of %d bytes", n.Pack.Short(), n.Bytes)

@@ -68,7 +68,7 @@ type varints struct{ b []byte }
 func (v *varints) next() (int, error) {
 	u, n := binary.Uvarint(v.b)
 	if n <= 0 || u > math.MaxInt32 {
-		return 0, bad("a number is cut off or too large")
+		return 0, bad("a number is truncated or too large")
 	}
 	v.b = v.b[n:]
 	return int(u), nil
@@ -78,7 +78,7 @@ func (v *varints) next() (int, error) {
 func (v *varints) signed() (int, error) {
 	i, n := binary.Varint(v.b)
 	if n <= 0 || i > math.MaxInt32 || i < -math.MaxInt32 {
-		return 0, bad("a number is cut off or too large")
+		return 0, bad("a number is truncated or too large")
 	}
 	v.b = v.b[n:]
 	return int(i), nil
@@ -87,7 +87,7 @@ func (v *varints) signed() (int, error) {
 // take removes the first n bytes from b and returns them.
 func take(b *[]byte, n int) ([]byte, error) {
 	if n > len(*b) {
-		return nil, bad("a stream is cut off")
+		return nil, bad("a stream is truncated")
 	}
 	head := (*b)[:n]
 	*b = (*b)[n:]
@@ -117,7 +117,7 @@ func (c *changes) apply(b []byte) error {
 				return err
 			}
 			if c.change == 0 || c.change > len(c.values) {
-				return bad("it changes %d bytes and has %d", c.change, len(c.values))
+				return bad("the patch changes %d bytes but contains %d", c.change, len(c.values))
 			}
 		}
 		n := min(c.pass, len(b))
@@ -158,7 +158,7 @@ func applyPayload(payload, base, dst []byte) error {
 			return err
 		}
 		if o.add+o.insert == 0 || o.add+o.insert > len(dst) || o.pos < 0 || o.pos > len(base) || o.add > len(base)-o.pos {
-			return bad("it takes %d bytes at %d of %d and %d more, where %d are to be made", o.add, o.pos, len(base), o.insert, len(dst))
+			return bad("invalid instruction: copy %d bytes at offset %d of %d and insert %d, with %d bytes left to produce", o.add, o.pos, len(base), o.insert, len(dst))
 		}
 		copy(dst, base[o.pos:o.pos+o.add])
 		if err := c.apply(dst[:o.add]); err != nil {
@@ -172,7 +172,7 @@ func applyPayload(payload, base, dst []byte) error {
 		at, dst = o.pos+o.add, dst[o.add+o.insert:]
 	}
 	if len(dst)+len(extra)+len(c.gaps.b)+len(c.values) > 0 || c.change > 0 {
-		return bad("%d bytes are not made, or something is left over", len(dst))
+		return bad("%d output bytes are missing, or input is left over", len(dst))
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func Keep(dir string, bytes int64) (*Reserve, error) {
 	reserves.Lock()
 	defer reserves.Unlock()
 	if reserves.in[dir] != nil {
-		return nil, fmt.Errorf("durable: %s has a reserve already", dir)
+		return nil, fmt.Errorf("durable: %s already has reserved space", dir)
 	}
 	reserves.in[dir] = r
 	return r, nil

@@ -34,9 +34,9 @@ func Bytes(s string) (int64, error) {
 	case err != nil:
 		return 0, err
 	case a.inBits:
-		return 0, &Error{s, "may count bits", "bytes, such as 2MB"}
+		return 0, &Error{s, "may mean bits", "the size in bytes, such as 2MB"}
 	case a.perSecond:
-		return 0, &Error{s, "is a speed", a.number + a.prefix + "B, the size alone"}
+		return 0, &Error{s, "is a rate", "a size, such as " + a.number + a.prefix + "B"}
 	}
 	return a.count(8, invalid)
 }
@@ -93,7 +93,7 @@ func parseAmount(s string, invalid *Error) (amount, error) {
 	number, unit, rest := cutQuantity(Trim(s))
 	number, clear := decimal(number)
 	if !clear {
-		return amount{}, &Error{s, commaWhy, "it without one"}
+		return amount{}, &Error{s, commaWhy, "the number without a comma"}
 	}
 	m := dataUnit.FindStringSubmatch(unit)
 	if m == nil || len(number) > maxDigits || rest != "" && !perSecond.MatchString(rest) {
@@ -105,11 +105,11 @@ func parseAmount(s string, invalid *Error) (amount, error) {
 	case !ok:
 		return amount{}, invalid
 	case len(prefix) == 1 && base == "":
-		return amount{}, &Error{s, "does not say which " + unit, fmt.Sprintf(
+		return amount{}, &Error{s, "has the ambiguous unit " + unit, fmt.Sprintf(
 			"%[1]s%[2]sB (thousands) or %[1]s%[2]siB (times 1024)", number, strings.ToUpper(unit))}
 	case len(prefix) == 1 && base == "b", base == "BPS", unit == "mbps", unit == "gbps":
 		// tc reads mbps as bytes; most people mean bits.
-		return amount{}, &Error{s, "may count bits", "bytes, such as 2MB"}
+		return amount{}, &Error{s, "may mean bits", "the size in bytes, such as 2MB"}
 	case grouped.MatchString(number):
 		return amount{}, groupedError(s, number, unit+rest)
 	case prefix == "" && !n.IsInt():

@@ -71,13 +71,13 @@ func parseTerm(s, number, unit, rest string) (d, size time.Duration, err error) 
 	}
 	switch {
 	case !clear:
-		return 0, 0, &Error{s, commaWhy, "it without one"}
+		return 0, 0, &Error{s, commaWhy, "the number without a comma"}
 	case bad != nil:
 		return 0, 0, nil
 	case unit == "" && strings.HasPrefix(rest, ":"):
 		return 0, 0, &Error{s, "may be minutes or hours", "1m30s or 1h30m"}
 	case unit == "" && rest == "":
-		return 0, 0, &Error{s, "has no unit (" + number + " what?)", fmt.Sprintf("%[1]ss for seconds, %[1]sm for minutes or %[1]sh for hours", number)}
+		return 0, 0, &Error{s, "has no unit", fmt.Sprintf("%[1]ss for seconds, %[1]sm for minutes or %[1]sh for hours", number)}
 	case unit == "M":
 		return 0, 0, &Error{s, "may be minutes or months", number + "m for minutes"}
 	case n*float64(size) > float64(maxDays*day):

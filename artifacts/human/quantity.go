@@ -24,10 +24,10 @@ const commaWhy = "has a comma that may separate thousands"
 func Percent(s string) (string, error) {
 	number, ok := strings.CutSuffix(Trim(s), "%")
 	if !ok {
-		return "", &Error{s, "has no %", "a share such as 5%"}
+		return "", &Error{s, "has no % sign", "a percentage such as 5%"}
 	}
 	if number, ok = decimal(strings.TrimSpace(number)); !ok {
-		return "", &Error{s, commaWhy, "it with a point"}
+		return "", &Error{s, commaWhy, "the number with a decimal point"}
 	}
 	return number, nil
 }
@@ -54,7 +54,7 @@ func Number(s string) (float64, error) {
 	number, clear := decimal(strings.Replace(Trim(s), "−", "-", 1))
 	numeric := strings.Trim(number, "0123456789+-.,eE") == ""
 	if numeric && !clear {
-		return 0, &Error{s, commaWhy, "it with a point, or without"}
+		return 0, &Error{s, commaWhy, "the number with a decimal point, or without the comma"}
 	}
 	n, err := strconv.ParseFloat(number, 64)
 	if err != nil || !numeric {

@@ -23,11 +23,11 @@ func TestDuration(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"soon":            `"soon" is not a duration: write 30s, 6m, 1h30m or 14d`,
-		"5":               `"5" has no unit (5 what?): write 5s for seconds, 5m for minutes or 5h for hours`,
-		"1h30":            `"1h30" has no unit (30 what?): write 30s for seconds, 30m for minutes or 30h for hours`,
+		"5":               `"5" has no unit: write 5s for seconds, 5m for minutes or 5h for hours`,
+		"1h30":            `"1h30" has no unit: write 30s for seconds, 30m for minutes or 30h for hours`,
 		"1:30":            `"1:30" may be minutes or hours: write 1m30s or 1h30m`,
 		"5M":              `"5M" may be minutes or months: write 5m for minutes`,
-		"1,500 ms":        `"1,500 ms" has a comma that may separate thousands: write it without one`,
+		"1,500 ms":        `"1,500 ms" has a comma that may separate thousands: write the number without a comma`,
 		"1 month":         `is not a duration`,
 		"":                `is not a duration`,
 		"s":               `is not a duration`,
@@ -38,7 +38,7 @@ func TestDuration(t *testing.T) {
 		"0x":              `is not a duration`,
 		"3s 4s":           `is not a duration`,
 		"5 min 1 h":       `is not a duration`,
-		"5s5":             `5 what?`,
+		"5s5":             `has no unit: write 5s for seconds`,
 		"NaNs":            `is not a duration`,
 		"999999999d":      `is not a duration`,
 		"99999999h":       `is not a duration`,
@@ -62,12 +62,12 @@ func TestBytes(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"much":                `"much" is not a size: write 64MiB, 500kB or a number of bytes`,
-		"64M":                 `"64M" does not say which M: write 64MB (thousands) or 64MiB (times 1024)`,
-		"64k":                 `"64k" does not say which k: write 64KB (thousands) or 64KiB (times 1024)`,
-		"64mb":                `"64mb" may count bits: write bytes, such as 2MB`,
-		"2Mbit/s":             `may count bits`,
-		"2Mbps":               `may count bits`,
-		"200KiB/s":            `"200KiB/s" is a speed: write 200KiB, the size alone`,
+		"64M":                 `"64M" has the ambiguous unit M: write 64MB (thousands) or 64MiB (times 1024)`,
+		"64k":                 `"64k" has the ambiguous unit k: write 64KB (thousands) or 64KiB (times 1024)`,
+		"64mb":                `"64mb" may mean bits: write the size in bytes, such as 2MB`,
+		"2Mbit/s":             `may mean bits`,
+		"2Mbps":               `may mean bits`,
+		"200KiB/s":            `"200KiB/s" is a rate: write a size, such as 200KiB`,
 		"1.500 MB":            `write 1500MB or 1.5MB`,
 		"1.5":                 `is not a size`,
 		"0x10":                `is not a size`,
@@ -133,7 +133,7 @@ func TestPercent(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for text, want := range map[string]string{"5": `"5" has no %: write a share such as 5%`, "0,125%": "has a comma that may separate thousands: write it with a point", "": "has no %"} {
+	for text, want := range map[string]string{"5": `"5" has no % sign: write a percentage such as 5%`, "0,125%": "has a comma that may separate thousands: write the number with a decimal point", "": "has no %"} {
 		_, err := Percent(text)
 		require.ErrorContains(t, err, want, text)
 	}

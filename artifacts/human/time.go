@@ -64,7 +64,7 @@ func Time(s string, now time.Time) (time.Time, error) {
 	}
 	t := time.Date(date.Year(), date.Month(), date.Day(),
 		clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), zone)
-	advice := "it with the offset, such as " + t.Format("-07:00")
+	advice := "the time with a UTC offset, such as " + t.Format("-07:00")
 	if t.Hour() != clock.Hour() || t.Minute() != clock.Minute() {
 		return time.Time{}, &Error{s, "was skipped when clocks were put forward", advice}
 	}
@@ -104,7 +104,7 @@ func cutZone(s, text string, now time.Time) (string, *time.Location, error) {
 	case len(names) > 1:
 		return "", nil, &Error{s, "has two time zones", "only one"}
 	case len(names) == 1 && named == nil && offset == nil:
-		return "", nil, &Error{s, "has the zone abbreviation " + names[0] + ", which is not this machine's",
+		return "", nil, &Error{s, "has the zone abbreviation " + names[0] + ", which is not this machine's time zone",
 			"an offset such as +02:00, or a zone such as Europe/Berlin"}
 	}
 	return strings.Join(rest, " "), cmp.Or(offset, named, now.Location()), nil

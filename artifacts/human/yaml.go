@@ -220,7 +220,7 @@ func Hint(line string) string {
 	case strings.Contains(line, "："):
 		return ": the line has a wide colon: write : and a space"
 	case colon && value != "" && !strings.ContainsAny(value[:1], " \r\n") && !strings.ContainsAny(key, " \"'{["):
-		return ": write a space behind the colon"
+		return ": write a space after the colon"
 	}
 	return ""
 }

@@ -11,7 +11,7 @@ import (
 
 // ErrDigest is wrapped by errors for bytes that do not match their digest. The sender of the bytes
 // is at fault.
-var ErrDigest = errors.New("manifest: bytes are not what the digest names")
+var ErrDigest = errors.New("manifest: checksum mismatch")
 
 // DigestBytes is the length of a Digest.
 const DigestBytes = 32
@@ -53,10 +53,10 @@ func ParseDigest(s string) (Digest, error) {
 	var d Digest
 	h := strings.TrimPrefix(s, "sha256:")
 	if len(h) != 2*DigestBytes {
-		return Digest{}, fmt.Errorf("digest %q: want 64 hexadecimal digits", s)
+		return Digest{}, fmt.Errorf("digest %q: expected 64 hexadecimal digits", s)
 	}
 	if _, err := hex.Decode(d[:], []byte(h)); err != nil {
-		return Digest{}, fmt.Errorf("digest %q: want 64 hexadecimal digits", s)
+		return Digest{}, fmt.Errorf("digest %q: expected 64 hexadecimal digits", s)
 	}
 	return d, nil
 }

@@ -220,18 +220,18 @@ func (l *Layout) Extents(i int) []Extent {
 // size, or a number out of range. Errors wrap ErrInvalid.
 func (m *Manifest) Check() error {
 	if want := FormatOf(m.Entries); m.Format != want {
-		return fmt.Errorf("%w: format %d, and such names have format %d", ErrInvalid, m.Format, want)
+		return fmt.Errorf("%w: format is %d, but these file names need format %d", ErrInvalid, m.Format, want)
 	}
 	if m.PieceBytes < MinPieceBytes || m.PieceBytes > MaxPieceBytes {
-		return fmt.Errorf("%w: pieces of %d bytes, want %d to %d", ErrInvalid, m.PieceBytes, MinPieceBytes, MaxPieceBytes)
+		return fmt.Errorf("%w: pieces of %d bytes, expected %d to %d", ErrInvalid, m.PieceBytes, MinPieceBytes, MaxPieceBytes)
 	}
 	if len(m.Entries) == 0 || len(m.Entries) > MaxEntries {
-		return fmt.Errorf("%w: %d entries, want 1 to %d", ErrInvalid, len(m.Entries), MaxEntries)
+		return fmt.Errorf("%w: %d entries, expected 1 to %d", ErrInvalid, len(m.Entries), MaxEntries)
 	}
 	var stream uint64
 	for i, c := range m.Chunks {
 		if c.Bytes == 0 || c.Bytes > MaxChunkBytes {
-			return fmt.Errorf("%w: chunk %d has %d bytes, want 1 to %d", ErrInvalid, i, c.Bytes, MaxChunkBytes)
+			return fmt.Errorf("%w: chunk %d has %d bytes, expected 1 to %d", ErrInvalid, i, c.Bytes, MaxChunkBytes)
 		}
 		stream += uint64(c.Bytes)
 	}
@@ -253,7 +253,7 @@ func (m *Manifest) Check() error {
 func (m *Manifest) checkPieces() error {
 	pieces := m.Pieces()
 	if len(pieces) > MaxPieces {
-		return fmt.Errorf("%w: %d pieces of %d bytes, the limit is %d: a smaller image, or larger pieces", ErrInvalid, len(pieces), m.PieceBytes, MaxPieces)
+		return fmt.Errorf("%w: %d pieces of %d bytes, the limit is %d: use a smaller image or larger pieces", ErrInvalid, len(pieces), m.PieceBytes, MaxPieces)
 	}
 	for i, p := range pieces {
 		if p.Count > MaxPieceChunks {
@@ -275,7 +275,7 @@ func (m *Manifest) checkEntries(stream uint64) (uint64, error) {
 			return 0, fmt.Errorf("%w: entry %q is out of order", ErrInvalid, e.Path)
 		}
 		if !dirs[path.Dir(e.Path)] {
-			return 0, fmt.Errorf("%w: entry %q is in no listed directory", ErrInvalid, e.Path)
+			return 0, fmt.Errorf("%w: entry %q has no parent directory in the manifest", ErrInvalid, e.Path)
 		}
 		if e.Mode&^0o755 != 0 || (e.Kind != File && e.Bytes != 0) || (e.Kind != Link && e.Target != "") {
 			return 0, fmt.Errorf("%w: entry %q has a mode, length or target that its kind cannot have", ErrInvalid, e.Path)
@@ -302,9 +302,9 @@ func (m *Manifest) checkEntries(stream uint64) (uint64, error) {
 func checkPath(p string) error {
 	switch {
 	case p == "" || len(p) > MaxPathBytes:
-		return fmt.Errorf("path of %d bytes, want 1 to %d", len(p), MaxPathBytes)
+		return fmt.Errorf("path of %d bytes, expected 1 to %d", len(p), MaxPathBytes)
 	case !utf8.ValidString(p) || strings.Contains(p, "\x00"):
-		return fmt.Errorf("path %q holds a byte that a path may not", p)
+		return fmt.Errorf("path %q contains an invalid character", p)
 	case path.IsAbs(p) || path.Clean(p) != p || p == "." || p == ".." || strings.HasPrefix(p, "../"):
 		return fmt.Errorf("path %q is not clean and relative", p)
 	}

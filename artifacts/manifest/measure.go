@@ -91,7 +91,7 @@ func (m *Measure) Encode() ([]byte, error) {
 // required feature. Errors wrap ErrInvalid.
 func ParseMeasure(data []byte) (Measure, error) {
 	if len(data) > MaxSettingsBytes {
-		return Measure{}, fmt.Errorf("%w: measure of more than %d bytes", ErrInvalid, MaxSettingsBytes)
+		return Measure{}, fmt.Errorf("%w: the measure section exceeds %d bytes", ErrInvalid, MaxSettingsBytes)
 	}
 	var m Measure
 	err := json.Unmarshal(data, &m)
@@ -108,12 +108,12 @@ func ParseMeasure(data []byte) (Measure, error) {
 func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	every := func(at string, d time.Duration) {
 		if d != 0 && d < LeastEvery {
-			bad(at, "every %s: want %s or more", d, LeastEvery)
+			bad(at, "every %s: expected %s or more", d, LeastEvery)
 		}
 	}
 	every("every", m.Every)
 	if len(m.Sources) > MaxSources || len(m.Thresholds) > MaxThresholds {
-		bad("", "want at most %d sources and %d thresholds", MaxSources, MaxThresholds)
+		bad("", "expected at most %d sources and %d thresholds", MaxSources, MaxThresholds)
 	}
 	seen := map[string]bool{}
 	for i, s := range m.Sources {
@@ -121,15 +121,15 @@ func (m *Measure) Check(bad func(at, format string, args ...any)) {
 		kinds := slices.DeleteFunc([]bool{len(s.Exec) > 0, s.HTTP != "", s.File != ""}, func(set bool) bool { return !set })
 		switch every(at+"/every", s.Every); {
 		case len(kinds) != 1 || !ValidName(s.Name):
-			bad(at, "source %d (%q): want a name of a-z 0-9 . - _ and one of exec, http, file", i+1, s.Name)
+			bad(at, "source %d (%q): expected a name (a-z 0-9 . - _) and one of exec, http, file", i+1, s.Name)
 		case seen[s.Name]:
 			bad(at+"/name", "two sources are called %q", s.Name)
 		case s.Timeout < 0 || s.MaxAge < 0:
-			bad(at, "source %q: no time may be negative", s.Name)
+			bad(at, "source %q: durations cannot be negative", s.Name)
 		case s.MaxAge != 0 && s.File == "":
-			bad(at+"/max_age", "source %q: max_age is about a file", s.Name)
+			bad(at+"/max_age", "source %q: max_age applies only to a file source", s.Name)
 		case len(s.Pick) > MaxPicks:
-			bad(at+"/pick", "source %q: pick %d metrics at most", s.Name, MaxPicks)
+			bad(at+"/pick", "source %q: pick can list at most %d metrics", s.Name, MaxPicks)
 		}
 		seen[s.Name] = true
 	}
@@ -137,15 +137,15 @@ func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	for i, t := range m.Thresholds {
 		switch at := fmt.Sprintf("thresholds/%d", i); {
 		case t.Metric == "" || t.Above == nil && t.Below == nil:
-			bad(at, "threshold %d: want a metric, and above or below", i+1)
+			bad(at, "threshold %d: expected a metric, and above or below", i+1)
 		case t.Name != "" && !ValidName(t.Name):
-			bad(at+"/name", "threshold %q: want a name of a-z 0-9 . - _", t.Name)
+			bad(at+"/name", "threshold %q: the name may contain only a-z 0-9 . - _", t.Name)
 		case t.Above != nil && t.Below != nil && *t.Below > *t.Above:
-			bad(at+"/below", "threshold %q: every value is one or the other; above and below say what is wrong, so swap them", t)
+			bad(at+"/below", "threshold %q: every value would violate it; above and below define the unhealthy ranges, so swap them", t)
 		case t.For < 0:
-			bad(at+"/for", "threshold %q: no time may be negative", t)
+			bad(at+"/for", "threshold %q: durations cannot be negative", t)
 		case seen[t.String()]:
-			bad(at, "two thresholds are called %q: give one of them a name of its own", t)
+			bad(at, "two thresholds are called %q: give each a unique name", t)
 		}
 		seen[t.String()] = true
 	}

@@ -31,11 +31,11 @@ func (r *Release) checkNeeds() error {
 	for i, n := range r.Needs {
 		switch {
 		case !ValidName(n.Component) || n.Counter == 0:
-			return fmt.Errorf("need %q with counter %d names no release", n.Component, n.Counter)
+			return fmt.Errorf("dependency %q with counter %d is not a valid release", n.Component, n.Counter)
 		case n.Component == r.Component:
 			return fmt.Errorf("needs %s, which is its own component", n.Component)
 		case i > 0 && n.Component <= r.Needs[i-1].Component:
-			return fmt.Errorf("needs are not sorted by component, or %q stands twice", n.Component)
+			return fmt.Errorf("needs are not sorted by component, or %q appears twice", n.Component)
 		}
 	}
 	return nil

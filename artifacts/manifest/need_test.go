@@ -58,10 +58,10 @@ func TestNeedsAreChecked(t *testing.T) {
 	}{
 		"too many":     {nine, "needs 9 components, the limit is 8"},
 		"itself":       {[]manifest.Need{{Component: "nav", Counter: 1}}, "its own component"},
-		"no component": {[]manifest.Need{{Counter: 1}}, "names no release"},
-		"no counter":   {[]manifest.Need{{Component: "maps"}}, "names no release"},
+		"no component": {[]manifest.Need{{Counter: 1}}, "is not a valid release"},
+		"no counter":   {[]manifest.Need{{Component: "maps"}}, "is not a valid release"},
 		"unsorted":     {[]manifest.Need{{Component: "models", Counter: 1}, {Component: "maps", Counter: 1}}, "not sorted"},
-		"twice":        {[]manifest.Need{{Component: "maps", Counter: 1}, {Component: "maps", Counter: 2}}, "stands twice"},
+		"twice":        {[]manifest.Need{{Component: "maps", Counter: 1}, {Component: "maps", Counter: 2}}, "appears twice"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := release()
@@ -76,5 +76,5 @@ func TestNeedsAreChecked(t *testing.T) {
 	r.Needs = nine[:manifest.MaxNeeds]
 	require.NoError(t, r.Check())
 	r.Format = manifest.PlainReleaseFormat
-	require.ErrorContains(t, r.Check(), "format 1; a release with needs has 2")
+	require.ErrorContains(t, r.Check(), "format 1; expected 2 for a release with dependencies")
 }

@@ -149,52 +149,52 @@ func (r *Release) Check() error {
 		errs = append(errs, fmt.Errorf("%w release: "+format, append([]any{ErrInvalid}, args...)...))
 	}
 	if r.Format != ReleaseFormat && r.Format != r.format() {
-		bad("format %d; a release with needs has %d, one without %d", r.Format, ReleaseFormat, PlainReleaseFormat)
+		bad("format %d; expected %d for a release with dependencies, or %d without", r.Format, ReleaseFormat, PlainReleaseFormat)
 	}
 	if !ValidName(r.Component) {
-		bad("component %q: want 1 to 32 of a-z 0-9 . - _", r.Component)
+		bad("component %q: expected 1 to 32 characters (a-z 0-9 . - _)", r.Component)
 	}
 	if !ValidVersion(r.Version) {
-		bad("version %q: want 1 to 32 of letters, digits and . + - _", r.Version)
+		bad("version %q: expected 1 to 32 characters (letters, digits and . + - _)", r.Version)
 	}
 	if r.Counter == 0 {
 		bad("counter 0: counters start at 1")
 	}
 	if len(r.Variants) == 0 || len(r.Variants) > MaxVariants {
-		bad("%d variants, want 1 to %d", len(r.Variants), MaxVariants)
+		bad("%d variants, expected 1 to %d", len(r.Variants), MaxVariants)
 	}
 	if len(r.From) > MaxFrom || len(r.Fallbacks) > MaxFrom {
 		bad("more than %d intermediate releases or fallbacks", MaxFrom)
 	}
 	for _, v := range r.From {
 		if !ValidVersion(v) {
-			bad("intermediate release %q is no version", v)
+			bad("intermediate release %q is not a valid version", v)
 		}
 	}
 	for _, f := range r.Fallbacks {
 		if !ValidVersion(f.Version) || f.Counter == 0 || f.IsZero() {
-			bad("fallback %q with counter %d names no release", f.Version, f.Counter)
+			bad("fallback %q with counter %d is not a valid release", f.Version, f.Counter)
 		}
 	}
 	if r.SecurityFloor > r.Counter {
-		bad("security floor %d is above its own counter %d", r.SecurityFloor, r.Counter)
+		bad("security floor %d is above the release's counter %d", r.SecurityFloor, r.Counter)
 	}
 	if len(r.Notes) > 200 {
-		bad("notes of %d bytes, the limit is 200", len(r.Notes))
+		bad("the notes have %d bytes, the limit is 200", len(r.Notes))
 	}
 	if err := r.checkNeeds(); err != nil {
 		bad("%v", err)
 	}
 	for i, v := range r.Variants {
 		if i > 0 && v.Name <= r.Variants[i-1].Name {
-			bad("variants are not sorted by name, or %q stands twice", v.Name)
+			bad("variants are not sorted by name, or %q appears twice", v.Name)
 		}
 		if err := v.check(); err != nil {
 			bad("variant %q: %v", v.Name, err)
 		}
 		for _, w := range r.Variants[:i] {
 			if v.overlaps(w) {
-				bad("variants %q and %q overlap: one robot could match both; give both a value for the same label", w.Name, v.Name)
+				bad("variants %q and %q overlap: one robot could match both; give them different values for the same label", w.Name, v.Name)
 			}
 		}
 	}
@@ -203,10 +203,10 @@ func (r *Release) Check() error {
 
 func (v *Variant) check() error {
 	if !ValidName(v.Name) || !ValidName(v.Driver) {
-		return fmt.Errorf("name %q and driver %q must be 1 to 32 of a-z 0-9 . - _", v.Name, v.Driver)
+		return fmt.Errorf("name %q and driver %q must have 1 to 32 characters (a-z 0-9 . - _)", v.Name, v.Driver)
 	}
 	if v.Manifest.IsZero() || v.ManifestBytes == 0 || v.ManifestBytes > MaxBytes {
-		return fmt.Errorf("no manifest, or one of %d bytes", v.ManifestBytes)
+		return fmt.Errorf("the manifest is missing or has an invalid size (%d bytes)", v.ManifestBytes)
 	}
 	switch {
 	case len(v.Match) > 8:
@@ -218,17 +218,17 @@ func (v *Variant) check() error {
 	}
 	for k, val := range v.Match {
 		if !ValidName(k) || val == "" || len(val) > 64 {
-			return fmt.Errorf("label %s=%q: want a key of 1 to 32 of a-z 0-9 . - _ and a value of 1 to 64 bytes", k, val)
+			return fmt.Errorf("label %s=%q: expected a key of 1 to 32 characters (a-z 0-9 . - _) and a value of 1 to 64 bytes", k, val)
 		}
 	}
 	for _, w := range v.Requires {
 		if !ValidName(w) {
-			return fmt.Errorf("requirement %q: want 1 to 32 of a-z 0-9 . - _", w)
+			return fmt.Errorf("requirement %q: expected 1 to 32 characters (a-z 0-9 . - _)", w)
 		}
 	}
 	for _, w := range v.Run {
 		if len(w) > 256 {
-			return errors.New("a word to run has more than 256 bytes")
+			return errors.New("an argument of the command exceeds 256 bytes")
 		}
 	}
 	return nil
@@ -278,11 +278,15 @@ func (r *Release) MayFallBackTo(old Ref) bool {
 	return slices.ContainsFunc(r.Fallbacks, func(f Ref) bool { return f.Digest == old.Digest })
 }
 
-// Describe returns a one-line summary: "app 1.4.2: 2 variants (mk1, mk2)".
+// Describe returns a one-line summary: "app 1.4.2", or "app 1.4.2 (variants mk1, mk2)" if there
+// are several variants.
 func (r *Release) Describe() string {
+	if len(r.Variants) < 2 {
+		return r.Component + " " + r.Version
+	}
 	names := make([]string, len(r.Variants))
 	for i, v := range r.Variants {
 		names[i] = v.Name
 	}
-	return fmt.Sprintf("%s %s: %d variants (%s)", r.Component, r.Version, len(names), strings.Join(names, ", "))
+	return fmt.Sprintf("%s %s (variants %s)", r.Component, r.Version, strings.Join(names, ", "))
 }

@@ -42,7 +42,7 @@ func TestReleaseVector(t *testing.T) {
 	require.Equal(t, r.Digest(), got.Digest())
 	require.Equal(t, manifest.Ref{Version: "1.5.0+wind", Counter: 12, Digest: manifest.Sum(data)}, got.Ref())
 	require.Equal(t, "nav/1.5.0+wind", got.Target())
-	require.Equal(t, "nav 1.5.0+wind: 2 variants (jetson, pi)", got.Describe())
+	require.Equal(t, "nav 1.5.0+wind (variants jetson, pi)", got.Describe())
 }
 
 func TestReleaseCheckRefuses(t *testing.T) {
@@ -64,20 +64,20 @@ func TestReleaseCheckRefuses(t *testing.T) {
 		"no variants":      {func(r *manifest.Release) { r.Variants = nil }, "0 variants"},
 		"many variants":    {func(r *manifest.Release) { r.Variants = many(manifest.MaxVariants + 1) }, "33 variants"},
 		"unsorted":         {func(r *manifest.Release) { v := r.Variants; v[0], v[1] = v[1], v[0] }, "not sorted"},
-		"name twice":       {func(r *manifest.Release) { r.Variants[1].Name = "jetson" }, "stands twice"},
+		"name twice":       {func(r *manifest.Release) { r.Variants[1].Name = "jetson" }, "appears twice"},
 		"many steps":       {func(r *manifest.Release) { r.From = make([]string, manifest.MaxFrom+1) }, "intermediate releases"},
 		"step":             {func(r *manifest.Release) { r.From[0] = "" }, "intermediate release"},
 		"many fallbacks":   {func(r *manifest.Release) { r.Fallbacks = make([]manifest.Ref, manifest.MaxFrom+1) }, "fallbacks"},
-		"fallback to none": {func(r *manifest.Release) { r.Fallbacks[0].Digest = manifest.Digest{} }, "names no release"},
-		"fallback counter": {func(r *manifest.Release) { r.Fallbacks[0].Counter = 0 }, "names no release"},
-		"fallback version": {func(r *manifest.Release) { r.Fallbacks[0].Version = "a b" }, "names no release"},
-		"floor above":      {func(r *manifest.Release) { r.SecurityFloor = 13 }, "above its own counter"},
+		"fallback to none": {func(r *manifest.Release) { r.Fallbacks[0].Digest = manifest.Digest{} }, "is not a valid release"},
+		"fallback counter": {func(r *manifest.Release) { r.Fallbacks[0].Counter = 0 }, "is not a valid release"},
+		"fallback version": {func(r *manifest.Release) { r.Fallbacks[0].Version = "a b" }, "is not a valid release"},
+		"floor above":      {func(r *manifest.Release) { r.SecurityFloor = 13 }, "above the release's counter"},
 		"notes":            {func(r *manifest.Release) { r.Notes = strings.Repeat("n", 201) }, "201 bytes"},
 		"variant name":     {first(func(v *manifest.Variant) { v.Name = "Jetson" }), "Jetson"},
 		"driver":           {first(func(v *manifest.Variant) { v.Driver = "" }), "driver"},
-		"no manifest":      {first(func(v *manifest.Variant) { v.Manifest = manifest.Digest{} }), "no manifest"},
-		"empty manifest":   {first(func(v *manifest.Variant) { v.ManifestBytes = 0 }), "no manifest"},
-		"fat manifest":     {first(func(v *manifest.Variant) { v.ManifestBytes = manifest.MaxBytes + 1 }), "no manifest"},
+		"no manifest":      {first(func(v *manifest.Variant) { v.Manifest = manifest.Digest{} }), "manifest is missing or has an invalid size"},
+		"empty manifest":   {first(func(v *manifest.Variant) { v.ManifestBytes = 0 }), "manifest is missing or has an invalid size"},
+		"fat manifest":     {first(func(v *manifest.Variant) { v.ManifestBytes = manifest.MaxBytes + 1 }), "manifest is missing or has an invalid size"},
 		"nine labels":      {first(func(v *manifest.Variant) { v.Match = labels(9) }), "the limit is 8"},
 		"bad label":        {first(func(v *manifest.Variant) { v.Match["A"] = "x" }), "label"},
 		"empty value":      {first(func(v *manifest.Variant) { v.Match["a"] = "" }), "label"},

@@ -91,7 +91,7 @@ func (s *Settings) Encode() ([]byte, error) {
 // ParseSettings reads a SettingsFile. Errors wrap ErrInvalid.
 func ParseSettings(data []byte) (Settings, error) {
 	if len(data) > MaxSettingsBytes {
-		return Settings{}, fmt.Errorf("%w: settings of more than %d bytes", ErrInvalid, MaxSettingsBytes)
+		return Settings{}, fmt.Errorf("%w: the settings exceed %d bytes", ErrInvalid, MaxSettingsBytes)
 	}
 	var s Settings
 	in := json.NewDecoder(bytes.NewReader(data))
@@ -116,40 +116,40 @@ func (s *Settings) Check(bad func(at, format string, args ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		switch {
 		case !variablePattern.MatchString(name) || strings.Contains(s.Env[name], "\x00"):
-			bad("env/"+name, "env %q: want a name of letters, digits and _, and text as its value", name)
+			bad("env/"+name, "env %q: expected a name of letters, digits and _, and text as its value", name)
 		case strings.HasPrefix(name, "STARLING_"):
-			bad("env/"+name, "env %s: names that begin with STARLING_ are the node's; take another", name)
+			bad("env/"+name, "env %s: names that begin with STARLING_ are reserved; use a different name", name)
 		}
 	}
 	s.Limits.check(bad)
 	if s.User != "" && !accountPattern.MatchString(s.User) {
-		bad("user", "user %q: want one name or number; its groups go under groups", s.User)
+		bad("user", "user %q: expected one name or number; list the user's groups under groups", s.User)
 	}
 	for _, g := range s.Groups {
 		if !accountPattern.MatchString(g) {
-			bad("groups", "group %q: want a name or number", g)
+			bad("groups", "group %q: expected a name or number", g)
 		}
 	}
 	for _, d := range s.Devices {
 		if _, err := path.Match(d, ""); err != nil || !strings.HasPrefix(d, "/dev/") || d != path.Clean(d) || strings.ContainsAny(d, " \n") || strings.Contains(d, ":/") {
-			bad("devices", "device %q: want a path such as /dev/ttyUSB0 or /dev/video*", d)
+			bad("devices", "device %q: expected a path such as /dev/ttyUSB0 or /dev/video*", d)
 		}
 	}
 	if s.StopSignal != "" && !slices.Contains(stopSignals, s.StopSignal) {
-		bad("stop_signal", "stop_signal %q: want one of %s", s.StopSignal, strings.Join(stopSignals, ", "))
+		bad("stop_signal", "stop_signal %q: expected one of %s", s.StopSignal, strings.Join(stopSignals, ", "))
 	}
 	checkProbes(s.Probes, bad)
 }
 
 func (l Limits) check(bad func(at, format string, args ...any)) {
 	if l.MemoryBytes != 0 && l.MemoryBytes < LeastMemoryBytes {
-		bad("limits/memory", "limits.memory: nothing runs in %d bytes; write it with a unit, such as 512MiB", l.MemoryBytes)
+		bad("limits/memory", "limits.memory: %d bytes is too small; add a unit, such as 512MiB", l.MemoryBytes)
 	}
 	if l.LogBytes != 0 && l.LogBytes < LeastLogBytes {
-		bad("limits/log", "limits.log: want at least 16KiB, not %d bytes", l.LogBytes)
+		bad("limits/log", "limits.log: expected at least 16KiB, got %d bytes", l.LogBytes)
 	}
 	if l.CPUPercent < 0 || l.Tasks < 0 {
-		bad("limits", "limits: a negative number")
+		bad("limits", "limits: values cannot be negative")
 	}
 }
 
@@ -164,10 +164,10 @@ func checkProbes(all []Probe, bad func(at, format string, args ...any)) {
 			}
 		}
 		if n != 1 || !ValidName(p.Name) {
-			bad(at, "probe %d (%q): want a name of a-z 0-9 . - _ and one of exec, http, file", i+1, p.Name)
+			bad(at, "probe %d (%q): expected a name (a-z 0-9 . - _) and one of exec, http, file", i+1, p.Name)
 		}
 		if p.Every < 0 || p.Timeout < 0 || p.FailAfter < 0 || p.StartAfter < 0 {
-			bad(at, "probe %q: a negative number", p.Name)
+			bad(at, "probe %q: values cannot be negative", p.Name)
 		}
 		if seen[p.Name] {
 			bad(at+"/name", "two probes are called %q", p.Name)

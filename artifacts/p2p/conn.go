@@ -92,7 +92,7 @@ func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 	// strangers arrived than the rate allows, one in nine would get through instead of one in
 	// three. All the others would retry.
 	if !known && !c.firstStreamPaid && !c.host.strangerLimiter.Allow() {
-		c.host.cfg.Refused(c.key, remoteHost(c.raw), "strangers open streams too fast")
+		c.host.cfg.Refused(c.key, remoteHost(c.raw), "non-members are opening streams too fast")
 		_ = s.ResetWithError(network.StreamRateLimited)
 		return
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 // errDirectDone is returned when a second stream is opened or accepted on a direct connection.
-var errDirectDone = errors.New("the connection carries one stream, and that has ended")
+var errDirectDone = errors.New("the connection's only stream has ended")
 
 // A direct is a TLS connection that carries a single stream without a muxer. It needs fewer copies
 // and goroutine wake-ups, which saves a third of the CPU time. It implements network.MuxedConn.

@@ -18,7 +18,7 @@ const directIdleTimeout = 2 * keepAlive
 const directShareDivisor = 4
 
 // errNoDirect means that the peer responded but declined a direct connection.
-var errNoDirect = errors.New("no connection for one stream")
+var errNoDirect = errors.New("no dedicated connection available")
 
 // OpenDirect is like Open, but dials a dedicated connection for the stream. That costs a handshake
 // and saves CPU time per byte, so it suits bulk transfers over fast links. If the peer is at its
@@ -100,9 +100,9 @@ func (h *Host) directsFull() bool {
 func (h *Host) admitDirect(c *conn) error {
 	if !c.outbound && !h.cfg.Known(c.key) {
 		if !h.strangerLimiter.Allow() {
-			return fmt.Errorf("%w: strangers come too fast", ErrBusy)
+			return fmt.Errorf("%w: too many connection attempts from non-members", ErrBusy)
 		}
-		return fmt.Errorf("%w: strangers share one connection", ErrRefused)
+		return fmt.Errorf("%w: non-members cannot open dedicated connections", ErrRefused)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -116,7 +116,7 @@ func (h *Host) admitDirect(c *conn) error {
 		}
 	}
 	if len(h.directs) >= h.cfg.MaxPeers || !c.outbound && theirs >= max(1, h.cfg.MaxPeers/directShareDivisor) {
-		return fmt.Errorf("%w: %d streams have connections of their own, %d of them the peer's", ErrBusy, len(h.directs), theirs)
+		return fmt.Errorf("%w: %d dedicated connections are open, %d of them to this peer", ErrBusy, len(h.directs), theirs)
 	}
 	c.movedAt = time.Now()
 	h.directs = append(h.directs, c)

@@ -15,7 +15,7 @@ import (
 
 // ErrFrame is returned for a frame that exceeds the limit. The peer uses another protocol or is
 // malicious, so the caller should reset the stream.
-var ErrFrame = errors.New("p2p: frame above the limit")
+var ErrFrame = errors.New("p2p: frame too large")
 
 const (
 	frameHead  = 4       // size of the big-endian length prefix
@@ -150,7 +150,7 @@ func (s *Stream) call(ctx context.Context, limit int, send func() error) (answer
 	}
 	answer, err = ReadFrame(s, limit)
 	if err == io.EOF {
-		err = fmt.Errorf("%w: it ended without an answer", ErrReset)
+		err = fmt.Errorf("%w: stream ended without a response", ErrReset)
 	}
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (s *Stream) exchange(ctx context.Context, limit int, timeout time.Duration,
 		return err
 	}
 	if err := s.send(answer); err != nil {
-		return fmt.Errorf("send the answer: %w", err)
+		return fmt.Errorf("send the response: %w", err)
 	}
 	return s.Close()
 }

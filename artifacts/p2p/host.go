@@ -104,7 +104,7 @@ func (h *Host) Run(ctx context.Context) error {
 	h.mu.Unlock()
 	switch {
 	case again:
-		return fmt.Errorf("%w: Run works once; make a new Host", ErrClosed)
+		return fmt.Errorf("%w: Run can be called only once; create a new Host", ErrClosed)
 	case ended:
 		return nil
 	}
@@ -184,7 +184,7 @@ func (h *Host) accept(ctx context.Context) error {
 		case ctx.Err() != nil || h.isEnded():
 			return nil
 		case errors.Is(err, net.ErrClosed):
-			return fmt.Errorf("p2p: the listener on %s was closed by somebody else: %w", h.Addr(), err)
+			return fmt.Errorf("p2p: the listener on %s was closed unexpectedly: %w", h.Addr(), err)
 		default:
 			h.cfg.Log.Warn("accept", "err", err)
 			select {

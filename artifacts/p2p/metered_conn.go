@@ -169,7 +169,7 @@ func (p *meteredConn) Read(b []byte) (int, error) {
 }
 
 // errTruncated means that the connection ended in the middle of a stream.
-var errTruncated = errors.New("the connection was cut")
+var errTruncated = errors.New("the connection was aborted")
 
 func (p *meteredConn) read(b []byte) (int, error) {
 	if p.in == nil && p.sys == nil {

@@ -87,7 +87,7 @@ func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, prot
 func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) error {
 	switch {
 	case peer == h.key:
-		return fmt.Errorf("%w: it is this robot itself", ErrUnreachable)
+		return fmt.Errorf("%w: the peer is this node itself", ErrUnreachable)
 	case protocol == "" || len(protocol) > maxProtocol:
 		return fmt.Errorf("%w: a protocol name of %d bytes, the limit is %d", ErrRefused, len(protocol), maxProtocol)
 	}
@@ -97,7 +97,7 @@ func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) er
 	case <-h.closing:
 		return ErrClosed
 	case <-ctx.Done():
-		return fmt.Errorf("%w: the host does not run", ErrUnreachable)
+		return fmt.Errorf("%w: the host is not running", ErrUnreachable)
 	}
 }
 
@@ -138,12 +138,12 @@ func openError(err error) error {
 	case errors.As(err, &stream) && stream.Remote:
 		switch stream.ErrorCode {
 		case network.StreamGated, network.StreamProtocolNegotiationFailed:
-			return fmt.Errorf("%w: it does not know or not admit us to the protocol", ErrRefused)
+			return fmt.Errorf("%w: protocol unknown or not permitted for this node", ErrRefused)
 		default:
-			return fmt.Errorf("%w: the peer takes no stream now", ErrBusy)
+			return fmt.Errorf("%w: the peer is not accepting streams", ErrBusy)
 		}
 	case errors.As(err, &conn) && conn.Remote && conn.ErrorCode == network.ConnResourceLimitExceeded:
-		return fmt.Errorf("%w: the peer takes no connection now", ErrBusy)
+		return fmt.Errorf("%w: the peer is not accepting connections", ErrBusy)
 	}
 	return fmt.Errorf("%w: %v", ErrUnreachable, err)
 }
@@ -174,7 +174,7 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 		select {
 		case <-d.done:
 		case <-ctx.Done():
-			return nil, false, fmt.Errorf("%w: somebody else's dial has not ended", ErrUnreachable)
+			return nil, false, fmt.Errorf("%w: another dial is still in progress", ErrUnreachable)
 		}
 		if d.err == nil {
 			return d.c, true, nil
@@ -189,7 +189,7 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 }
 
 // errDialCanceled marks a dial whose caller gave up before the outcome was known.
-var errDialCanceled = errors.New("the caller gave up")
+var errDialCanceled = errors.New("cancelled by the caller")
 
 // dialPeer tries the peer's addresses in order and registers the resulting connection. If direct is
 // nil, the connection is multiplexed. Otherwise the connection has no multiplexer, and direct lists

@@ -48,7 +48,7 @@ var (
 	ErrUnreachable = errors.New("p2p: peer unreachable")
 	// ErrWrongKey is returned, together with ErrUnreachable, when a host with another key responds
 	// at the peer's address. The address is stale or spoofed, so look for a newer one.
-	ErrWrongKey = errors.New("p2p: another key answers at this address")
+	ErrWrongKey = errors.New("p2p: a different node is at this address")
 	// ErrRefused is returned when the peer does not support the protocol or does not admit this
 	// host to it. Retrying is useless until one side has changed.
 	ErrRefused = errors.New("p2p: refused by the peer")
@@ -156,7 +156,7 @@ type Config struct {
 func (c Config) Validate() error {
 	var errs []error
 	if len(c.Key) != ed25519.PrivateKeySize {
-		errs = append(errs, fmt.Errorf("p2p: key of %d bytes, want an ed25519 private key of %d", len(c.Key), ed25519.PrivateKeySize))
+		errs = append(errs, fmt.Errorf("p2p: key of %d bytes, expected an ed25519 private key of %d", len(c.Key), ed25519.PrivateKeySize))
 	}
 	if c.IdleTimeout < 0 || c.DialTimeout < 0 || c.MaxStreamsPerPeer < 0 || c.MaxPeers < 0 {
 		errs = append(errs, errors.New("p2p: IdleTimeout, DialTimeout, MaxStreamsPerPeer and MaxPeers cannot be negative; zero is the default"))

@@ -29,7 +29,7 @@ func (p *proposedTLS) Read(b []byte) (int, error) {
 	if !p.accepted {
 		got, err := readHello(p.meteredConn)
 		if err != nil {
-			return 0, fmt.Errorf("agree on encryption: %w", err)
+			return 0, fmt.Errorf("negotiate encryption: %w", err)
 		}
 		if got != libp2ptls.ID {
 			return 0, errNoTLS

@@ -66,7 +66,7 @@ func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	}
 	id, err := libp2ptls.NewIdentity(priv, libp2ptls.WithCertTemplate(nonExpiringCert()))
 	if err != nil {
-		return nil, fmt.Errorf("p2p: make a TLS certificate: %w", err)
+		return nil, fmt.Errorf("p2p: create a TLS certificate: %w", err)
 	}
 	config := *yamux.DefaultTransport.Config()
 	config.MaxStreamWindowSize = windowBytes
@@ -107,7 +107,7 @@ func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope
 	if err != nil {
 		raw.Close()
 		if ctx.Err() != nil {
-			err = fmt.Errorf("prove keys: %w", context.Cause(ctx))
+			err = fmt.Errorf("authenticate the peer: %w", context.Cause(ctx))
 		}
 		return nil, envelope.Key{}, err
 	}
@@ -128,7 +128,7 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 		raw.startRecords()
 	}
 	if err != nil {
-		return nil, envelope.Key{}, fmt.Errorf("agree on encryption: %w", err)
+		return nil, envelope.Key{}, fmt.Errorf("negotiate encryption: %w", err)
 	}
 	conn, pub, err := s.overTLS(ctx, next, id, direct)
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 		if errors.As(err, &mismatch) {
 			return nil, envelope.Key{}, fmt.Errorf("%w: %s", ErrWrongKey, mismatch.Actual)
 		}
-		return nil, envelope.Key{}, fmt.Errorf("prove keys: %w", err)
+		return nil, envelope.Key{}, fmt.Errorf("authenticate the peer: %w", err)
 	}
 	key, err := keyOf(pub)
 	if err != nil {
@@ -160,7 +160,7 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 }
 
 // errMuxer means that the peer selected no ALPN protocol during the handshake.
-var errMuxer = errors.New("the peer does not speak " + yamux.ID)
+var errMuxer = errors.New("the peer does not support " + yamux.ID)
 
 // declined reports whether an error from upgrade means that the peer responded but rejected the
 // offered protocols. Only then is it worth offering another protocol.
@@ -193,7 +193,7 @@ func (s *security) overTLS(ctx context.Context, raw net.Conn, want peer.ID, dire
 	case pub := <-keys:
 		return conn, pub, nil
 	default:
-		return nil, nil, errors.New("the handshake brought no key")
+		return nil, nil, errors.New("the peer presented no key")
 	}
 }
 
@@ -210,7 +210,7 @@ func peerID(key envelope.Key) (peer.ID, error) {
 func keyOf(pub crypto.PubKey) (envelope.Key, error) {
 	raw, err := pub.Raw()
 	if err != nil || pub.Type() != crypto.Ed25519 || len(raw) != len(envelope.Key{}) {
-		return envelope.Key{}, fmt.Errorf("the peer has a key of type %s, want ed25519", pub.Type())
+		return envelope.Key{}, fmt.Errorf("the peer has a key of type %s, expected ed25519", pub.Type())
 	}
 	return envelope.Key(raw), nil
 }

@@ -152,7 +152,7 @@ func readHello(r io.Reader) (string, error) {
 		return "", err
 	}
 	if first != header {
-		return "", fmt.Errorf("the peer speaks %.40q, want %q", first, header)
+		return "", fmt.Errorf("the peer uses protocol %.40q, expected %q", first, header)
 	}
 	return multistream.ReadNextToken[string](r)
 }
@@ -187,10 +187,10 @@ func (s *Stream) propose(protocol string, early []byte) error {
 		return err
 	}
 	if got == busyLine {
-		return fmt.Errorf("%w: the peer takes no stream now", ErrBusy)
+		return fmt.Errorf("%w: the peer is not accepting streams", ErrBusy)
 	}
 	if got != protocol {
-		return fmt.Errorf("%w: it answers %.40q to %q", ErrRefused, got, protocol)
+		return fmt.Errorf("%w: unexpected response %.40q to %q", ErrRefused, got, protocol)
 	}
 	s.protocol = protocol
 	return nil

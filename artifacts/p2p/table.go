@@ -20,14 +20,14 @@ func simultaneous(o, c *conn) bool {
 // ErrClosed if c cannot be added. The caller must then close c.
 func (h *Host) register(c *conn) error {
 	if c.key == h.key {
-		return fmt.Errorf("%w: it is this robot's own key; a cloned card?", ErrUnreachable)
+		return fmt.Errorf("%w: the peer has this node's own key (cloned SD card or disk?)", ErrUnreachable)
 	}
 	if c.isDirect() {
 		return h.admitDirect(c)
 	}
 	stranger := !c.outbound && !h.cfg.Known(c.key)
 	if stranger && !h.strangerLimiter.Allow() {
-		return fmt.Errorf("%w: strangers come too fast", ErrBusy)
+		return fmt.Errorf("%w: too many connection attempts from non-members", ErrBusy)
 	}
 	c.firstStreamPaid = stranger
 	h.mu.Lock()
@@ -56,7 +56,7 @@ func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error
 	if crowded || len(h.conns[c.key]) == 0 && len(h.conns) >= h.cfg.MaxPeers {
 		idle := h.longestIdle(crowded)
 		if idle == nil {
-			return closes, fmt.Errorf("%w: %d peers are connected, %d of them strangers, and none is idle", ErrBusy, len(h.conns), h.strangerConns)
+			return closes, fmt.Errorf("%w: %d peers are connected, %d of them non-members, and none is idle", ErrBusy, len(h.conns), h.strangerConns)
 		}
 		h.unregister(idle)
 		closes = append(closes, idle)

@@ -20,7 +20,7 @@ const (
 
 // errUnread ends a connection on which a peer that is not a member opens streams faster than it
 // reads the responses.
-var errUnread = errors.New("p2p: a stranger has more streams open than it may")
+var errUnread = errors.New("p2p: a non-member exceeded its limit of open streams")
 
 // An unreadBudget tracks the memory reserved for unread data from strangers, which are peers that
 // are not members of the swarm. Its zero value is ready to use, and it is safe for concurrent use.
@@ -48,7 +48,7 @@ func (h *Host) allow(key envelope.Key, raw net.Conn) network.PeerScope {
 		budget: &h.unread,
 		member: func() bool { return h.cfg.Known(key) },
 		refused: func() {
-			h.cfg.Refused(key, remoteHost(raw), "streams that nobody has accepted yet take too much memory")
+			h.cfg.Refused(key, remoteHost(raw), "pending streams use too much memory")
 		},
 	}
 }

@@ -72,7 +72,7 @@ func (b *contents) load(n int, buf []byte) ([]byte, error) {
 		return nil, err
 	}
 	if got := manifest.Sum(buf); b.differs(n, got) {
-		return nil, fmt.Errorf("%w: chunk %d hashes to %s, the manifest says %s", ErrDamaged, n, got.Short(), b.m.Chunks[n].Digest.Short())
+		return nil, fmt.Errorf("%w: chunk %d hashes to %s, expected %s", ErrDamaged, n, got.Short(), b.m.Chunks[n].Digest.Short())
 	}
 	return buf, nil
 }

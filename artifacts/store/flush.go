@@ -79,7 +79,7 @@ func (i *Image) flushAs(seal bool) error {
 	}
 	if err := i.syncBatch(&b); err != nil {
 		i.revert(b)
-		return noSpace(fmt.Errorf("flush image: %d chunks count as not written: %w", len(b.pending), err))
+		return noSpace(fmt.Errorf("flush image: %d chunks are treated as unwritten: %w", len(b.pending), err))
 	}
 	err := i.saveJournal(b.record)
 	i.mu.Lock()

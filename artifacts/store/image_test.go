@@ -43,7 +43,7 @@ func ExampleOpen() {
 	fmt.Println(img.WriteChunk(0, []byte("hello, world\n")))
 	fmt.Println(img.WriteChunk(0, hello), img.Complete())
 	// Output:
-	// store: chunk 0: bytes hash to 853ff93762a0, the manifest wants 6987923ee302: fetch it from another source
+	// store: chunk 0: checksum is 853ff93762a0, expected 6987923ee302: download it from another source
 	// <nil> true
 }
 
@@ -60,8 +60,8 @@ func TestConfig(t *testing.T) {
 		{"no dir", Config{Journal: "j", Manifest: good}, "must be set"},
 		{"no manifest", Config{Dir: dir, Journal: "j"}, "must be set"},
 		{"no journal", Config{Dir: dir, Manifest: good}, "Journal must be set"},
-		{"journal in the tree", Config{Dir: dir, Journal: filepath.Join(dir, "bin", "j"), Manifest: good}, "inside the tree"},
-		{"journal is the tree", Config{Dir: dir, Journal: dir, Manifest: good}, "inside the tree"},
+		{"journal in the tree", Config{Dir: dir, Journal: filepath.Join(dir, "bin", "j"), Manifest: good}, "inside the image directory"},
+		{"journal is the tree", Config{Dir: dir, Journal: dir, Manifest: good}, "inside the image directory"},
 		{"manifest invalid", Config{Dir: dir, Journal: "j", Manifest: &bad}, "format 9"},
 		{"nothing to read", Config{Dir: filepath.Join(dir, "none"), Manifest: good, ReadOnly: true}, "no such file"},
 	} {

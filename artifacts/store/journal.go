@@ -30,7 +30,7 @@ const (
 )
 
 // errJournal is the error for a malformed journal.
-var errJournal = errors.New("journal is torn or not a journal")
+var errJournal = errors.New("journal is truncated or invalid")
 
 // A record is the content of a journal.
 type record struct {
@@ -109,7 +109,7 @@ func (i *Image) removeJournal() error {
 		return err
 	}
 	if err := os.Remove(i.journal); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("forget the old journal: %w", err)
+		return fmt.Errorf("remove the old journal: %w", err)
 	}
 	if err := i.sweepJournals(); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (i *Image) sweepJournals() error {
 	dir, name := filepath.Split(i.journal)
 	entries, err := os.ReadDir(filepath.Clean(dir))
 	if err != nil {
-		return fmt.Errorf("look for torn journals: %w", err)
+		return fmt.Errorf("find incomplete journals: %w", err)
 	}
 	for _, e := range entries {
 		tail, ok := strings.CutPrefix(e.Name(), "."+name+".")
@@ -131,7 +131,7 @@ func (i *Image) sweepJournals() error {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
-			return fmt.Errorf("remove a torn journal: %w", err)
+			return fmt.Errorf("remove incomplete journal: %w", err)
 		}
 	}
 	return nil

@@ -171,7 +171,7 @@ func (s *Mem) Seal(ctx context.Context) error {
 		}
 	}
 	if s.heldChunks.chunks > 0 {
-		return fmt.Errorf("%w: %d chunks: fetch them again", ErrDamaged, s.heldChunks.chunks)
+		return fmt.Errorf("%w: %d chunks: download them again", ErrDamaged, s.heldChunks.chunks)
 	}
 	s.sealed = true
 	return nil

@@ -106,7 +106,7 @@ func (i *Image) compare(first int, parts [][]byte) (err error) {
 	for k, sum := range sums.Of(parts) {
 		n, got := first+k, manifest.Digest(sum)
 		if i.differs(n, got) {
-			err = fmt.Errorf("%w: chunk %d hashes to %s, the manifest says %s", ErrDamaged, n, got.Short(), i.m.Chunks[n].Digest.Short())
+			err = fmt.Errorf("%w: chunk %d hashes to %s, expected %s", ErrDamaged, n, got.Short(), i.m.Chunks[n].Digest.Short())
 			i.dropChunk(n, err)
 		}
 	}

@@ -42,7 +42,7 @@ func (i *Image) Seal(ctx context.Context) error {
 		return fmt.Errorf("seal image: %w", err)
 	}
 	if !i.Sealed() {
-		return fmt.Errorf("seal image: %w: a chunk was found damaged meanwhile: fetch it again", ErrDamaged)
+		return fmt.Errorf("seal image: %w: a chunk became corrupt: download it again", ErrDamaged)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (i *Image) finalize(ctx context.Context) error {
 		return i.compareShape()
 	}
 	i.dropAll(bad)
-	return errors.Join(fmt.Errorf("%w: %d chunks, the first is %d: fetch them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
+	return errors.Join(fmt.Errorf("%w: %d chunks, the first is %d: download them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
 }
 
 // syncTree syncs every file and directory.

@@ -284,18 +284,18 @@ func (b *contents) compareEntry(t *tree, e *manifest.Entry) error {
 	switch e.Kind {
 	case manifest.Link:
 		if target, err := t.readlink(e.Path); err != nil || target != e.Target {
-			return fmt.Errorf("%w: link %q leads to %q, the manifest says %q", ErrDamaged, e.Path, target, e.Target)
+			return fmt.Errorf("%w: link %q points to %q, expected %q", ErrDamaged, e.Path, target, e.Target)
 		}
 		return nil
 	case manifest.File:
 		if s.size != int64(e.Bytes) {
-			return fmt.Errorf("%w: %q has %d bytes, the manifest says %d", ErrDamaged, e.Path, s.size, e.Bytes)
+			return fmt.Errorf("%w: %q has %d bytes, expected %d", ErrDamaged, e.Path, s.size, e.Bytes)
 		}
 	}
 	floor := sealedMode(&manifest.Entry{Kind: e.Kind})
 	private := s.mode&^writeBits == sealedMode(e)&0o700 && b.mayBePrivate(e)
 	if got := s.mode&^writeBits | floor; got != sealedMode(e) && !private {
-		return fmt.Errorf("%w: %q has mode %#o, the manifest says %#o", ErrDamaged, e.Path, s.mode, e.Mode)
+		return fmt.Errorf("%w: %q has mode %#o, expected %#o", ErrDamaged, e.Path, s.mode, e.Mode)
 	}
 	return nil
 }

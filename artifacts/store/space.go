@@ -24,7 +24,7 @@ type SpaceError struct {
 }
 
 func (e *SpaceError) Error() string {
-	return fmt.Sprintf("store: no space: free %d MiB more; %d MiB stay in reserve", mebibytes(e.Lack()), mebibytes(e.Reserve))
+	return fmt.Sprintf("store: no space: free %d MiB more; %d MiB are reserved", mebibytes(e.Lack()), mebibytes(e.Reserve))
 }
 
 // Lack returns how many bytes must be freed.

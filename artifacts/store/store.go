@@ -40,7 +40,7 @@ import (
 
 var (
 	// ErrNotHeld is returned by ReadChunk for a missing chunk. Download the chunk first.
-	ErrNotHeld = errors.New("store: chunk not held")
+	ErrNotHeld = errors.New("store: chunk not stored")
 	// ErrDamaged means that data on disk does not match the manifest. The affected chunks are
 	// marked as missing and must be downloaded again.
 	ErrDamaged = errors.New("store: damaged on disk")
@@ -66,7 +66,7 @@ type DigestError struct {
 }
 
 func (e *DigestError) Error() string {
-	return fmt.Sprintf("store: chunk %d: bytes hash to %s, the manifest wants %s: fetch it from another source",
+	return fmt.Sprintf("store: chunk %d: checksum is %s, expected %s: download it from another source",
 		e.Chunk, e.Got.Short(), e.Want.Short())
 }
 
@@ -117,7 +117,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("open image %s: %w", c.Dir, err)
 	}
 	if journal == dir || strings.HasPrefix(journal, strings.TrimSuffix(dir, "/")+"/") {
-		return fmt.Errorf("open image %s: journal %s lies inside the tree, where the payload can reach it: move it out", c.Dir, c.Journal)
+		return fmt.Errorf("open image %s: journal %s is inside the image directory, where the program can modify it: move it elsewhere", c.Dir, c.Journal)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 var (
 	// errKind means that a path has an unexpected file type, or that a file to be written has
 	// several hard links.
-	errKind = errors.New("not the kind of file the manifest lists")
+	errKind = errors.New("file type differs from the manifest")
 	// errShort means that a file is shorter than expected.
 	errShort = errors.New("file ends too early")
 )
@@ -60,7 +60,7 @@ func openTree(dir string, write bool, s faultHook) (*tree, error) {
 		return &tree{dir: dir, fd: fd, faultHook: s}, nil
 	}
 	if fi, e := os.Lstat(dir); write && e == nil && fi.Mode()&os.ModeSymlink != 0 {
-		return nil, fmt.Errorf("%s is a symbolic link, and what is behind it is not for us to change: name the directory itself", dir)
+		return nil, fmt.Errorf("%s is a symbolic link, whose target Starling will not modify: specify the directory itself", dir)
 	}
 	return nil, &os.PathError{Op: "open", Path: dir, Err: err}
 }

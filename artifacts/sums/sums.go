@@ -95,7 +95,7 @@ func resume(state [8]uint32, bytes int) hash.Hash {
 	binary.BigEndian.PutUint64(b[len(b)-8:], uint64(bytes))
 	h := sha256.New()
 	if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(b[:]); err != nil {
-		panic(fmt.Sprintf("sums: the standard library does not take its own state: %v", err)) // the tests detect a format change first
+		panic(fmt.Sprintf("sums: cannot restore the SHA-256 state: %v", err)) // the tests detect a format change first
 	}
 	return h
 }

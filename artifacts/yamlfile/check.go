@@ -41,7 +41,7 @@ func check(v reflect.Value, path string, tag reflect.StructTag, bad func(path, m
 	case t != durationType && isNumbers(t):
 		for _, f := range addressable(v).Addr().Interface().(Numbers).Numbers() {
 			if !(f >= -maxLength && f <= maxLength) {
-				bad(path, fmt.Sprintf("%s is out of bounds: want -%d to %d", formatNumber(f), maxLength, maxLength))
+				bad(path, fmt.Sprintf("%s is out of range: expected -%d to %d", formatNumber(f), maxLength, maxLength))
 			}
 		}
 	case isMapping(t):
@@ -54,7 +54,7 @@ func check(v reflect.Value, path string, tag reflect.StructTag, bad func(path, m
 		}
 	case t.Kind() == reflect.String:
 		if words := strings.Fields(tag.Get("oneof")); len(words) > 0 && !slices.Contains(words, v.String()) {
-			bad(path, fmt.Sprintf("%q: want %s", v.String(), orList(words)))
+			bad(path, fmt.Sprintf("%q: expected %s", v.String(), orList(words)))
 		}
 	default:
 		checkBounds(v, path, tag, bad)
@@ -80,7 +80,7 @@ func checkBounds(v reflect.Value, path string, tag reflect.StructTag, bad func(p
 	parseBound(low, tag.Get("min"))
 	parseBound(high, tag.Get("max"))
 	if less(v, low) || less(high, v) {
-		message := fmt.Sprintf("%s is out of bounds: want %s to %s", show(v), show(low), show(high))
+		message := fmt.Sprintf("%s is out of range: expected %s to %s", show(v), show(low), show(high))
 		if hint := tag.Get("below"); hint != "" && less(v, low) {
 			message += "; " + hint
 		}

@@ -56,7 +56,7 @@ func (d *decoder) want(n *node, what string) {
 	case what == "text":
 		hint = ": put the text in quotes"
 	}
-	d.bad(n, "want %s, got %s%s", what, n.describe(), hint)
+	d.bad(n, "expected %s, got %s%s", what, n.describe(), hint)
 }
 
 // decode decodes n into v. f describes the struct field that holds v, and is zero if v is an
@@ -166,9 +166,9 @@ func oneOf(v reflect.Value, words []string) {
 }
 
 func (d *decoder) unknown(key *node, known []string) {
-	hint := "want " + orList(known)
+	hint := "expected " + orList(known)
 	if len(known) == 0 {
-		hint = "this section takes none"
+		hint = "this section has no fields"
 	} else if len(d.errs) < maxProblems {
 		if near := human.Nearest(fmt.Sprintf("%.60s", key.text), known); near != "" {
 			hint = "did you mean " + near + "?"
@@ -244,7 +244,7 @@ func (d *decoder) scalar(n *node, v reflect.Value, f field) {
 		text = strings.TrimRight(text, "\n")
 	}
 	if !d.Settings && (strings.ContainsFunc(text, unicode.IsControl) || !utf8.ValidString(text)) {
-		d.bad(n, "want one line of text without control characters")
+		d.bad(n, "expected one line of text without control characters")
 	} else if err := setText(v, f, text); err != nil {
 		d.bad(n, "%v", err)
 	}

@@ -16,7 +16,7 @@ import (
 // other than that key, Set fails.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	if len(path) == 0 {
-		return nil, errors.New("no key was named")
+		return nil, errors.New("no key was specified")
 	}
 	doc, err := parse("", data, Lenient)
 	if err != nil {
@@ -49,7 +49,7 @@ func Set(data []byte, value string, path ...string) ([]byte, error) {
 	}
 	out := []byte(strings.Join(doc.lines, "\n"))
 	if after, err := parse("", out, Lenient); err != nil || !equal(doc.root, after.root) {
-		return nil, errors.New("the file is written in a way that cannot be changed safely")
+		return nil, errors.New("the file's YAML layout cannot be edited safely")
 	}
 	if bytes.Contains(data, []byte("\r\n")) {
 		out = bytes.ReplaceAll(out, []byte("\n"), []byte("\r\n"))

@@ -28,7 +28,7 @@ func Pairs(file string, data []byte) ([]Pair, error) {
 		}
 		for _, item := range items {
 			if !item.isScalar() {
-				d.bad(item, "%s: want a value, or a list of them", pair.Key)
+				d.bad(item, "%s: expected a value or a list of values", pair.Key)
 			}
 			pair.Values = append(pair.Values, item.text)
 		}

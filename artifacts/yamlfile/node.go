@@ -156,7 +156,7 @@ func (b *builder) scalar(n *node, y *yaml.Node) error {
 	case y.Tag == "!!binary":
 		data, err := base64.StdEncoding.DecodeString(n.text)
 		if err != nil {
-			return b.bad(y, "want base64 after !!binary")
+			return b.bad(y, "expected base64 after !!binary")
 		}
 		n.kind, n.text = quoted, string(data)
 	case y.Tag == "!!null", isEmpty(y):
@@ -193,7 +193,7 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 		isMerge := key.kind == plain && key.text == "<<"
 		switch {
 		case key.kind == list || key.kind == mapping:
-			return b.bad(pair[0], "want a key, got %s: if this is text, put it in quotes", key.describe())
+			return b.bad(pair[0], "expected a key, got %s: if this is text, put it in quotes", key.describe())
 		case lines[key.text] > 0:
 			return b.bad(pair[0], "key %.60q appears twice, first on line %d: remove one", key.text, lines[key.text])
 		case n.flow && !b.lenient && b.lacksColon(pair[0], pair[1]):
@@ -209,7 +209,7 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 	}
 	for _, m := range merged {
 		if m.kind != mapping {
-			return b.doc.problem(m.line, m.col, "want keys and values to merge, got %s", m.describe())
+			return b.doc.problem(m.line, m.col, "expected keys and values to merge, got %s", m.describe())
 		}
 		for _, e := range m.entries {
 			if lines[e.key.text] == 0 {
@@ -225,7 +225,7 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 func loneKey(key string, first bool) string {
 	switch {
 	case first || strings.Contains(key, ":"):
-		return fmt.Sprintf(`want "key: value", got %.60q`, key)
+		return fmt.Sprintf(`expected "key: value", got %.60q`, key)
 	case strings.TrimLeft(key, "0123456789") != key:
 		return "a comma ends the value before it: put the value in quotes, or write a fraction with a point, as in 1." + key
 	}

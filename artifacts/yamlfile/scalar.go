@@ -16,7 +16,7 @@ import (
 func form(t reflect.Type) string {
 	switch {
 	case t == durationType:
-		return "a time such as 30s, 6m or 1h30m"
+		return "a duration such as 30s, 6m or 1h30m"
 	case isText(t):
 		return "a single value"
 	case t.Kind() == reflect.String:
@@ -24,7 +24,7 @@ func form(t reflect.Type) string {
 	case t.Kind() == reflect.Bool:
 		return "true or false"
 	case t.Kind() == reflect.Uint64:
-		return "a whole number from 0"
+		return "a non-negative whole number"
 	case t.Kind() == reflect.Float64:
 		return "a number"
 	}
@@ -74,7 +74,7 @@ func setText(v reflect.Value, f field, text string) error {
 		v.SetFloat(n)
 	}
 	if err != nil {
-		return fmt.Errorf("want %s, got %.60q", form(v.Type()), text)
+		return fmt.Errorf("expected %s, got %.60q", form(v.Type()), text)
 	}
 	return nil
 }

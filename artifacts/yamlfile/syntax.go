@@ -305,7 +305,7 @@ func (p *parser) explain(err error) error {
 	case has("<document start>"), has("expected key"), has("'-' indicator"):
 		message, hint = "unexpected text", ": check the indentation and the quotes"
 	case has("simple key"):
-		at, message = e.ContextMark, `want "key: value"`
+		at, message = e.ContextMark, `expected "key: value"`
 	case has("quoted scalar") && has("unexpected"):
 		at, message = e.ContextMark, "the closing quote is missing"
 	case has("quoted scalar"):

@@ -81,9 +81,9 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 		"run: [a, &b c]":         "put it in quotes",
 		"run: [ls, *.txt]":       "put it in quotes",
 		"run:\n- #1":             "the list item is empty",
-		"run:\n- echo a: b":      "want text, got keys and values",
-		"tasks: 1.5":             `want a whole number, got "1.5"`,
-		"tasks: 0x10":            `want a whole number, got "0x10"`,
+		"run:\n- echo a: b":      "expected text, got keys and values",
+		"tasks: 1.5":             `expected a whole number, got "1.5"`,
+		"tasks: 0x10":            `expected a whole number, got "0x10"`,
 		"<<: {nmae: a}":          "did you mean name?",
 	} {
 		_, err := settings.Decode("a.yaml", []byte(text), new(program))

@@ -66,22 +66,22 @@ func TestErrorsShowThePlace(t *testing.T) {
 		{"unknown key, near another", "lamps:\n  - {nam: x}\n",
 			"a.yaml:2:6: unknown field \"nam\"; did you mean name?\n    2 |   - {nam: x}\n      |      ^"},
 		{"unknown key, near none", "doors: 3\n",
-			"a.yaml:1:1: unknown field \"doors\"; want lamps, front or rooms\n    1 | doors: 3\n      | ^"},
+			"a.yaml:1:1: unknown field \"doors\"; expected lamps, front or rooms\n    1 | doors: 3\n      | ^"},
 		{"twice", "front: {name: a, name: b}\n",
 			"a.yaml:1:18: key \"name\" appears twice, first on line 1: remove one\n    1 | front: {name: a, name: b}\n      |                  ^"},
-		{"list wanted", "lamps: 3\n", "a.yaml:1:8: want a list, got \"3\": write [\"3\"]\n    1 | lamps: 3\n      |        ^"},
-		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: want a list, got keys and values\n    2 |   a: 1\n      |   ^"},
-		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: want keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
-		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: want a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
+		{"list wanted", "lamps: 3\n", "a.yaml:1:8: expected a list, got \"3\": write [\"3\"]\n    1 | lamps: 3\n      |        ^"},
+		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: expected a list, got keys and values\n    2 |   a: 1\n      |   ^"},
+		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: expected keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
+		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: expected a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
 		{"time", "front: {burn: soon}\n", "a.yaml:1:15: \"soon\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {burn: soon}\n      |               ^"},
 		{"own notation", "front: {hue: red}\n", "a.yaml:1:14: \"red\" is no hue\n    1 | front: {hue: red}\n      |              ^"},
 		{"numbers", "front: {at: [1]}\n", "a.yaml:1:13: a spot has 2 numbers\n    1 | front: {at: [1]}\n      |             ^"},
-		{"not a number", "front: {at: [1, up]}\n", "a.yaml:1:17: want a number, got \"up\"\n    1 | front: {at: [1, up]}\n      |                 ^"},
-		{"columns count characters", "front: {name: \"é\", watts: x}\n", "a.yaml:1:27: want a whole number, got \"x\"\n    1 | front: {name: \"é\", watts: x}\n      |                           ^"},
+		{"not a number", "front: {at: [1, up]}\n", "a.yaml:1:17: expected a number, got \"up\"\n    1 | front: {at: [1, up]}\n      |                 ^"},
+		{"columns count characters", "front: {name: \"é\", watts: x}\n", "a.yaml:1:27: expected a whole number, got \"x\"\n    1 | front: {name: \"é\", watts: x}\n      |                           ^"},
 		{"syntax", "front: {name: a\n", "a.yaml:1:8: did not find expected ',' or '}'\n    1 | front: {name: a\n      |        ^"},
 		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: a character that is not text (U+0001)\n    1 | front: {name: \"a\\x01\"}\n      |                 ^"},
-		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: want one line of text without control characters\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
-		{"many at once", "front: {watts: x, burn: y}\n", "a.yaml:1:16: want a whole number, got \"x\"\n    1 | front: {watts: x, burn: y}\n      |                ^\n" +
+		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: expected one line of text without control characters\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
+		{"many at once", "front: {watts: x, burn: y}\n", "a.yaml:1:16: expected a whole number, got \"x\"\n    1 | front: {watts: x, burn: y}\n      |                ^\n" +
 			"a.yaml:1:25: \"y\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {watts: x, burn: y}\n      |                         ^"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -162,12 +162,12 @@ func TestCheckKnowsBounds(t *testing.T) {
 	var got []string
 	Check(&h, func(path, message string) { got = append(got, doc.At(path, message).Error()) })
 	require.Equal(t, []string{
-		"a.yaml:2:24: 2h is out of bounds: want 0s to 1h\n    2 | lamps: [{next: {delay: 2h}}]\n      |                        ^",
-		"a.yaml:1:27: \"dim\": want on, off or blink\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                           ^",
-		"a.yaml:1:16: 101 is out of bounds: want 1 to 100\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                ^",
-		"a.yaml:1:38: -1s is out of bounds: want 0s to 365d\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                                      ^",
-		"a.yaml:1:46: 1000000000 is out of bounds: want -1048576 to 1048576\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                                              ^",
-		"a.yaml:3:9: 1" + strings.Repeat("0", 300) + " is out of bounds: want -1048576 to 1048576\n    3 | rooms: [[1e300, 0]]\n      |         ^",
+		"a.yaml:2:24: 2h is out of range: expected 0s to 1h\n    2 | lamps: [{next: {delay: 2h}}]\n      |                        ^",
+		"a.yaml:1:27: \"dim\": expected on, off or blink\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                           ^",
+		"a.yaml:1:16: 101 is out of range: expected 1 to 100\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                ^",
+		"a.yaml:1:38: -1s is out of range: expected 0s to 365d\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                                      ^",
+		"a.yaml:1:46: 1000000000 is out of range: expected -1048576 to 1048576\n    1 | front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\n      |                                              ^",
+		"a.yaml:3:9: 1" + strings.Repeat("0", 300) + " is out of range: expected -1048576 to 1048576\n    3 | rooms: [[1e300, 0]]\n      |         ^",
 	}, got)
 }
 

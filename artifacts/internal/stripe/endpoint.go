@@ -38,7 +38,7 @@ const (
 	preambleTimeout = 15 * time.Second
 )
 
-var errNoStream = errors.New("stripe: the lane's stream has ended or has no room for it")
+var errNoStream = errors.New("stripe: the lane's stream has ended or has too many lanes")
 
 // An Endpoint holds the striped streams of one node. Its zero value is ready, and it is safe for
 // concurrent use.

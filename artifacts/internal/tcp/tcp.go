@@ -11,9 +11,9 @@ import (
 var (
 	// ErrDenied means that the kernel has a congestion control algorithm but does not let this
 	// process select it.
-	ErrDenied = errors.New("the kernel does not permit it")
+	ErrDenied = errors.New("not permitted by the kernel")
 	// ErrMissing means that the kernel does not have the algorithm, or has not loaded its module.
-	ErrMissing = errors.New("the kernel does not provide it")
+	ErrMissing = errors.New("not provided by the kernel")
 )
 
 // Stats describes the sending direction of one or more connections. Zero values are unknown.
