@@ -143,7 +143,7 @@ func TestZip(t *testing.T) {
 	require.ErrorContains(t, err, `"../x"`)
 	require.ErrorContains(t, err, `"l" -> /etc/gone`)
 	_, _, err = imageOf(t, writeFile(t, "c.zip", []byte("PK\x03\x04 and no more")))
-	require.ErrorContains(t, err, "no whole zip file")
+	require.ErrorContains(t, err, "invalid or truncated zip file")
 
 	// A zip file with another extension, such as a jar, is not unpacked.
 	_, got, err = imageOf(t, writeFile(t, "app.jar", zipOf(t, zipName{"a", "x", 0o644})))

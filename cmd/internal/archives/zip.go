@@ -26,14 +26,14 @@ const (
 func listZip(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
 	z, err := zip.NewReader(r, size)
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // package bundle validates the names
-		return nil, fmt.Errorf("it is no whole zip file: %w; copy or pack it again", err)
+		return nil, fmt.Errorf("invalid or truncated zip file: %w; copy or create the archive again", err)
 	}
 	z.RegisterDecompressor(methodBzip2, func(r io.Reader) io.ReadCloser { return io.NopCloser(bzip2.NewReader(r)) })
 	z.RegisterDecompressor(methodZstd, zstd.ZipDecompressor())
 	var out []bundle.PackedFile
 	for _, f := range z.File {
 		if f.Flags&flagEncrypted != 0 {
-			return nil, fmt.Errorf("%q is encrypted; pack it without a password", f.Name)
+			return nil, fmt.Errorf("%q is encrypted; create the archive without a password", f.Name)
 		}
 		p := bundle.PackedFile{Name: f.Name, Mode: f.Mode(), Open: func() (io.ReadCloser, error) { return open(f) }}
 		if f.CreatorVersion>>8 == creatorDOS && !strings.Contains(f.Name, "/") {
@@ -50,7 +50,7 @@ func listZip(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
 func open(f *zip.File) (io.ReadCloser, error) {
 	r, err := f.Open()
 	if errors.Is(err, zip.ErrAlgorithm) {
-		return nil, fmt.Errorf("%q is compressed by method %d, which is not read here; pack it with zip", f.Name, f.Method)
+		return nil, fmt.Errorf("%q uses unsupported compression method %d; create the archive with the zip command", f.Name, f.Method)
 	}
 	return r, err
 }

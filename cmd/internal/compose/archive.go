@@ -143,11 +143,11 @@ func (a *archive) image() (*savedImage, error) {
 	image.Config = a.digests[path.Clean(image.Config)]
 	want := image.config.RootFS.DiffIDs
 	if len(want) != len(image.Layers) {
-		return nil, fmt.Errorf("its config lists %d layers, but %d were saved", len(want), len(image.Layers))
+		return nil, fmt.Errorf("the image config lists %d layers, but %d were saved", len(want), len(image.Layers))
 	}
 	for i, name := range image.Layers {
 		if image.Layers[i] = a.digests[path.Clean(name)]; "sha256:"+image.Layers[i] != want[i] {
-			return nil, fmt.Errorf("layer %d is missing or damaged: pull or build the image again", i+1)
+			return nil, fmt.Errorf("layer %d is missing or corrupt: pull or build the image again", i+1)
 		}
 	}
 	return image, nil

@@ -38,8 +38,8 @@ func TestOtherVariablesAreLeftToRobots(t *testing.T) {
 	require.Contains(t, l.read(".env"), "DOMAIN=7")
 	for _, want := range []string{
 		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: a value",
-		"~/calibration: on a robot under systemd, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: this file",
-		"${MOTORS}, /dev/lidar: this device", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
+		"~/calibration: on a robot under systemd, the home directory", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: this file",
+		"${MOTORS}, /dev/lidar: this device", `TAG: is set in this shell, but shell variables are ignored: the release uses "1"`, "name: robot_db",
 	} {
 		require.Contains(t, findings, want)
 	}
@@ -85,7 +85,7 @@ services:
 	require.NoFileExists(t, filepath.Join(l.release, "token"))
 	require.NoFileExists(t, filepath.Join(l.release, "my maps/yard.yaml"))
 	require.Regexp(t, `\.\./shared: is outside .*\(2(\.0)? KiB\)`, findings)
-	for _, want := range []string{"new: does not exist", "a$b: is mounted writable", "secret key: goes into the release", "MAPS=./my maps, SITE=hall: selects"} {
+	for _, want := range []string{"new: does not exist", "a$b: is mounted writable", "secret key: is included in the release", "MAPS=./my maps, SITE=hall: selects"} {
 		require.Contains(t, findings, want)
 	}
 }
@@ -164,7 +164,7 @@ func TestLinksOutOfTheProjectAreListed(t *testing.T) {
 		require.NoError(t, os.Symlink(target, filepath.Join(l.root, "robot", link)))
 	}
 	findings := l.stage()
-	require.Regexp(t, `ws/keys: is a link to \S*/keys, outside the project's folder: .*\(3 B\)`, findings)
+	require.Regexp(t, `ws/keys: is a link to \S*/keys, outside the project directory: .*\(3 B\)`, findings)
 	require.Regexp(t, `far/maps: is a link to \S*/shared/maps, .*\(4 B\)`, findings)
 	require.Equal(t, 2, strings.Count(findings, "is a link"))
 }
@@ -176,7 +176,7 @@ func TestProfiles(t *testing.T) {
   viewer: {image: "nav:${DESK}", profiles: [desk], volumes: ["./${DESK}:/x"]}
   plotter: {extends: viewer}
 `})
-	require.Contains(t, l.stage(), "plotter, viewer: left out")
+	require.Contains(t, l.stage(), "plotter, viewer: excluded")
 	require.Equal(t, `["nav"]`, l.read("starling-images/services.json"))
 	require.NotContains(t, l.read("compose.yaml"), "viewer")
 	l.Env = map[string]string{"COMPOSE_PROFILES": "field, desk", "DESK": "1"}
@@ -202,8 +202,8 @@ func TestRefusedProjects(t *testing.T) {
 		{"", "empty compose file"},
 		{"services: {nav: {image: 'nav:${TAG}'}}", "an image name needs a value for TAG"},
 		{"services: {nav: {image: 'nav:${TAG'}}", "invalid interpolation format for services.nav.image"},
-		{"services: {nav: {command: x}}", "it has no image"},
-		{"services: {nav: {image: Nav}}", "want a name such as"},
+		{"services: {nav: {command: x}}", "no image is specified"},
+		{"services: {nav: {image: Nav}}", "expected a name such as"},
 		{"services:\n  nav:\n\timage: x", "line 3"},
 		{nav("privleged: true"), "privleged"},
 		{nav("ports: ['eighty:80']"), "eighty"},
@@ -218,11 +218,11 @@ func TestRefusedProjects(t *testing.T) {
 		{nav("env_file: bad.env"), "bad.env: line 1: key cannot contain a space"},
 		{nav("env_file: open.env"), "the value of A has an invalid variable"},
 		{nav("env_file: doubling.env"), "exceeds the limit of 4 MiB"},
-		{nav("restart: allways"), `restart "allways": want no, always`},
+		{nav("restart: allways"), `restart "allways": expected no, always`},
 		{nav("volume: []"), "services.nav.volume is not a known key"},
 		{nav("profiles: [desk]"), "set COMPOSE_PROFILES"},
 		{nav("stop_grace_period: 2h"), "the limit is 1h"},
-		{nav("extends: {service: a, file: [x]}"), "wrong kind"},
+		{nav("extends: {service: a, file: [x]}"), "wrong type"},
 		{nav("pre_start: [{image: other, command: x}]"), "pre_start with its own image"},
 		{nav("") + "models: {m: {model: x}}", "models are not supported"},
 		{nav("") + "volumes: {v: {driver_opts: {o: bind, device: '${PWD}/v'}}}", "a volume outlives the release"},

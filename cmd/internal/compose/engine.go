@@ -38,8 +38,8 @@ func findEngine(ctx context.Context, images []string, r *report) (engine, error)
 	case len(found) == 0:
 		return "", fmt.Errorf("%w: %w", ErrNoImages, errors.Join(errs...))
 	case len(found) > 1 && ids[0] != ids[1]:
-		r.warn("images", "podman and docker both have them, with different IDs, and the release takes podman's",
-			"to ship docker's, remove them from podman")
+		r.warn("images", "podman and docker both have these images, with different IDs; the release uses podman's images",
+			"to ship docker's images, remove them from podman")
 	}
 	return found[0], nil
 }

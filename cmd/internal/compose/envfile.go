@@ -60,7 +60,7 @@ func readEnvFile(path string, limit int64, known map[string]string) (map[string]
 	}
 	for name, value := range values {
 		if values[name] = strings.ReplaceAll(value, keptDollar, "$"); !isWellFormed(values[name]) {
-			return nil, fmt.Errorf("%s: the value of %s has an invalid variable: want $NAME or ${NAME}", path, name)
+			return nil, fmt.Errorf("%s: the value of %s has an invalid variable: expected $NAME or ${NAME}", path, name)
 		}
 	}
 	return values, nil

@@ -49,7 +49,7 @@ func (set *fileSet) collect(model object) error {
 				continue
 			}
 			if c["file"] = set.add(localFile{path: path}); kind == "secrets" && !strings.HasPrefix(path, onRobot) {
-				set.report.warn("secret "+name, "goes into the release, which every member can read",
+				set.report.warn("secret "+name, "is included in the release, which every member can read",
 					"to keep it private, give the absolute path of a file on the robot")
 			}
 		}
@@ -177,7 +177,7 @@ func inRelease(rel string) string {
 	return filepath.Join(outsideDir, fmt.Sprint(levels), rel)
 }
 
-const keepData = "to keep data, mount a named volume or a folder in ${STARLING_DATA}"
+const keepData = "to keep data, mount a named volume or a directory in ${STARLING_DATA}"
 
 // copyTo copies the files into the release's directory.
 func (set *fileSet) copyTo(ctx context.Context, dir string) error {
@@ -192,7 +192,7 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 		case f.optional && (missing || err == nil && info.IsDir() && f.path == ".env"):
 			continue
 		case missing && f.create:
-			set.report.warn(f.path, "does not exist, so the release has an empty folder there", keepData)
+			set.report.warn(f.path, "does not exist, so the release has an empty directory at this path", keepData)
 			err = os.MkdirAll(filepath.Join(dir, name), 0o755)
 		case missing:
 			err = fmt.Errorf("%s does not exist: create it, or give the absolute path of a file on the robot", f.path)
@@ -205,7 +205,7 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 		set.err = errors.Join(set.err, err)
 	}
 	if _, taken := c.entries[manifest.ComposeImages]; taken {
-		return fmt.Errorf("the name %s is reserved for the release's images: rename that folder", manifest.ComposeImages)
+		return fmt.Errorf("the name %s is reserved for the release's images: rename that directory", manifest.ComposeImages)
 	}
 	if set.err != nil {
 		return set.err
@@ -219,15 +219,15 @@ func (set *fileSet) describe(f localFile, size int64, links []outsideLink) {
 		for _, link := range links {
 			linked += link.size
 		}
-		what := "is a link to " + links[0].target + ", outside the project's folder"
+		what := "is a link to " + links[0].target + ", outside the project directory"
 		if len(links) > 1 {
-			what += fmt.Sprintf(", like %d more in %s", len(links)-1, f.path)
+			what += fmt.Sprintf(" (and %d more in %s)", len(links)-1, f.path)
 		}
-		set.report.warn(links[0].name, what+": the linked files go into the release ("+human.FormatBytes(linked)+")",
+		set.report.warn(links[0].name, what+": the linked files are included in the release ("+human.FormatBytes(linked)+")",
 			"to use the robot's own files, remove the link and mount their absolute path")
 	}
 	if !filepath.IsLocal(f.path) {
-		set.report.warn(f.path, "is outside the project's folder and goes into the release ("+human.FormatBytes(size)+")",
+		set.report.warn(f.path, "is outside the project directory and is included in the release ("+human.FormatBytes(size)+")",
 			"to use the robot's own copy, give its absolute path")
 	}
 	if f.writable {

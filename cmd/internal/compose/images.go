@@ -67,10 +67,10 @@ func (p *project) imageUse(name, platform string) (use imageUse, err error) {
 		return use, fmt.Errorf("platform %w", err)
 	}
 	if use.name == "" {
-		return use, errors.New("it has no image: add image or build")
+		return use, errors.New("no image is specified: add an image or build key")
 	}
 	if use.ref, err = imageref.ParseNormalizedNamed(use.name); err != nil {
-		return use, fmt.Errorf("image %q: %w; want a name such as acme/nav:1.2", use.name, err)
+		return use, fmt.Errorf("image %q: %w; expected a name such as acme/nav:1.2", use.name, err)
 	}
 	if imageref.IsNameOnly(use.ref) { // docker save would write all tags
 		use.name, use.ref = use.name+":latest", imageref.TagNameOnly(use.ref)
@@ -181,13 +181,13 @@ func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*save
 	has := image.platform()
 	for _, want := range []string{robots, use.platform} {
 		if want != "" && !CanRun(want, has) {
-			return nil, fmt.Errorf("it is for %s, not %s: pull or build it with --platform %[2]s", has, want)
+			return nil, fmt.Errorf("built for %s, not %s: pull or build it with --platform %[2]s", has, want)
 		}
 	}
 	if s.platform == "" || CanRun(has, s.platform) {
 		s.platform = has
 	} else if !CanRun(s.platform, has) {
-		return nil, fmt.Errorf("it is for %s, but other images are for %s: pull or build all with one --platform",
+		return nil, fmt.Errorf("built for %s, but other images are for %s: pull or build all with one --platform",
 			has, s.platform)
 	}
 	return image, nil

@@ -63,14 +63,14 @@ services:
 func TestWrongImagesAreRefused(t *testing.T) {
 	l := newLaptop(t, files{"compose.yaml": `services: {nav: {image: "nav:1"}}`})
 	l.Platform = "aarch64"
-	l.refuses("image nav:1: it is for linux/amd64, not aarch64")
+	l.refuses("image nav:1: built for linux/amd64, not aarch64")
 	l.has("--platform aarch64 nav:1", testImage{arch: "arm64", savedAs: "nav:1"})
 	l.stage()
 	require.Equal(t, "--platform aarch64 nav:1", l.origin(l.value("services.nav.image")))
 
 	l.Platform = ""
 	l.write(files{"compose.yaml": `services: {nav: {image: "nav:1", platform: linux/arm64/v8}}`})
-	l.refuses("it is for linux/amd64, not linux/arm64/v8")
+	l.refuses("built for linux/amd64, not linux/arm64/v8")
 	l.write(files{"compose.yaml": `services: {nav: {image: "nav:1"}, cam: {image: "cam:1"}}`})
 	l.has("cam:1", testImage{arch: "arm"})
 	l.refuses("other images are for linux/arm")
@@ -80,5 +80,5 @@ func TestWrongImagesAreRefused(t *testing.T) {
 	l.has("nav:1", testImage{savedAs: "localhost/acme/nav:1"})
 	l.refuses("has only localhost/acme/nav:1")
 	l.has("nav:1", testImage{damage: "x"})
-	l.refuses("layer 1 is missing or damaged")
+	l.refuses("layer 1 is missing or corrupt")
 }

@@ -62,7 +62,7 @@ func (in *inputs) topLevel(path string, vars *variables) []string {
 			}
 			if standard {
 				in.report.warn(override, "is merged into the release, as docker compose up merges it",
-					"to leave it out, set COMPOSE_FILE="+name+" in .env")
+					"to exclude it, set COMPOSE_FILE="+name+" in .env")
 				return []string{path, dir + override}
 			}
 			in.report.warn(override, "is not merged, because "+name+" is not a default name",

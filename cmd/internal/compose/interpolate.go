@@ -88,7 +88,7 @@ func (in *interpolator) boolean(text string) (any, error) {
 	case "false", "no", "n", "off":
 		return false, nil
 	}
-	return nil, cmp.Or(err, fmt.Errorf("want true or false, not %q", text))
+	return nil, cmp.Or(err, fmt.Errorf("expected true or false, got %q", text))
 }
 
 // ulimit converts a limit to the long syntax, in which the loader accepts strings.
@@ -152,7 +152,7 @@ func (in *interpolator) source(text string) (any, error) {
 
 func (in *interpolator) volumeDevice(text string) (any, error) {
 	if strings.HasPrefix(fromProject(in.vars.preview(text), "."), ".") {
-		return nil, errors.New("a volume outlives the release, so it cannot be bound to a folder " +
+		return nil, errors.New("a volume outlives the release, so it cannot be bound to a directory " +
 			"of the project: use ${STARLING_DATA}, an absolute path or a bind mount")
 	}
 	return onRobot + text, nil

@@ -99,7 +99,7 @@ func (p *project) merge(ctx context.Context, files []string, in *inputs) (err er
 func guard(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
-			err = errors.New("a key has a value of the wrong kind, such as a list in place of a " +
+			err = errors.New("a key has a value of the wrong type, such as a list in place of a " +
 				"mapping: check services, include and extends")
 		}
 	}()
@@ -133,7 +133,7 @@ func (p *project) selectServices() error {
 		return errors.New("the project has no services to start; " + activate)
 	}
 	if len(off) > 0 {
-		p.report.warn(strings.Join(off, ", "), "left out of the release: no active profile", activate)
+		p.report.warn(strings.Join(off, ", "), "excluded from the release: not in an active profile", activate)
 	}
 	for name, s := range p.services() {
 		for other, dependency := range objects(s["depends_on"]) {

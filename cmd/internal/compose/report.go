@@ -42,10 +42,10 @@ func (r *report) needPath(path string) {
 	switch {
 	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):
 	case strings.HasPrefix(path, "~") || strings.HasPrefix(path, mark+"{HOME}"):
-		r.warn(path, "on a robot under systemd, the home folder is the component's data folder, which starts empty",
+		r.warn(path, "on a robot under systemd, the home directory is the component's data directory, which starts empty",
 			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
 	default:
-		r.need(path, "this file or folder", "if the source of a mount is missing, compose creates an empty folder")
+		r.need(path, "this file or directory", "if the source of a mount is missing, compose creates an empty directory")
 	}
 }
 
@@ -87,14 +87,14 @@ func (p *project) reportVariables() {
 	for _, name := range slices.Sorted(maps.Keys(p.vars.fixed)) {
 		value := p.vars.fixed[name]
 		if shell, ok := os.LookupEnv(name); ok && shell != value {
-			p.report.warn(name, fmt.Sprintf("is set in this shell, which is ignored: the release uses %q", value),
+			p.report.warn(name, fmt.Sprintf("is set in this shell, but shell variables are ignored: the release uses %q", value),
 				"to change it, set it in .env or under env in starling-release.yaml")
 		}
 		p.report.note(name+"="+value, "selects images, files or services for all robots",
 			"a robot's env cannot change that selection")
 	}
 	if shell := os.Getenv("COMPOSE_FILE"); shell != "" && shell != p.vars.values["COMPOSE_FILE"] {
-		p.report.warn("COMPOSE_FILE", "is set in this shell, which is ignored", "set it in .env")
+		p.report.warn("COMPOSE_FILE", "is set in this shell, but shell variables are ignored", "set it in .env")
 	}
 }
 
@@ -134,13 +134,13 @@ func (p *project) reportResources() {
 			p.report.need(runtime, "this container runtime", "install it before you ship")
 		}
 		if s["gpus"] != nil || as[object](as[object](as[object](s["deploy"])["resources"])["reservations"])["devices"] != nil {
-			p.report.need("GPU", "an engine that can pass it to containers", "install the vendor's container toolkit")
+			p.report.need("GPU", "a container engine with GPU support", "install the vendor's container toolkit")
 		}
 		p.reportTool(s)
 	}
 	for _, volume := range objects(p.model["volumes"]) {
 		if device := p.vars.preview(as[string](as[object](volume["driver_opts"])["device"])); strings.HasPrefix(device, "/") {
-			p.report.need(device, "this file or folder", "a volume is bound to it")
+			p.report.need(device, "this file or directory", "a volume is bound to it")
 		}
 	}
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
@@ -150,10 +150,10 @@ func (p *project) reportResources() {
 				name = key
 			}
 			if resource["external"] == true {
-				p.report.need(p.vars.preview(name), "this name among the engine's "+kind, "compose does not create external "+kind)
+				p.report.need(p.vars.preview(name), "an existing "+strings.TrimSuffix(kind, "s")+" with this name", "compose does not create external "+kind)
 			} else if kind == "volumes" && !named {
 				p.report.note(key, "this volume belongs to the component and starts empty",
-					"to reuse one from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
+					"to reuse a volume from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
 			}
 		}
 	}

@@ -74,11 +74,11 @@ func dataOf(pkg io.Reader) (io.Reader, error) {
 			_, err = io.ReadFull(pkg, h[:])
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look for its data: %w", err)
+			return nil, fmt.Errorf("find the package's data archive: %w", err)
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(string(h[48:58])), 10, 62)
 		if err != nil {
-			return nil, errors.New("it is damaged")
+			return nil, errors.New("invalid archive header")
 		}
 		switch member := io.LimitReader(pkg, int64(n)); strings.TrimRight(string(h[:16]), " /") {
 		case "data.tar":

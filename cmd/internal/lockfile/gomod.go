@@ -17,7 +17,7 @@ func readGo(f *File, _ string, text []byte) error {
 		return err
 	}
 	if mod.Module == nil {
-		return errors.New("it names no module")
+		return errors.New("the file has no module directive")
 	}
 	for _, r := range mod.Require {
 		var by *modfile.Replace

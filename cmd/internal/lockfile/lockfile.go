@@ -98,7 +98,7 @@ func Read(path, name string) File {
 	f := File{Path: Sanitize(filepath.ToSlash(name)), Packages: map[string][]string{}}
 	r, ok := readerOf(path)
 	if !ok {
-		f.Error = "no lock file that starling knows: want one of " + strings.Join(Names(), ", ")
+		f.Error = "unsupported lockfile: expected one of " + strings.Join(Names(), ", ")
 		return f
 	}
 	data, err := readFile(path)
@@ -123,14 +123,14 @@ func readFile(path string) (data []byte, err error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
-		return nil, errors.New("it is no file")
+		return nil, errors.New("not a regular file")
 	}
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	return bounded.Read(file, "it", "a lock file", maxFileBytes)
+	return bounded.Read(file, "the file", "a lockfile", maxFileBytes)
 }
 
 // add records a version of a dependency.
@@ -174,9 +174,9 @@ func Decode(data []byte) (*Record, error) {
 	err := json.Unmarshal(data, &r)
 	switch {
 	case r.Format > Format:
-		return nil, fmt.Errorf("the record of its lock files has format %d, and this build reads up to %d; update starling", r.Format, Format)
+		return nil, fmt.Errorf("the release's lockfile record has format %d, but this Starling version supports only up to %d; update Starling", r.Format, Format)
 	case err != nil || r.Format == 0:
-		return nil, errors.New("the record of its lock files is none that starling has written")
+		return nil, errors.New("the release's lockfile record is malformed")
 	}
 	for i, read := range r.Files {
 		f := File{Path: Sanitize(read.Path), Kind: Sanitize(read.Kind), SHA256: read.SHA256, Packages: map[string][]string{}, Error: Sanitize(read.Error)}

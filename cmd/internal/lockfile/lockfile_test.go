@@ -85,15 +85,15 @@ func TestForms(t *testing.T) {
 			want:     pins{"numpy": {"local build"}, "pyyaml": {"local build"}, "six": {"1.16.0"}, "lib": {"sha256 0123456789ab"}},
 			unpinned: []string{"numpy", "pyyaml"},
 		},
-		"conda's form":        {files: []string{"requirements.txt", "a==1\n\nnumpy=2.1.0=py312\n"}, fault: "line 3: want a requirement"},
-		"pip list":            {files: []string{"requirements.txt", "numpy 2.1.0\n"}, fault: "line 1: want a requirement"},
+		"conda's form":        {files: []string{"requirements.txt", "a==1\n\nnumpy=2.1.0=py312\n"}, fault: "line 3: expected a requirement"},
+		"pip list":            {files: []string{"requirements.txt", "numpy 2.1.0\n"}, fault: "line 1: expected a requirement"},
 		"include is missing":  {files: []string{"requirements.txt", "-r base.txt"}, fault: "line 1: base.txt: no such file"},
 		"conflict of a merge": {files: []string{"Cargo.lock", "version = 4\n<<<<<<< HEAD\n"}, fault: "line 2: "},
 		"cut off":             {files: []string{"uv.lock", "[[package]]\nname = \"a\"\n"}, fault: "a has no version"},
 		"empty":               {files: []string{"poetry.lock", ""}, fault: "no [[package]]"},
-		"package.json":        {files: []string{"package-lock.json", "{\n\"dependencies\": {\"ws\": \"^8\"}}"}, fault: "line 2: npm writes no string"},
+		"package.json":        {files: []string{"package-lock.json", "{\n\"dependencies\": {\"ws\": \"^8\"}}"}, fault: "line 2: unexpected JSON string"},
 		"no go.mod":           {files: []string{"go.mod", "module a\nrequire a.org/a\n"}, fault: "line 2: "},
-		"yarn":                {files: []string{"yarn.lock", ""}, fault: "no lock file that starling knows"},
+		"yarn":                {files: []string{"yarn.lock", ""}, fault: "unsupported lockfile"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := written(t, c.files...)
@@ -120,7 +120,7 @@ func TestRecordOfAStranger(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []File{{Path: `a\x1b[2J`, Packages: pins{`b\n`: {`\u009b1`}}}}, r.Files)
 	_, err = Decode([]byte(`{"format":2,"files":7}`))
-	require.ErrorContains(t, err, "update starling")
+	require.ErrorContains(t, err, "update Starling")
 	_, err = Decode([]byte(`{}`))
 	require.Error(t, err)
 }

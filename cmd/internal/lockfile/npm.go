@@ -36,11 +36,11 @@ func readNPM(f *File, _ string, text []byte) error {
 	case errors.As(err, &syntax):
 		return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
 	case errors.As(err, &kind):
-		return fmt.Errorf("line %d: npm writes no %s there", 1+bytes.Count(text[:kind.Offset], []byte("\n")), kind.Value)
+		return fmt.Errorf("line %d: unexpected JSON %s", 1+bytes.Count(text[:kind.Offset], []byte("\n")), kind.Value)
 	case err != nil:
 		return err
 	case doc.LockfileVersion == nil && doc.Packages == nil && doc.Dependencies == nil:
-		return errors.New("it has no lockfileVersion, and no packages")
+		return errors.New("the file has no lockfileVersion and no packages")
 	case doc.Packages == nil:
 		return f.addTree(doc.Dependencies)
 	}

@@ -89,7 +89,7 @@ func (r *requirements) read(file, text string, constraints bool) error {
 }
 
 // errRequirement does not quote the line, which may hold a password.
-var errRequirement = errors.New("want a requirement such as numpy==2.1.0")
+var errRequirement = errors.New("expected a requirement such as numpy==2.1.0")
 
 func (r *requirements) line(file, line string, constraints bool) error {
 	if m := include.FindStringSubmatch(line); m != nil {
@@ -115,7 +115,7 @@ func (r *requirements) line(file, line string, constraints bool) error {
 
 func (r *requirements) include(from, name string, constraints bool) error {
 	if address.MatchString(name) {
-		return errors.New("it includes a file from the network; keep a copy of that beside it")
+		return errors.New("including a file by URL is not supported; include a local copy")
 	}
 	file := filepath.Clean(name)
 	if !filepath.IsAbs(file) {

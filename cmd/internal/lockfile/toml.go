@@ -29,7 +29,7 @@ func tables[S any](text []byte) ([]table[S], error) {
 		return nil, err
 	}
 	if doc.Version == nil && doc.Metadata == nil && len(doc.Package) == 0 {
-		return nil, errors.New("it has no [[package]]")
+		return nil, errors.New("the file has no [[package]] table")
 	}
 	for i, p := range doc.Package {
 		if p.Name == "" {
