@@ -31,7 +31,7 @@ func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done 
 	warnPackageMismatch(c, args, o)
 	if o.Component != manifest.AgentComponent || len(args) == 0 {
 		if len(args) > 1 {
-			return func() {}, problem.New(api.Usage, "one for each kind of robot: --variant NAME=PATH,LABEL=VALUE; for packages of Starling: --component agent", "want one PATH")
+			return func() {}, problem.New(api.Usage, "use one --variant NAME=PATH,LABEL=VALUE for each kind of robot, or --component agent for Starling packages", "too many arguments: expected one PATH")
 		}
 		return o.stageComposed(ctx, args)
 	}
@@ -43,13 +43,13 @@ func Stage(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (done 
 	err = o.stageAgents(args, dir)
 	if errors.Is(err, errNoAgent) && len(args) == 1 { // a robot's own component may be named "agent"
 		done()
-		c.Note("%s is neither a package of Starling nor a starlingd: it is for robots whose robot.yaml has a component agent", args[0])
+		c.Note("%s is not a Starling package or a starlingd binary, so this release is for robots that define their own component \"agent\" in robot.yaml", args[0])
 		return o.stageComposed(ctx, args)
 	}
 	return done, err
 }
 
-var errNoAgent = errors.New("neither a package of Starling nor a starlingd")
+var errNoAgent = errors.New("not a Starling package or a starlingd binary")
 
 // stageAgents adds one variant for each Starling package or starlingd executable in paths. Each
 // variant matches the platform that its file was built for.
@@ -62,7 +62,7 @@ func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		if seen[platform] != "" {
-			return problem.New(api.Usage, "name one for each kind of processor", "%s and %s are both for %s", seen[platform], path, platform)
+			return problem.New(api.Usage, "specify one file per CPU architecture", "%s and %s are both for %s", seen[platform], path, platform)
 		}
 		seen[platform] = path
 		v := o.variant(strings.ReplaceAll(platform, "/", "-"), image, manifest.AgentDriver, map[string]string{member.PlatformLabel: platform})
@@ -70,7 +70,7 @@ func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 		o.agents = append(o.agents, v)
 	}
 	if len(o.variants) > 0 || o.run != "" || o.settings != "" || o.driver != bundle.DefaultDriver {
-		return problem.Usage("a release of Starling itself has no --variant, --run, --settings or --driver")
+		return problem.Usage("--variant, --run, --settings and --driver cannot be used for a release of Starling itself")
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (o *BuildFlags) stageAgents(paths []string, dir string) error {
 func stageAgent(path, dir string) (platform string, err error) {
 	packed := deb.IsPackage(path)
 	if safefile.Missing(path) && !bundle.IsArchive(path) {
-		return "", problem.New(api.Usage, "check the path", "there is no %s", path)
+		return "", problem.New(api.Usage, "check the path", "%s does not exist", path)
 	}
 	if !packed && agentPlatform(path) == "" {
 		return "", errNoAgent
@@ -101,7 +101,7 @@ func stageAgent(path, dir string) (platform string, err error) {
 		}
 		err := deb.Extract(out, in, setup.PackagedDaemon)
 		if err != nil && !errors.Is(err, deb.ErrNoFile) && !errors.As(err, new(*fs.PathError)) {
-			return problem.New(api.Usage, "copy or build it again", "%s is cut off or damaged: %v", path, err)
+			return problem.New(api.Usage, "copy or build the package again", "%s is truncated or corrupt: %v", path, err)
 		}
 		return err
 	})
@@ -135,9 +135,9 @@ func warnPackageMismatch(c *cli.Env, paths []string, o *BuildFlags) {
 		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {
 		case m == nil:
 		case o.Component != manifest.AgentComponent:
-			c.Note("warning: %s becomes the robots' %s; to update Starling itself add --component agent", path, o.Component)
+			c.Note("warning: %s will be installed as component %s; to update Starling itself, add --component agent", path, o.Component)
 		case o.Version != "" && m[1] != o.Version:
-			c.Note("warning: %s is version %s, and the swarm will call it %s", path, m[1], o.Version)
+			c.Note("warning: %s contains version %s, but the release will have version %s", path, m[1], o.Version)
 		}
 	}
 }

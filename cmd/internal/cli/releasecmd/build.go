@@ -53,11 +53,11 @@ type BuildFlags struct {
 // imageFlags defines the flags that determine the content of the images.
 func (o *BuildFlags) imageFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&o.variants, "variant", nil, "`NAME=PATH[,LABEL=VALUE…][,driver=D]` for robots with these labels, such as mk1=./arm,model=mk1,platform=linux/arm64; may be repeated")
-	f.StringVar(&o.run, "run", "", "the `command` that starts the program, as in a shell in the image (default the file run in it, if there is one); that of a colcon workspace finds its packages")
-	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "what installs it: container for an image that podman or docker runs, data for files without a program")
-	f.StringVar(&o.settings, "settings", "", "a `FILE.yaml` with the program's probes, limits and environment (default "+operator.SettingsFiles[0]+" in the directory, or beside the compose file)")
-	f.BoolVar(&o.follow, "follow-links", false, "what links out of a directory lead to goes into the image, as a copy: colcon build --symlink-install, a Python venv")
+	f.StringArrayVar(&o.variants, "variant", nil, "add a variant for robots with matching labels, as `NAME=PATH[,LABEL=VALUE…][,driver=D]`, such as mk1=./arm,model=mk1,platform=linux/arm64 (can be repeated)")
+	f.StringVar(&o.run, "run", "", "shell `command` that starts the program in the release's directory; a colcon workspace is set up automatically (default ./run, if it exists)")
+	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "driver that installs the release, such as container (run by podman or docker), compose, or data (files without a program)")
+	f.StringVar(&o.settings, "settings", "", "read the program's probes, limits and environment from `FILE.yaml` (default "+operator.SettingsFiles[0]+" in PATH, or next to the compose file)")
+	f.BoolVar(&o.follow, "follow-links", false, "copy the targets of symlinks that point outside PATH into the release, as needed for a Python venv or colcon build --symlink-install")
 }
 
 // Define defines the flags on cmd.
@@ -65,34 +65,43 @@ func (o *BuildFlags) Define(cmd *cobra.Command) {
 	o.imageFlags(cmd)
 	o.requires = RequiresFlag(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.Version, "version", "", "the release's version, such as 1.5.0")
-	f.StringVar(&o.Component, "component", manifest.DefaultComponent, "which part of the robots' software")
-	f.StringArrayVar(&o.from, "from", nil, "a version that can be updated to this one directly; may be repeated (default any)")
-	f.StringArrayVar(&o.fallbacks, "fallback", nil, "a release that robots may go back to: a signed version, or its .star `file`; may be repeated")
-	f.StringArrayVar(&o.Needs, "needs", nil, "another component's release, `COMPONENT/VERSION` or its .star file, that a robot must run first, or a newer one; may be repeated")
-	f.Uint64Var(&o.Counter, "counter", 0, "rises with each release (default one more than the newest that the agent knows)")
-	f.Uint64Var(&o.floor, "security-floor", 0, "the lowest counter that may run once this release is everywhere")
-	f.StringVar(&o.notes, "notes", "", "one line for people")
-	f.StringVar(&o.source, "source", "", "the revision that is built, for the provenance (default the commit of the git repository that PATH lies in)")
-	f.StringArrayVar(&o.locks, "lock", nil, "a lock `FILE` of Go, Cargo, pip or npm, whose dependencies the release names; may be repeated, or be none (default those from PATH up to the top of its repository)")
-	f.BoolVar(&o.plain, "plain", false, "store chunks uncompressed: a larger file, made a little sooner; the release is the same")
-	f.StringVar(&o.key, "builder-key", "", "the builder's key `file` (default builder.key in the user's configuration, made at its first use)")
+	f.StringVar(&o.Version, "version", "", "version of the release, such as 1.5.0")
+	f.StringVar(&o.Component, "component", manifest.DefaultComponent, "component that the release belongs to")
+	f.StringArrayVar(&o.from, "from", nil, "allow a direct update only from this `version` (can be repeated; default any version)")
+	f.StringArrayVar(&o.fallbacks, "fallback", nil, "fallback `release` that robots may roll back to: a signed version or a .star file (can be repeated)")
+	f.StringArrayVar(&o.Needs, "needs", nil, "require robots to run at least this release of another component first: `COMPONENT/VERSION` or a .star file (can be repeated)")
+	f.Uint64Var(&o.Counter, "counter", 0, "release counter, which must increase with each release (default the highest signed counter plus one)")
+	f.Uint64Var(&o.floor, "security-floor", 0, "lowest release counter that may still run after this release is fully rolled out")
+	f.StringVar(&o.notes, "notes", "", "release notes (one line)")
+	f.StringVar(&o.source, "source", "", "source `revision` to record in the provenance (default the current commit of the git repository that contains PATH)")
+	f.StringArrayVar(&o.locks, "lockfile", nil, "record the dependencies in this Go, Cargo, pip or npm lockfile `FILE`, or \"none\" (can be repeated; default all lockfiles from PATH up to the repository root)")
+	f.BoolVar(&o.plain, "no-compress", false, "do not compress the .star file: builds slightly faster, and does not change the release")
+	f.StringVar(&o.key, "builder-key", "", "sign the provenance with this key `file` (default builder.key in the user's configuration directory, generated on first use)")
+	cli.AliasFlags(cmd, map[string]string{"lock": "lockfile", "plain": "no-compress"})
 }
 
 func releaseBuild(c *cli.Env) *cobra.Command {
 	var o BuildFlags
 	cmd := &cobra.Command{
 		Use:   "build [PATH]",
-		Short: "Build a release of a directory, archive or container image into one .star file",
-		Long: `Build a release of what is at PATH for all robots, or of one --variant per kind of
-robot, and sign where it came from with the builder's key. It needs no swarm, no
-network and no owner's key. Equal trees give equal files.
+		Short: "Build a .star file from a directory, archive or container image",
+		Long: `Build a release and write it to a .star file. Specify one PATH for all robots,
+or one --variant for each kind of robot.
 
-PATH is a directory, a file, or an archive, which is taken for the tree in it: a tar file,
-also compressed (gzip, bzip2, xz, zstd, lz4, lzip, lzma), a zip file, or a container image, as
-an OCI image layout ("docker buildx build --output type=oci,dest=app.tar") or as "docker save"
-writes it. Of an image for several platforms, a variant takes that of its label
-platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
+The build signs the release's provenance with the builder key. It needs no
+swarm, network or owner key. Builds are reproducible: the same input produces
+the same file.
+
+PATH is a directory, a single file, or an archive. For an archive, the release
+contains the unpacked files. These archives are supported:
+
+  - tar, optionally compressed with gzip, bzip2, xz, zstd, lz4, lzip or lzma
+  - zip
+  - a container image written by "docker save"
+  - an OCI image layout ("docker buildx build --output type=oci,dest=app.tar")
+
+To select a platform of a multi-platform image, give the variant a label such as
+platform=linux/arm64. To select one of several images, use PATH:TAG.`,
 		Example: `  starling release build ./build --version 1.5.0 -o nav-1.5.0.star
   starling release build --variant mk1=./arm,model=mk1 --variant mk2=app.tar,platform=linux/amd64 --version 1.5.0 -o nav-1.5.0.star
   starling release build ./build --version 1.5.0 --counter 7 --run "bin/nav --safe" --fallback 1.4.2 --needs models/2.1 -o nav-1.5.0.star`,
@@ -115,7 +124,7 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 		},
 	}
 	o.Define(cmd)
-	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "the .star `file` to write (default COMPONENT-VERSION.star)")
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star)")
 	return cmd
 }
 
@@ -158,7 +167,9 @@ func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*mani
 			}
 		}
 		for _, w := range warnings {
-			c.Note("warning: %s", w)
+			if c.Verbose || !strings.HasPrefix(w, noRevision) {
+				c.Note("warning: %s", w)
+			}
 		}
 		bar = c.StartProgress("build " + o.Component + " " + o.Version)
 		return nil
@@ -185,13 +196,13 @@ func buildSpec(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*
 // Spec returns the build that the flags request, without looking anything up in the swarm.
 func (o *BuildFlags) Spec(args []string) (*bundle.Spec, error) {
 	if o.Version == "" {
-		return nil, problem.New(api.Usage, "name it: --version 1.0; starling release ls shows those that are taken", "a release needs a version")
+		return nil, problem.New(api.Usage, "add a version, such as --version 1.0; to list the versions in use, run: starling release ls", "--version is required")
 	}
 	if !manifest.ValidVersion(o.Version) {
-		return nil, problem.Usage(fmt.Sprintf("--version %q: want 1 to 32 of letters, digits and . + - _", o.Version))
+		return nil, problem.Usage(fmt.Sprintf("invalid --version %q: expected 1 to 32 characters (letters, digits and . + - _)", o.Version))
 	}
 	if !manifest.ValidName(o.Component) {
-		return nil, problem.Usage(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", o.Component))
+		return nil, problem.Usage(fmt.Sprintf("invalid --component %q: expected 1 to 32 characters (a-z 0-9 . - _)", o.Component))
 	}
 	if err := o.checkNeedsSyntax(); err != nil {
 		return nil, err
@@ -204,7 +215,7 @@ func (o *BuildFlags) Spec(args []string) (*bundle.Spec, error) {
 		return spec, nil
 	}
 	if len(args) == 1 && len(o.variants) > 0 || len(args)+len(o.variants) == 0 {
-		return nil, problem.New(api.Usage, "name the directory to ship: starling ship ./build --version "+human.ShellQuote(o.Version), "want either one PATH for all robots, or one --variant per kind of robot")
+		return nil, problem.New(api.Usage, "specify the directory to ship: starling ship ./build --version "+human.ShellQuote(o.Version), "expected either one PATH for all robots, or one --variant per kind of robot")
 	}
 	var err error
 	spec.Variants, err = o.variantSpecs(args)
@@ -247,7 +258,7 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 			return nil, err
 		}
 		if _, err := os.Stat(v.Path); errors.Is(err, fs.ErrNotExist) {
-			return nil, problem.New(api.Usage, "check the path", "there is no %s", v.Path)
+			return nil, problem.New(api.Usage, "check the path", "%s does not exist", v.Path)
 		} else if err != nil {
 			return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 		}
@@ -257,7 +268,7 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 
 // parseVariant parses NAME=PATH[,LABEL=VALUE…].
 func (o *BuildFlags) parseVariant(text string) (bundle.VariantSpec, error) {
-	bad := problem.Usage(fmt.Sprintf("--variant %q: want NAME=PATH[,LABEL=VALUE…], such as mk1=./arm,model=mk1", text))
+	bad := problem.Usage(fmt.Sprintf("invalid --variant %q: expected NAME=PATH[,LABEL=VALUE…], such as mk1=./arm,model=mk1", text))
 	parts := strings.SplitN(text, ",", 2)
 	name, path, ok := strings.Cut(parts[0], "=")
 	if !ok || name == "" || path == "" {
@@ -324,13 +335,13 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.
 		return nil
 	}
 	if err := ask(); err != nil {
-		return problem.New(api.Usage, "add --counter N: 1 for the first release, one more for each after it", "no --counter, and no agent to ask for the newest: %s", problem.Of(err).Reason)
+		return problem.New(api.Usage, "add --counter N (1 for the first release, then one higher for each release)", "cannot get the next release counter from the local node: %s", problem.Of(err).Reason)
 	}
 	spec.Counter = 1
 	for _, l := range v.Trust.Releases() {
 		if l.Component == o.Component {
 			if l.Ref.Version == o.Version {
-				return problem.New(api.Refused, "build it under a new --version", "%s %s is signed already, with counter %d", o.Component, o.Version, l.Ref.Counter)
+				return problem.New(api.Refused, "build with a new --version", "%s %s is already signed (counter %d)", o.Component, o.Version, l.Ref.Counter)
 			}
 			spec.Counter = max(spec.Counter, l.Ref.Counter+1)
 		}
@@ -373,12 +384,12 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 	if rel.Ref() != before {
 		return nil, AlreadySigned(o, before)
 	}
-	c.Note("%s %s was signed before, and not rolled out: going on from there", o.Component, o.Version)
+	c.Note("%s %s is already signed but was not rolled out; continuing with that release", o.Component, o.Version)
 	return rel, os.Rename(again.Out, o.Out)
 }
 
 // AlreadySigned returns the error for a version that has been signed with other content.
 func AlreadySigned(o *BuildFlags, r manifest.Ref) error {
-	return problem.New(api.Refused, "build it with a new --version, or roll out that one: starling rollout start "+o.Version,
-		"%s %s is signed already (%s)", o.Component, o.Version, r.Digest.Short())
+	return problem.New(api.Refused, "use a new --version, or roll out the signed release: starling rollout start "+o.Version,
+		"%s %s is already signed (counter %d)", o.Component, o.Version, r.Counter)
 }

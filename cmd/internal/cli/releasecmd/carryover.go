@@ -42,7 +42,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
 		img, err := openImage(ctx, v, h, k.variant.Manifest)
 		if k.variant.Name == "" || err != nil {
-			c.Note("warning: the build has nothing for %s: they keep %s, and one that joins later gets nothing%s", k.robotNames(), from.Version, k.reason(err))
+			c.Note("warning: no variant matches %s: these robots stay on %s, and similar robots that join later get no release%s", k.robotNames(), from.Version, k.reason(err))
 			continue
 		}
 		open = append(open, img)
@@ -50,7 +50,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 			Name: k.variant.Name, Match: k.variant.Match, Path: img.Dir(), Image: img, Driver: k.variant.Driver, Run: k.variant.Run,
 			Requires: slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.variant.Requires, spec.Variants[0].Requires)))),
 		})
-		c.Note("the build has nothing for %s: their image of %s goes along, and nothing stops there", k.robotNames(), from.Version)
+		c.Note("no variant matches %s: the release reuses their image from %s, so their program keeps running", k.robotNames(), from.Version)
 	}
 	return done, nil
 }
@@ -67,7 +67,7 @@ func openImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d mani
 	}
 	dir := filepath.Join(cfg.Dir, "images", d.String())
 	if _, err := os.Stat(dir); err != nil {
-		return nil, errors.New("its image is not here")
+		return nil, errors.New("the release's image is not stored on this machine")
 	}
 	return store.Open(store.Config{Dir: dir, Manifest: m, ReadOnly: true})
 }
@@ -85,7 +85,7 @@ func (k *robotGroup) reason(err error) string {
 	if err != nil {
 		return fmt.Sprintf(" (%v)", err)
 	}
-	return "; label them, so that a variant can be for them: starling node label"
+	return "; to give them a label that a variant can match, run: starling node label"
 }
 
 // leftOut returns the robots that match no variant of the next release, grouped by the variant that

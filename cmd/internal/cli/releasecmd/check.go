@@ -50,18 +50,21 @@ func releaseCheck(c *cli.Env) *cobra.Command {
 	o := BuildFlags{}
 	cmd := &cobra.Command{
 		Use:   "check PATH…",
-		Short: "Say everything that keeps a directory or archive from working on robots",
-		Long: `Look at what a release would be made of, and say in one list what a build would refuse,
-what works on this machine and not on robots, and what is odd, each with what to do about
-it. Nothing is written.
+		Short: "Check a directory or archive for problems before building",
+		Long: `Check the input of a release and list every problem, with a hint for each.
+Nothing is written. There are three severities:
 
-It ends with exit code 0 only if a build would succeed, and robots get all that they need.`,
+  refused  the build would fail
+  fails    the program works on this machine but would fail on robots
+  note     something is unusual and may be a mistake
+
+The exit code is 0 only if there is no "refused" or "fails" finding.`,
 		Example: `  starling release check ./build
   starling release check ./install --follow-links --run bin/nav
   starling release check --variant mk1=./arm,platform=linux/arm64 --variant mk2=app.tar --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args)+len(o.variants) == 0 {
-				return problem.New(api.Usage, "starling release check ./build", "nothing to check: name a directory or archive")
+				return problem.New(api.Usage, "starling release check ./build", "nothing to check: specify a directory or archive")
 			}
 			done, err := o.stageComposed(cmd.Context(), args)
 			defer done()
@@ -107,7 +110,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) err
 			out.add(findingView{Weight: "note", Image: project.source, What: w.What, Names: []string{w.Name}, Advice: w.Advice, Need: true})
 		}
 		for _, image := range e.NewFormat {
-			out.add(findingView{Weight: "note", Image: v.Path, What: "has names with a backslash, and robots whose starling is older put the release off", Names: []string{image}, Advice: "update starling on the robots first"})
+			out.add(findingView{Weight: "note", Image: v.Path, What: "has file names with a backslash, so robots with an older Starling version defer the release", Names: []string{image}, Advice: "update Starling on the robots first"})
 		}
 		names, bytes = names+e.Files, bytes+e.Bytes
 	}
@@ -125,7 +128,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) err
 	if err := c.Result(out, func() {
 		printFindings(c, out.Findings)
 		if out.Good {
-			c.Print("good to build: %d names, %s", names, human.FormatBytes(bytes))
+			c.Print("ready to build: %s, %s", cli.Plural(names, "path"), human.FormatBytes(bytes))
 			if len(args) == 1 {
 				more := map[bool]string{true: " --follow-links"}[o.follow]
 				if o.run != "" {
@@ -249,7 +252,7 @@ func checkExecutable(v bundle.VariantSpec) error {
 	}
 	path := filepath.Join(v.Path, run)
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 == 0 {
-		return problem.New(api.Usage, "chmod +x "+human.ShellQuote(path), "%s is what robots are to run, and is not executable", path)
+		return problem.New(api.Usage, "chmod +x "+human.ShellQuote(path), "the program %s is not executable", path)
 	}
 	return nil
 }
@@ -265,6 +268,6 @@ func refuseRelease(v bundle.VariantSpec) error {
 		return nil // an ordinary file
 	}
 	path := human.ShellQuote(v.Path)
-	return problem.New(api.Usage, "to roll it out: starling ship "+path+"; to check it: starling release verify "+path,
-		"%s is a release already", v.Path)
+	return problem.New(api.Usage, "to roll out the release, run: starling ship "+path+"; to verify it, run: starling release verify "+path,
+		"%s is already a built release", v.Path)
 }

@@ -90,13 +90,13 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 		}
 	}
 	if p.dir, err = safefile.TempDir("starling-compose-"); err != nil {
-		return p, fmt.Errorf("make a directory for the images: %w", err)
+		return p, fmt.Errorf("create a directory for the images: %w", err)
 	}
 	result, err := compose.Stage(ctx, compose.Source{
 		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], ExtraFiles: probeFiles(operator.ProbeCommands(v)),
 	}, p.dir)
 	if errors.Is(err, compose.ErrNoImages) {
-		return p, problem.New(api.Failed, "pull or build them first: docker compose pull, docker compose build", "%v", err)
+		return p, problem.New(api.Failed, "pull or build the images first: docker compose pull, docker compose build", "%v", err)
 	}
 	if err != nil {
 		return p, problem.New(api.Failed, "correct the project and try again", "%v", err)

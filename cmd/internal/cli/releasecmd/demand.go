@@ -10,26 +10,28 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Demand is the value of --demand: the facts that a release must state about its build.
+// Demand is the value of --require-provenance: the facts that a release must state about its build.
 type Demand struct {
 	revision, builder, locks bool
 	builders                 []string // the accepted builder keys; empty accepts any
 }
 
-// Define defines --demand on cmd.
+// Define defines --require-provenance on cmd.
 func (d *Demand) Define(cmd *cobra.Command) {
-	cmd.Flags().Var(d, "demand", "refuse a release that does not say these `facts` of its build: revision (of a clean tree), builder or builder=KEY, locks (with all versions pinned)")
+	cmd.Flags().Var(d, "require-provenance", "reject a release unless its provenance has these `items`: revision (no uncommitted changes), builder or builder=KEY, lockfiles (all versions pinned)")
+	cli.AliasFlags(cmd, map[string]string{"demand": "require-provenance"})
 }
 
 // String implements pflag.Value.
 func (d *Demand) String() string {
 	var out []string
-	for word, asked := range map[string]bool{"revision": d.revision, "builder": d.builder && len(d.builders) == 0, "locks": d.locks} {
+	for word, asked := range map[string]bool{"revision": d.revision, "builder": d.builder && len(d.builders) == 0, "lockfiles": d.locks} {
 		if asked {
 			out = append(out, word)
 		}
@@ -50,14 +52,14 @@ func (d *Demand) Set(text string) error {
 		switch key, named := strings.CutPrefix(word, "builder="); {
 		case word == "revision":
 			d.revision = true
-		case word == "locks":
+		case word == "lockfiles", word == "locks": // "locks" is the former name
 			d.locks = true
 		case word == "builder":
 			d.builder = true
 		case !named:
-			return errors.New("want some of revision, builder, builder=KEY, locks")
+			return errors.New("expected one or more of revision, builder, builder=KEY, lockfiles")
 		case new(envelope.Key).UnmarshalText([]byte(key)) != nil:
-			return errors.New("want a builder's key as 64 hexadecimal digits: starling release verify FILE.star prints it")
+			return errors.New("expected a builder key of 64 hexadecimal digits, as printed by: starling release verify FILE.star")
 		default:
 			d.builder, d.builders = true, append(d.builders, key)
 		}
@@ -65,7 +67,7 @@ func (d *Demand) Set(text string) error {
 	return nil
 }
 
-// Check returns an error if the build b does not meet the requirements of --demand. The error lists
+// Check returns an error if the build b does not meet the requirements. The error lists
 // every unmet requirement, with a hint for each.
 func (d *Demand) Check(component string, b *buildView) error {
 	if d.String() == "" {
@@ -77,35 +79,35 @@ func (d *Demand) Check(component string, b *buildView) error {
 			next = append(next, todo)
 		}
 	}
-	const bring = "bring its file here: starling release import FILE.star"
+	const importFile = "import the release on this machine: starling release import FILE.star"
 	if b.Unverified != "" {
-		return problem.New(api.Refused, bring+"; or build it again", "%s %s does not meet --demand %s: %s", component, b.Version, d, b.Unverified)
+		return problem.New(api.Refused, "build the release again, or "+importFile, "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, b.Unverified)
 	}
 	switch {
 	case d.revision && b.Revision == "":
-		lack("build it in its git repository, or name the revision with --source", "it does not say its revision")
+		lack("build inside the git repository, or specify the revision with --source", "no source revision is recorded")
 	case d.revision && b.Dirty:
-		lack("commit or ignore what git status lists, and build it again", "it was built from a tree with changes that no commit has (%s)", b.revisionText())
+		lack("commit or ignore the files that git status lists, then build again", "the source had uncommitted changes (%s)", b.revisionText())
 	}
 	if len(d.builders) > 0 && !slices.Contains(d.builders, b.Builder) {
-		lack("build it with a key that is named (--builder-key), or name this one too", "its builder is %s", b.Builder)
+		lack("build with an accepted key (--builder-key), or accept this key with builder=KEY", "builder key %s is not accepted", b.Builder)
 	}
 	switch {
 	case !d.locks:
 	case b.Unread != "":
-		lack(bring, "what it pins is not known: %s", b.Unread)
+		lack(importFile, "the recorded dependencies cannot be read: %s", b.Unread)
 	case len(b.Locks) == 0:
-		lack("build it with --lock FILE, one of "+strings.Join(lockfile.Names(), ", "), "it names no lock files")
+		lack("build with --lockfile FILE, where FILE is one of "+strings.Join(lockfile.Names(), ", "), "no lockfiles are recorded")
 	}
 	for _, f := range b.Locks {
 		if d.locks && f.Error != "" {
-			lack("mend the lock file, and build it again", "%s could not be read: %s", f.Path, f.Error)
+			lack("fix the lockfile, then build again", "%s could not be read: %s", f.Path, f.Error)
 		} else if d.locks && len(f.Unpinned) > 0 {
-			lack("pin every version, as pip list --format=freeze does, and build it again", "%s does not pin %s", f.Path, strings.Join(human.Shorten(f.Unpinned, 8), ", "))
+			lack("pin every version (for example with pip list --format=freeze), then build again", "%s does not pin %s", f.Path, strings.Join(human.Shorten(f.Unpinned, 8), ", "))
 		}
 	}
 	if len(lacks) == 0 {
 		return nil
 	}
-	return problem.New(api.Refused, strings.Join(next, "; "), "%s %s does not meet --demand %s: %s", component, b.Version, d, strings.Join(lacks, "; "))
+	return problem.New(api.Refused, strings.Join(next, "; "), "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, strings.Join(lacks, "; "))
 }

@@ -8,11 +8,11 @@ import (
 
 // An unverified build meets no demand, but is accepted if nothing is demanded.
 func TestUnverifiedBuild(t *testing.T) {
-	b := &buildView{Version: "1.5", Unverified: "its provenance does not verify"}
+	b := &buildView{Version: "1.5", Unverified: "the provenance is invalid"}
 	require.NoError(t, new(Demand).Check("app", b))
-	for _, text := range []string{"revision", "builder", "locks"} {
+	for _, text := range []string{"revision", "builder", "lockfiles", "locks"} {
 		var d Demand
 		require.NoError(t, d.Set(text))
-		require.ErrorContains(t, d.Check("app", b), "does not verify", text)
+		require.ErrorContains(t, d.Check("app", b), "is invalid", text)
 	}
 }

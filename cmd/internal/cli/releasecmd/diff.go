@@ -25,12 +25,16 @@ func releaseDiff(c *cli.Env) *cobra.Command {
 	var component string
 	cmd := &cobra.Command{
 		Use:   "diff OLD NEW",
-		Short: "Show what a robot on one release would fetch for another, and why",
-		Long: `Show for each variant of NEW how much of it a robot that runs OLD has already, what it
-would fetch as chunks and with a pack, and which files are the reason. Both are .star
-files, or releases that the agent knows; only files can be packed here, to see how
-small that gets. It also shows what has changed in the build: revision, builder, and
-each dependency that the lock files pin. Nothing is changed.`,
+		Short: "Compare two releases and show the download size of the update",
+		Long: `Show how much a robot that runs OLD must download to update to NEW. For each
+variant, the output has the size that the robot already has, the download size
+with and without a delta pack, and the files that changed most.
+
+The output also compares the source revision, the builder, and the dependencies
+that the lockfiles pin. Nothing is modified.
+
+OLD and NEW are .star files or signed releases. The size of a new delta pack can
+be computed only if both are .star files.`,
 		Example: `  starling release diff nav-1.4.2.star nav-1.5.0.star
   starling release diff 1.4.2 1.5.0
   starling release diff nav-1.4.2.star nav-1.5.0.star --json`,
@@ -54,10 +58,10 @@ each dependency that the lock files pin. Nothing is changed.`,
 				return err
 			}
 			out.Build = compareBuilds(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
-			return c.Result(out, func() { printDiff(c, out); PrintBuild(c, out.Build, len(out.Build.Pins)) })
+			return c.Result(out, func() { printDiff(c, out); printBuild(c, out.Build, len(out.Build.Pins)) })
 		},
 	}
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
 	return cmd
 }
 
@@ -190,7 +194,7 @@ func compare(name string, from, to *manifest.Manifest, fresh *comparedRelease) d
 			why = "new"
 		}
 		if kind := fresh.packedAs(to, layout, f.Entry); kind != "" {
-			why += fmt.Sprintf("; compressed (%s), so every change is a change of all of it: ship it unpacked", kind)
+			why += fmt.Sprintf("; compressed (%s), so any change downloads the whole file: ship it uncompressed", kind)
 		}
 		d.Files = append(d.Files, diffFile{Path: f.Path, Bytes: f.Bytes, Missing: f.Missing, Why: why})
 	}
@@ -261,31 +265,31 @@ func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifes
 
 func printDiff(c *cli.Env, d *DiffResult) {
 	for _, v := range d.Variants {
-		c.Print("%s → %s, variant %s: an image of %s, of which a robot has %s", d.From, d.To, v.Variant, human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
+		c.Print("%s → %s, variant %s: image size %s, of which %s is already on the robot", d.From, d.To, v.Variant, human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
 		switch {
 		case v.Missing == 0:
-			c.Print("  nothing is fetched")
+			c.Print("  nothing to download")
 			continue
 		case v.Wire < 0:
-			c.Print("  %s is new, before it is compressed; from two .star files more can be said", human.FormatBytes(v.Missing))
+			c.Print("  new data: %s before compression (compare two .star files to get the download size)", human.FormatBytes(v.Missing))
 		default:
-			c.Print("  %s is new: %s as chunks", human.FormatBytes(v.Missing), human.FormatBytes(v.Wire))
+			c.Print("  new data: %s; download without a delta pack: %s", human.FormatBytes(v.Missing), human.FormatBytes(v.Wire))
 		}
 		switch {
 		case v.Pack >= 0 && v.Fetch >= 0:
-			c.Print("  with a pack %s, %s of the image%s", human.FormatBytes(v.Fetch), percentOf(v.Fetch, v.Bytes), v.rest())
+			c.Print("  download with a delta pack: %s (%s of the image)%s", human.FormatBytes(v.Fetch), percentOf(v.Fetch, v.Bytes), v.rest())
 		case v.Pack >= 0:
-			c.Print("  a pack of %s is served%s", human.FormatBytes(v.Pack), v.rest())
+			c.Print("  a delta pack of %s is available%s", human.FormatBytes(v.Pack), v.rest())
 		case v.Wire >= 0:
-			c.Print("  a pack would save little")
+			c.Print("  a delta pack would not reduce the download much")
 		}
-		rows := [][]string{{"  FILE", "SIZE", "NEW", "WHY"}}
+		rows := [][]string{{"  FILE", "SIZE", "NEW DATA", "CHANGE"}}
 		for _, f := range v.Files {
 			rows = append(rows, []string{"  " + f.Path, human.FormatBytes(f.Bytes), human.FormatBytes(f.Missing), f.Why})
 		}
 		c.Table(rows)
 		if v.More > 0 {
-			c.Print("  and %d more files", v.More)
+			c.Print("  and %s", cli.Plural(v.More, "more file"))
 		}
 	}
 }
@@ -297,14 +301,14 @@ func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""
 	}
-	return fmt.Sprintf("; it makes %s of the new bytes, and the rest comes as chunks", human.FormatBytes(v.Made))
+	return fmt.Sprintf("; the pack covers %s of the new data, and the rest is downloaded as chunks", human.FormatBytes(v.Made))
 }
 
 // percentOf formats n as a percentage, with more decimals for very small values.
 func percentOf(n, of int64) string {
 	p := float64(n) * 100 / float64(of)
 	if p < 0.1 {
-		return fmt.Sprintf("%.3f %%", p)
+		return fmt.Sprintf("%.3f%%", p)
 	}
-	return fmt.Sprintf("%.1f %%", p)
+	return fmt.Sprintf("%.1f%%", p)
 }

@@ -80,5 +80,5 @@ $`, out.String())
 	require.Zero(t, same.Variants[0].Fetch)
 	out.Reset()
 	printDiff(c, same)
-	require.Contains(t, out.String(), "nothing is fetched")
+	require.Contains(t, out.String(), "nothing to download")
 }

@@ -35,18 +35,19 @@ func releaseExport(c *cli.Env) *cobra.Command {
 	var noPacks bool
 	cmd := &cobra.Command{
 		Use:   "export RELEASE",
-		Short: "Write a release that the agent holds into a .star file, to carry it",
-		Long: `Write a release into a .star file from the images that the agent holds, with the
-owner's signatures: what a stick needs to bring it to robots that hear nobody. It works
-on the operator's laptop and on a robot, as long as that has the image of every
-variant. Every byte is verified. The chunks are stored as they are, so the file is
-larger than the one that was built.
+		Short: "Export a release from the local node to a .star file",
+		Long: `Export a release from the local node to a .star file, including the owner's
+signatures. Copy the file to a USB drive to update robots that are offline.
 
-The packs that lead to the release and are with the agent go along: where the file is
-imported, other robots fetch them in place of the chunks.`,
+This works on the operator's laptop or on a robot, if that machine stores the
+image of every variant. All data is verified. The exported file is not
+compressed, so it is larger than the file that the build wrote.
+
+The file includes the local node's delta packs for the release. After an import,
+other robots can download these packs instead of the larger chunks.`,
 		Example: `  starling release export 1.5.0 -o nav-1.5.0.star
   starling release export models/2026-05 -o models.star --no-packs
-  starling release export 1.5.0 --addr unix:/var/lib/starling/api.sock -o /media/stick/nav.star`,
+  starling release export 1.5.0 --addr unix:/var/lib/starling/api.sock -o /media/usb/nav.star`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,20 +70,20 @@ imported, other robots fetch them in place of the chunks.`,
 			}, x.check(cmd.Context()))
 			p.Done()
 			if err != nil && cmd.Context().Err() != nil {
-				return problem.Ended(cmd.Context(), "the export was interrupted: %s is as it was", out)
+				return problem.Ended(cmd.Context(), "export interrupted: %s was not modified", out)
 			}
 			if err != nil {
 				return err
 			}
 			return c.Result(x, func() {
 				c.Print("%s", x.Text)
-				c.Hint("carry it, and on a robot: starling release import %s", human.ShellQuote(filepath.Base(out)))
+				c.Hint("copy the file to a robot, then run there: starling release import %s", human.ShellQuote(filepath.Base(out)))
 			})
 		},
 	}
-	cmd.Flags().StringVarP(&out, "out", "o", "", "the .star `file` to write (default COMPONENT-VERSION.star)")
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
-	cmd.Flags().BoolVar(&noPacks, "no-packs", false, "leave the packs out, for a smaller file")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star)")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
+	cmd.Flags().BoolVar(&noPacks, "no-packs", false, "omit the delta packs to reduce the file size")
 	return cmd
 }
 
@@ -118,9 +119,9 @@ func (x *ExportResult) check(ctx context.Context) func(path string) error {
 		}
 		x.Bytes, x.Root, x.Packs = info.Size(), root.String(), len(b.Packs())
 		x.Release = node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()}
-		x.Text = fmt.Sprintf("%s holds %s %s, %s, signed under trust root %s", x.File, rel.Component, rel.Version, human.FormatBytes(x.Bytes), root.Short())
+		x.Text = fmt.Sprintf("exported %s %s to %s (%s, signed under trust root %s)", rel.Component, rel.Version, x.File, human.FormatBytes(x.Bytes), root.Short())
 		if x.Packs > 0 {
-			x.Text += fmt.Sprintf("; with packs that lead to it: %d", x.Packs)
+			x.Text += " with " + cli.Plural(x.Packs, "delta pack")
 		}
 		return nil
 	}

@@ -21,7 +21,7 @@ func (o *BuildFlags) checkNeedsSyntax() error {
 		}
 		comp, version, ok := strings.Cut(text, "/")
 		if !ok || !manifest.ValidName(comp) || !manifest.ValidVersion(version) {
-			return problem.New(api.Usage, "starling release ls", "--needs %s: want COMPONENT/VERSION, or a .star file", text)
+			return problem.New(api.Usage, "starling release ls", "invalid --needs %q: expected COMPONENT/VERSION or a .star file", text)
 		}
 	}
 	return nil
@@ -48,9 +48,9 @@ func (o *BuildFlags) lookUpNeeds(find func(component, version string) (trust.Lis
 		}
 		switch {
 		case n.Component == o.Component:
-			return nil, problem.New(api.Usage, "to say which versions can be updated to it: --from", "--needs %s: that is a release of %s itself", text, o.Component)
+			return nil, problem.New(api.Usage, "to restrict the versions that can update to this release, use --from", "invalid --needs %q: component %s cannot depend on itself", text, o.Component)
 		case slices.ContainsFunc(out, func(m manifest.Need) bool { return m.Component == n.Component }):
-			return nil, problem.Usage(fmt.Sprintf("--needs %s: %s is named twice, and the newer release is enough", text, n.Component))
+			return nil, problem.Usage(fmt.Sprintf("invalid --needs %q: %s is listed twice; keep only the newer release", text, n.Component))
 		}
 		out = append(out, n)
 	}

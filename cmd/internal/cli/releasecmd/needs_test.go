@@ -25,12 +25,12 @@ func TestNeedsAreLookedUp(t *testing.T) {
 		want  string // part of the error; empty for success
 	}{
 		{"two", []string{"models/2.1", "maps/2.1"}, ""},
-		{"no component", []string{"2.1"}, "want COMPONENT/VERSION"},
-		{"two slashes", []string{"models/2.1/x"}, "want COMPONENT/VERSION"},
-		{"nothing", []string{""}, "want COMPONENT/VERSION"},
+		{"no component", []string{"2.1"}, "expected COMPONENT/VERSION"},
+		{"two slashes", []string{"models/2.1/x"}, "expected COMPONENT/VERSION"},
+		{"nothing", []string{""}, "expected COMPONENT/VERSION"},
 		{"not signed", []string{"models/9"}, "--needs models/9: no release models 9"},
-		{"itself", []string{"nav/2.1"}, "that is a release of nav itself"},
-		{"twice", []string{"models/2.1", "models/2.1"}, "models is named twice"},
+		{"itself", []string{"nav/2.1"}, "component nav cannot depend on itself"},
+		{"twice", []string{"models/2.1", "models/2.1"}, "models is listed twice"},
 		{"nine", []string{"a/2.1", "b/2.1", "c/2.1", "d/2.1", "e/2.1", "f/2.1", "g/2.1", "h/2.1", "i/2.1"}, "9 components, the limit is 8"},
 		{"no file", []string{"gone.star"}, "gone.star"},
 	} {

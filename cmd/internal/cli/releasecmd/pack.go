@@ -13,12 +13,14 @@ func releasePack(c *cli.Env) *cobra.Command {
 	var component string
 	cmd := &cobra.Command{
 		Use:   "pack OLD NEW",
-		Short: "Make and serve packs that take robots from one release to another with fewer bytes",
-		Long: `Let the agent make, sign and serve a pack for each variant: what robots that run OLD
-fetch in place of the chunks of NEW. The agent must serve both. starling ship and
-starling rollout start do it by themselves for the release that the swarm runs; this
-is for robots that run another one. Nothing is installed by it, and robots that know
-nothing of packs fetch chunks.`,
+		Short: "Create delta packs that reduce the download between two releases",
+		Long: `Create, sign and serve a delta pack for each variant. Robots that run OLD
+download the pack instead of the chunks of NEW. The local node must store both
+releases. This command installs nothing.
+
+"starling ship" and "starling rollout start" create packs from the active
+release automatically. Use this command for robots that run a different release.
+Robots whose Starling version does not support packs download chunks.`,
 		Example: `  starling release pack 1.4.2 1.5.0
   starling release pack models/2026-04 models/2026-05
   starling release pack 1.4.2 1.5.0 --json`,
@@ -49,7 +51,7 @@ nothing of packs fetch chunks.`,
 				return err
 			}
 			return c.Result(packs, func() {
-				rows := [][]string{{"VARIANT", "IMAGE", "NEW", "AS CHUNKS", "FETCHED", ""}}
+				rows := [][]string{{"VARIANT", "IMAGE", "NEW DATA", "WITHOUT PACK", "DOWNLOAD", ""}}
 				for _, p := range packs.Packs {
 					rows = append(rows, []string{p.Variant, human.FormatBytes(p.Image), human.FormatBytes(p.Missing), human.FormatBytes(p.Wire), human.FormatBytes(p.Fetch), p.Text})
 				}
@@ -57,6 +59,6 @@ nothing of packs fetch chunks.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
 	return cmd
 }

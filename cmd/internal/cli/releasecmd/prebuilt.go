@@ -38,7 +38,7 @@ func (o *BuildFlags) UsePrebuilt(cmd *cobra.Command, args []string) error {
 		// Other formats use the suffix too, such as Starlark.
 		isPayload := errors.Is(err, bundle.ErrNotBundle) && (o.run != "" || cmd.Flags().Changed("driver"))
 		if !isPayload && compressedRelease.MatchString(path) {
-			return problem.New(api.Usage, "decompress it, and ship the .star file", "%s is named like a compressed release", path)
+			return problem.New(api.Usage, "decompress the file, then ship the .star file", "%s appears to be a compressed .star file", path)
 		}
 		if isPayload || !strings.EqualFold(filepath.Ext(path), ".star") {
 			return nil
@@ -48,7 +48,7 @@ func (o *BuildFlags) UsePrebuilt(cmd *cobra.Command, args []string) error {
 	defer b.Close()
 	if flags := o.contradicting(cmd.Flags(), b); len(flags) > 0 {
 		return problem.New(api.Usage, "remove these flags, or build a new release: starling ship PATH --version V",
-			"%s is the finished release %s, which %s cannot change",
+			"%s contains the built release %s, which %s cannot change",
 			path, b.Release().Target(), strings.Join(flags, " and "))
 	}
 	rel := b.Release()

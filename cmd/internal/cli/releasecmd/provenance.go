@@ -86,9 +86,9 @@ func FetchBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *mani
 	defer cancel()
 	b := &buildView{Version: rel.Version}
 	if data, err := v.Client.Document(ctx, join.ProvenanceDocument, rel.Provenance.String()); err != nil {
-		b.Unverified = "its provenance is not here: " + problem.Of(err).Reason
+		b.Unverified = "the provenance is not available on this machine: " + problem.Of(err).Reason
 	} else if p, builder, err := bundle.OpenProvenance(data, rel); err != nil {
-		b.Unverified = "its provenance does not verify: " + err.Error()
+		b.Unverified = "the provenance is invalid: " + err.Error()
 	} else {
 		b.setProvenance(p, builder)
 	}
@@ -165,7 +165,7 @@ func VerifyBuild(ctx context.Context, c *cli.Env, v *operator.Operator, rel *man
 		within, cancel := context.WithTimeout(ctx, provenanceTimeout)
 		defer cancel()
 		if old, _, err := v.FetchRelease(within, from); err != nil {
-			before = &buildView{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not here"}
+			before = &buildView{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not available on this machine"}
 		} else {
 			before = FetchBuild(ctx, c, v, old)
 		}
@@ -179,26 +179,39 @@ func (b *buildView) revisionText() string {
 		text = commit[:12] + text[len(commit):]
 	}
 	if b.Unverified != "" {
-		return "not known"
+		return "unknown"
 	}
-	return cmp.Or(text, "not said")
+	return cmp.Or(text, "not recorded")
 }
 
 func (b *buildView) builderText() string {
 	if b.Unverified != "" {
-		return "not known"
+		return "unknown"
 	}
-	return b.Builder[:8]
+	if isLocalBuilder(b.Builder) {
+		return "this machine"
+	}
+	return "key " + b.Builder[:8]
 }
 
 // PlanDependencies is how many changed dependencies a plan lists.
 const PlanDependencies = 10
 
-// PrintBuild prints a build and its changes, with at most the given number of dependencies.
+// PrintBuild prints the build section of a plan, with at most the given number of dependencies.
+// Without -v, it prints nothing for a routine build.
 func PrintBuild(c *cli.Env, x *BuildChange, most int) {
-	if x == nil {
-		return
+	if x != nil && (c.Verbose || !x.Now.isRoutine() || x.Before != nil && !x.Before.isRoutine()) {
+		printBuild(c, x, most)
 	}
+}
+
+// isRoutine reports whether b was built on this machine and records no revision and no lockfiles.
+func (b *buildView) isRoutine() bool {
+	return b.Revision == "" && len(b.Locks) == 0 && b.Unread == "" && isLocalBuilder(b.Builder)
+}
+
+// printBuild prints a build and its changes, with at most the given number of dependencies.
+func printBuild(c *cli.Env, x *BuildChange, most int) {
 	now, before := x.Now, cmp.Or(x.Before, x.Now)
 	revision, builder := now.revisionText(), now.builderText()
 	if was := before.revisionText(); before.Revision != now.Revision {
@@ -207,31 +220,31 @@ func PrintBuild(c *cli.Env, x *BuildChange, most int) {
 	if before.Builder != now.Builder {
 		builder = before.builderText() + " → " + builder
 	}
-	c.Print("build: revision %s, builder %s", revision, builder)
+	c.Print("Build: revision %s, built by %s", revision, builder)
 	warn := func(format string, args ...any) {
 		c.Print("%s %s", c.Color(cli.Yellow, "!"), fmt.Sprintf(format, args...))
 	}
 	if now.Dirty {
-		warn("%s was built from a tree with changes that no commit has", now.Version)
+		warn("%s was built from source with uncommitted changes", now.Version)
 	}
 	if before.Builder != now.Builder && before.Builder != "" && now.Builder != "" {
-		warn("%s has another builder than %s", now.Version, before.Version)
+		warn("%s was built with a different builder key than %s", now.Version, before.Version)
 	}
 	if now.Unverified != "" {
 		warn("%s: %s", now.Version, now.Unverified)
 	}
 	for _, b := range slices.Compact([]*buildView{before, now}) {
 		if b.Unread != "" {
-			warn("what %s pins is not known: %s", b.Version, b.Unread)
+			warn("the dependencies of %s are unknown: %s", b.Version, b.Unread)
 		}
 		for _, f := range b.Locks {
 			if f.Error != "" {
-				warn("what %s of %s pins is not known, and is not compared: %s", f.Path, b.Version, f.Error)
+				warn("lockfile %s of %s could not be read, so its dependencies are not compared: %s", f.Path, b.Version, f.Error)
 			}
 		}
 	}
 	if len(now.Locks) == 0 && now.Unread == "" && len(before.Locks) > 0 {
-		warn("%s names no lock files, and %s did", now.Version, before.Version)
+		warn("%s records no lockfiles, but %s did", now.Version, before.Version)
 	}
 	printDependencies(c, x, most)
 }
@@ -255,17 +268,17 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 			rows = append(rows, []string{"  " + p.Action(), p.Kind, p.Name, strings.Join(versions, " → ")})
 		}
 	}
-	text := "dependencies in " + strings.Join(human.Shorten(files, 8), ", ")
+	text := "Dependencies: " + strings.Join(human.Shorten(files, 8), ", ")
 	switch b := x.Before; {
 	case b == nil || b.Unread != "":
 	case len(b.Locks) == 0:
-		text += "; " + b.Version + " names none to compare with"
+		text += "; " + b.Version + " records no dependencies to compare with"
 	default:
 		text += fmt.Sprintf("; since %s: %d added, %d removed, %d changed", b.Version, count["added"], count["removed"], count["changed"])
 	}
 	c.Print("%s", text)
 	c.Table(rows)
 	if more := len(x.Pins) - len(rows); more > 0 {
-		c.Print("  and %d more: starling release diff lists all", more)
+		c.Print("  and %d more (to list all, run: starling release diff)", more)
 	}
 }

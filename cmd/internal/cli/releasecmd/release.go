@@ -28,20 +28,24 @@ import (
 func NewRelease(c *cli.Env) *cobra.Command {
 	sign := releaseSign(c)
 	sign.Aliases = []string{"publish"}
-	return cli.Group("release", "Build, sign, carry, check, compare and list releases",
+	return cli.Group("release", "Build, sign, inspect, import and export releases",
 		releaseBuild(c), releaseCheck(c), sign, releaseImport(c), releaseExport(c), releaseRm(c), releaseVerify(c), releaseLs(c), releaseShow(c), releaseDiff(c), releasePack(c))
 }
 
 func releaseSign(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "sign FILE.star",
-		Short: "Publish a release under the owner's key",
-		Long: `Add the release in FILE to what the owner's keys vouch for, and put the proof into
-the file, so that a stick with it carries all a robot needs. If the agent runs, the
-swarm learns of it at once; nothing is installed by that.
+		Short: "Sign a release with the owner key",
+		Long: `Sign the release in FILE.star with the owner key and add it to the trust
+metadata. The signatures are also stored in the file, so a robot can verify the
+release offline, for example from a USB drive.
 
-It needs owner.key and operator.key. Where several owners must sign, or you are none, it
-writes FILE.star.draft for starling key cosign; type it again when that is back.`,
+If the local node is running, the new trust metadata is published to the swarm
+immediately. Signing installs nothing.
+
+This command needs owner.key and operator.key. If several owners must sign, or
+you are not an owner, it writes FILE.star.draft. Have the owners sign that file
+with "starling key cosign", then run this command again.`,
 		Example: `  starling release sign nav-1.5.0.star
   starling release publish nav-1.5.0.star
   starling release sign nav-1.5.0.star --passphrase-file secret.txt --json`,
@@ -52,7 +56,7 @@ writes FILE.star.draft for starling key cosign; type it again when that is back.
 				return err
 			}
 			return c.Result(out, func() {
-				c.Print("%s %s (%s) is signed; %s", out.Release.Component, out.Release.Version, out.Release.Digest.Short(), out.Text)
+				c.Print("signed %s %s; %s", out.Release.Component, out.Release.Version, out.Text)
 				c.Hint("starling release import %s", human.ShellQuote(args[0]))
 			})
 		},
@@ -94,7 +98,7 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 		return nil, err
 	}
 	out := &SignResult{
-		Schema: "starling.signed/v1", File: file, Text: "the agent does not run and learns of it from the file",
+		Schema: "starling.signed/v1", File: file, Text: "the local node is not running and gets the signature when the file is imported",
 		Release: node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()},
 	}
 	// Publish before the file is marked as signed, so that the swarm resolves a conflict between
@@ -166,9 +170,9 @@ func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, ba
 func releaseImport(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE.star",
-		Short: "Give the images in a .star file to the agent, which serves them",
+		Short: "Import a .star file so that the local node can serve it",
 		Example: `  starling release import nav-1.5.0.star
-  starling release import /media/stick/nav-1.5.0.star
+  starling release import /media/usb/nav-1.5.0.star
   starling release import nav-1.5.0.star --json`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
@@ -195,7 +199,7 @@ func releaseImport(c *cli.Env) *cobra.Command {
 func releaseLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the releases that the owner has signed",
+		Short: "List signed releases",
 		Example: `  starling release ls
   starling release ls --json
   starling release ls --dir ./orchard`,
@@ -208,7 +212,7 @@ func releaseLs(c *cli.Env) *cobra.Command {
 
 func printReleases(c *cli.Env, all *node.Releases) {
 	if len(all.Releases) == 0 {
-		c.Print("the owner has signed no release yet")
+		c.Print("no signed releases")
 		c.Hint("starling release build PATH --version V -o FILE.star")
 		return
 	}
@@ -221,14 +225,14 @@ func printReleases(c *cli.Env, all *node.Releases) {
 		})
 	}
 	c.Table(rows)
-	word := "the swarm has it"
+	word := "published to the swarm"
 	if !all.Trust.Published {
-		word = "the swarm does not have it yet"
+		word = "not yet published to the swarm"
 	}
 	if all.Trust.Expired {
-		word += "; it has EXPIRED: starling key renew"
+		word += "; EXPIRED, run: starling key renew"
 	}
-	c.Print("trust metadata %d.%d, good until %s; %s", all.Trust.Root, all.Trust.Targets, all.Trust.Expires.Local().Format("2006-01-02"), word)
+	c.Print("trust metadata %d.%d: valid until %s, %s", all.Trust.Root, all.Trust.Targets, all.Trust.Expires.Local().Format("2006-01-02"), word)
 }
 
 func releaseStatus(r *node.ReleaseView) string {
@@ -248,10 +252,13 @@ func releaseRm(c *cli.Env) *cobra.Command {
 	var component string
 	cmd := &cobra.Command{
 		Use:   "rm RELEASE",
-		Short: "Remove a release's images from this machine's node; it stays signed",
-		Long: `Remove the images of a release from the cache of this machine's node. Refused
-for what the swarm runs, goes to or may go back to. The release stays signed, other
-members keep what they have, and an import brings it back.`,
+		Short: "Remove a release's images from the local node",
+		Long: `Remove the images of a release from the local node's cache. The release stays
+signed, and other members keep their copies. To restore the images, run
+"starling release import".
+
+You cannot remove the active release, a release that is being rolled out, or a
+rollback target.`,
 		Example: `  starling release rm 1.4.2
   starling release rm models/2026-04
   starling release rm 1.4.2 --json`,
@@ -268,6 +275,6 @@ members keep what they have, and an import brings it back.`,
 			return c.Result(out, func() { c.Print("%s", out.Text) })
 		}),
 	}
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
 	return cmd
 }

@@ -29,7 +29,7 @@ func RequiresFlag(cmd *cobra.Command) *Requirements {
 		return f.Value.(*Requirements)
 	}
 	r := &Requirements{}
-	cmd.Flags().Var(r, "requires", "robots put the release off unless their driver offers all of these `abilities`: "+strings.Join(Abilities, ", "))
+	cmd.Flags().Var(r, "requires", "robots defer the release unless their driver has all of these `capabilities`: "+strings.Join(Abilities, ", "))
 	return r
 }
 
@@ -52,7 +52,7 @@ func (r *Requirements) Set(text string) error {
 	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
 		word = strings.ReplaceAll(human.Word(word), "_", "-")
 		if !slices.Contains(Abilities, word) {
-			return fmt.Errorf("want some of %s", strings.Join(Abilities, ", "))
+			return fmt.Errorf("expected one or more of %s", strings.Join(Abilities, ", "))
 		}
 		if i, there := slices.BinarySearch(*r, word); !there {
 			*r = slices.Insert(*r, i, word)
@@ -66,8 +66,8 @@ func (r *Requirements) Check(rel *manifest.Release) error {
 	for _, v := range rel.Variants {
 		for _, word := range r.all() {
 			if !slices.Contains(v.Requires, word) {
-				return problem.New(api.Refused, "build it with that, under a new version: starling ship PATH --version V --requires "+r.String(),
-					"the plan requires %s, and %s %s was built without: robots look for it in the release", word, rel.Component, rel.Version)
+				return problem.New(api.Refused, "build a new version with this requirement: starling ship PATH --version V --requires "+r.String(),
+					"the plan requires %s, but %s %s was built without this requirement, and robots read requirements only from the release", word, rel.Component, rel.Version)
 			}
 		}
 	}

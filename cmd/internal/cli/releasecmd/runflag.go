@@ -15,7 +15,7 @@ import (
 func SplitCommand(text string) ([]string, error) {
 	file, err := syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(text), "")
 	if err != nil {
-		return nil, problem.Usage("--run " + human.ShellQuote(text) + ": " + err.Error())
+		return nil, problem.Usage("invalid --run " + human.ShellQuote(text) + ": " + err.Error())
 	}
 	if len(file.Stmts) == 0 {
 		return nil, nil

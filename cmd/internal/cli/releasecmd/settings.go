@@ -35,7 +35,7 @@ func loadSettings(v *bundle.VariantSpec, file string) error {
 	}
 	data, err := bounded.ReadFile(file, "a settings file", yamlfile.MaxBytes)
 	if err != nil {
-		return problem.New(api.Usage, "name a YAML file with --settings", "read the release's settings: %v", err)
+		return problem.New(api.Usage, "specify a YAML file with --settings", "read the release's settings: %v", err)
 	}
 	s, err := config.ParseRelease(file, data)
 	if err != nil {
@@ -98,13 +98,13 @@ func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
 func checkDriverSupport(s *manifest.Settings, driver string) error {
 	switch {
 	case s.Beside && driver != manifest.ContainerDriver:
-		return errors.New("beside is for --driver container: everything else stops before its successor starts")
+		return errors.New("beside (blue-green updates) requires --driver container: other drivers stop the old program before they start the new program")
 	case s.StopSignal != "" && driver == "data":
 		return errors.New("stop_signal has no effect with --driver data, which runs no program")
 	case s.Confines() && driver == manifest.ComposeDriver:
-		return errors.New("each service has its own limits, user, groups and devices: write them in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
+		return errors.New("with the compose driver, set limits, user, groups and devices for each service in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
 	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:
-		return fmt.Errorf("limits, user, groups and devices are for programs that the node runs, and with driver %s it runs none", driver)
+		return fmt.Errorf("limits, user, groups and devices have no effect with driver %s, because the node does not start the program", driver)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func viewBuilt(file string, r *manifest.Release, warnings []string) *ReleaseResu
 // printRelease prints a release. t resolves the versions of its dependencies, and may be nil.
 func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Print("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
-	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
+	rows := [][]string{{"VARIANT", "ROBOTS", "SIZE", "IMAGE", "COMMAND"}}
 	for _, v := range r.Variants {
 		match := cmp.Or(human.FormatLabels(v.Match), "every robot")
 		rows = append(rows, []string{v.Name, match, human.FormatBytes(int64(v.Bytes)), v.Manifest.Short(), cli.OrDash(strings.Join(v.Run, " "))})
@@ -94,23 +94,23 @@ func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Table(rows)
 	for _, v := range r.Variants {
 		if slices.Contains(v.Requires, manifest.SettingsRequirement) {
-			c.Print("%s has settings of its own; robots whose starling is older put it off", v.Name)
+			c.Print("variant %s includes settings; robots whose Starling version does not support release settings defer the release", v.Name)
 		}
 		if slices.Contains(v.Requires, manifest.ThresholdsRequirement) {
-			c.Print("%s has thresholds that fail a trial; robots whose starling knows none put it off", v.Name)
+			c.Print("variant %s has metric thresholds that can fail a trial; robots whose Starling version does not support thresholds defer the release", v.Name)
 		}
 		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(Abilities, w) }); len(asked) > 0 {
-			c.Print("%s requires %s", v.Name, strings.Join(asked, ", "))
+			c.Print("variant %s requires %s", v.Name, strings.Join(asked, ", "))
 		}
 	}
 	if len(r.From) > 0 {
-		c.Print("replaces only %s", strings.Join(r.From, ", "))
+		c.Print("updates directly only from %s", strings.Join(r.From, ", "))
 	}
 	for _, f := range r.Fallbacks {
-		c.Print("may go back to %s", f)
+		c.Print("fallback release: %s", f)
 	}
 	for _, n := range r.Needs {
-		c.Print("needs %s, or a newer one", operator.DescribeNeed(t, n))
+		c.Print("needs %s or newer", operator.DescribeNeed(t, n))
 	}
 	if r.Notes != "" {
 		c.Print("notes: %s", r.Notes)
@@ -122,7 +122,7 @@ func releaseShow(c *cli.Env) *cobra.Command {
 	var settings bool
 	cmd := &cobra.Command{
 		Use:   "show RELEASE|FILE.star",
-		Short: "Show one release, signed or in a file",
+		Short: "Show the details of a signed release or a .star file",
 		Example: `  starling release show 1.5.0
   starling release show nav-1.5.0.star
   starling release show models/2026-05 --json`,
@@ -166,13 +166,13 @@ func releaseShow(c *cli.Env) *cobra.Command {
 			}
 			return c.Result(out, func() {
 				printRelease(c, rel, v.Trust)
-				PrintBuild(c, compareBuilds(nil, out.Build), 0)
-				c.Print("in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
+				printBuild(c, compareBuilds(nil, out.Build), 0)
+				c.Print("status in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
 			})
 		},
 	}
-	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
-	cmd.Flags().BoolVar(&settings, "settings", false, "print each variant's settings as they were understood, without secrets")
+	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
+	cmd.Flags().BoolVar(&settings, "settings", false, "print the parsed settings of each variant, without secrets")
 	return cmd
 }
 
@@ -202,17 +202,17 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	}
 	return c.Result(out, func() {
 		printRelease(c, rel, nil)
-		c.Print("built by %s with %s %s", key.Short(), out.Build.Tool, out.Build.Revision)
-		PrintBuild(c, compareBuilds(nil, out.Build), 0)
+		c.Print("built with %s", strings.TrimSpace(out.Build.Tool+" "+out.Build.Revision))
+		printBuild(c, compareBuilds(nil, out.Build), 0)
 		if out.Packs > 0 {
-			c.Print("packs that lead to it: %d", out.Packs)
+			c.Print("delta packs: %d", out.Packs)
 		}
 		if out.Root == "" {
 			c.Print("not signed by an owner")
 			c.Hint("starling release sign %s", human.ShellQuote(path))
 			return
 		}
-		c.Print("says it is signed under trust root %s", out.Root)
+		c.Print("signed under trust root %s (not verified)", out.Root)
 		c.Hint("starling release verify %s --root %s", human.ShellQuote(path), out.Root)
 	})
 }
@@ -222,10 +222,13 @@ func releaseVerify(c *cli.Env) *cobra.Command {
 	var d Demand
 	cmd := &cobra.Command{
 		Use:   "verify FILE.star",
-		Short: "Check every byte of a .star file, and who signed it",
-		Long: `Read all of a .star file and check every chunk and pack, the provenance, and the
-owner's signatures under the trust root given, else that of the swarm here. Without either,
-it says which root the file names: compare it with what you know.`,
+		Short: "Verify the contents and signatures of a .star file",
+		Long: `Verify every chunk and delta pack in a .star file, its provenance, and the
+owner's signatures.
+
+Signatures are verified against --root, or else against the trust root of this
+machine's swarm. If there is neither, the command prints the trust root stored
+in the file. Compare that value with your swarm's trust root.`,
 		Example: `  starling release verify nav-1.5.0.star
   starling release verify nav-1.5.0.star --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
   starling release verify nav-1.5.0.star --json`,
@@ -250,19 +253,19 @@ it says which root the file names: compare it with what you know.`,
 			return reportVerified(c, args[0], b, pin, &d)
 		},
 	}
-	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits; starling init and starling status print it")
+	cmd.Flags().StringVar(&root, "root", "", "verify against this trust root (64 hexadecimal digits, as printed by starling init)")
 	d.Define(cmd)
 	return cmd
 }
 
-// reportVerified checks the signatures of b, checks that b meets the requirements of --demand, and
+// reportVerified checks the signatures of b, checks that b meets the requirements in d, and
 // prints the result. The caller must have verified the content of b.
 func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()
 	out := viewBuilt(path, rel, nil)
 	out.Schema, out.Builder = "starling.verified/v1", key.String()
-	trusted := "nobody has signed it yet"
+	trusted := "not signed by an owner"
 	if md := b.Metadata(); len(md) > 0 {
 		t, err := trust.DecodeBundle(md)
 		if err != nil {
@@ -282,23 +285,23 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 		out.Root, out.Packs = against.String(), signedPacks(b, against, set.Roles().Plan)
 		trusted = "signed by the owner under trust root " + out.Root
 		if pin == nil {
-			trusted = "signed under trust root " + out.Root + ", which you must know to be yours"
+			trusted = "signed under trust root " + out.Root + " (check that this is your swarm's trust root)"
 		}
 	} else if pin != nil {
-		return problem.New(api.BadSignature, "starling release sign "+human.ShellQuote(path), "%s is whole, but no owner has signed it", path)
+		return problem.New(api.BadSignature, "starling release sign "+human.ShellQuote(path), "%s is intact, but not signed by an owner", path)
 	}
 	out.Build = buildIn(b)
 	if err := d.Check(rel.Component, out.Build); err != nil {
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("%s: every byte is what the release promises", path)
+		c.Print("%s: all checksums match", path)
 		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
-		c.Print("built by %s", key)
-		PrintBuild(c, compareBuilds(nil, out.Build), 0)
+		c.Print("builder key: %s", key)
+		printBuild(c, compareBuilds(nil, out.Build), 0)
 		c.Print("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
-			c.Print("packs that lead to it: %d, of which the operator has signed %d; robots use no others", n, out.Packs)
+			c.Print("delta packs: %d (%d signed by the operator; robots use only signed packs)", n, out.Packs)
 		}
 		if out.Root == "" {
 			c.Hint("starling release sign %s", human.ShellQuote(path))

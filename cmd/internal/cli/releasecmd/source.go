@@ -23,12 +23,16 @@ import (
 // dirtyMark is the suffix of a revision with uncommitted changes, as in "git describe".
 const dirtyMark = "-dirty"
 
+// noRevision starts the warning about a repository whose commit cannot be read. Every build in such
+// a repository has this warning, so it is printed only with -v.
+const noRevision = "no source revision is recorded"
+
 // programDrivers are the drivers whose images get lock file records by default. Data such as maps
 // does not depend on the go.mod of its repository.
 var programDrivers = []string{bundle.DefaultDriver, manifest.ContainerDriver, manifest.ComposeDriver}
 
 // addBuildInfo adds the source revision and the pinned dependencies to spec. A problem with a lock
-// file that --lock names is an error. A problem with information that was detected automatically is
+// file that --lockfile names is an error. A problem with information that was detected automatically is
 // only a warning.
 func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
 	var paths []string
@@ -38,7 +42,7 @@ func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warni
 	if o.previousSource != nil {
 		spec.Source = *o.previousSource
 	} else if spec.Source, err = revisionOf(ctx, paths, o.source); err != nil && o.source == "" {
-		warnings = append(warnings, fmt.Sprintf("the release does not say its revision: %v; to name it: --source REVISION", err))
+		warnings = append(warnings, fmt.Sprintf("%s: %v; to specify a revision, add --source REVISION", noRevision, err))
 	}
 	if slices.Equal(o.locks, []string{"none"}) {
 		return warnings, nil
@@ -49,7 +53,7 @@ func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warni
 	}
 	for _, f := range files {
 		if f.Error != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: %s; the release does not say what it pins", f.Path, f.Error))
+			warnings = append(warnings, fmt.Sprintf("%s: %s; the dependencies in this lockfile are not recorded", f.Path, f.Error))
 		}
 	}
 	record, err := lockfile.Encode(files)
@@ -58,9 +62,9 @@ func (o *BuildFlags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warni
 	}
 	if len(record) > bundle.MaxLocksBytes {
 		if len(o.locks) > 0 {
-			return nil, problem.New(api.Usage, "name fewer with --lock", "the lock files pin more than a release can say")
+			return nil, problem.New(api.Usage, "select fewer files with --lockfile", "the lockfiles list too many dependencies to record in a release")
 		}
-		return append(warnings, "the lock files pin more than a release can say, and are left out; name fewer with --lock"), nil
+		return append(warnings, "the lockfiles list too many dependencies, so none are recorded; select fewer files with --lockfile"), nil
 	}
 	for i := range spec.Variants {
 		if v := &spec.Variants[i]; len(o.locks) > 0 || slices.Contains(programDrivers, v.Driver) {
@@ -110,7 +114,7 @@ func under(dir, path string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// lockFiles reads the lock files that --lock names. Without that flag, it searches for lock files
+// lockFiles reads the lock files that --lockfile names. By default, it searches for lock files
 // in each path and in its parent directories, up to the project root. The project root is the root
 // of the repository, or else the working directory.
 func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfile.File, err error) {
@@ -125,7 +129,7 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfil
 		}
 		f := lockfile.Read(path, relativeName(cmp.Or(repositoryOf(path), here), path))
 		if f.Error != "" {
-			return nil, problem.New(api.Usage, "correct it, or leave it out; --lock none alone leaves all out", "--lock %s: %s", name, f.Error)
+			return nil, problem.New(api.Usage, "fix or omit this file; to record no lockfiles, use only --lockfile none", "--lockfile %s: %s", name, f.Error)
 		}
 		out, seen[path] = append(out, f), true
 	}
@@ -217,7 +221,7 @@ func git(ctx context.Context, top string, args ...string) (string, error) {
 	out, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		first, _, _ := bytes.Cut(exit.Stderr, []byte("\n"))
-		return "", fmt.Errorf("git %s says: %s", args[0], lockfile.Sanitize(string(first)))
+		return "", fmt.Errorf("git %s: %s", args[0], lockfile.Sanitize(string(first)))
 	}
 	return string(out), err
 }

@@ -1,0 +1,35 @@
+package releasecmd
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+)
+
+func TestPlanOmitsOnlyRoutineBuilds(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	key, err := keystore.BuilderKey("")
+	require.NoError(t, err)
+	local := &buildView{Version: "2", Builder: envelope.Key(key.Public().(ed25519.PublicKey)).String()}
+	other := &buildView{Version: "1", Builder: strings.Repeat("ab", 32)}
+	printed := func(before, now *buildView, verbose bool) string {
+		var out bytes.Buffer
+		c := &cli.Env{}
+		c.Out, c.Verbose = &out, verbose
+		PrintBuild(c, compareBuilds(before, now), PlanDependencies)
+		return out.String()
+	}
+
+	require.Empty(t, printed(nil, local, false))
+	require.Equal(t, "Build: revision not recorded, built by this machine\n", printed(nil, local, true))
+	require.Contains(t, printed(nil, other, false), "built by key abababab")
+	require.Contains(t, printed(other, local, false), "2 was built with a different builder key than 1")
+}
