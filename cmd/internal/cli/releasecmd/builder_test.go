@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 )
 
-func TestPlanOmitsOnlyRoutineBuilds(t *testing.T) {
+func TestPlanShowsBuilderOnlyIfChangedOrVerbose(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	key, err := keystore.BuilderKey("")
@@ -29,7 +29,7 @@ func TestPlanOmitsOnlyRoutineBuilds(t *testing.T) {
 	}
 
 	require.Empty(t, printed(nil, local, false))
-	require.Equal(t, "Build: revision not recorded, built by this machine\n", printed(nil, local, true))
-	require.Contains(t, printed(nil, other, false), "built by key abababab")
+	require.Equal(t, "Build:     revision not recorded, built by this machine\n", printed(nil, local, true))
+	require.Contains(t, printed(other, local, false), "built by key abababab → this machine")
 	require.Contains(t, printed(other, local, false), "2 was built with a different builder key than 1")
 }

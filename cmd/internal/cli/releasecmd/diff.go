@@ -58,7 +58,7 @@ be computed only if both are .star files.`,
 				return err
 			}
 			out.Build = compareBuilds(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
-			return c.Result(out, func() { printDiff(c, out); printBuild(c, out.Build, len(out.Build.Pins)) })
+			return c.Result(out, func() { printDiff(c, out); printBuild(c, out.Build, len(out.Build.Pins), true) })
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")

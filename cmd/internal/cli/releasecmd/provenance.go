@@ -198,20 +198,16 @@ func (b *buildView) builderText() string {
 const PlanDependencies = 10
 
 // PrintBuild prints the build section of a plan, with at most the given number of dependencies.
-// Without -v, it prints nothing for a routine build.
+// Without -v, it omits an unchanged builder.
 func PrintBuild(c *cli.Env, x *BuildChange, most int) {
-	if x != nil && (c.Verbose || !x.Now.isRoutine() || x.Before != nil && !x.Before.isRoutine()) {
-		printBuild(c, x, most)
+	if x != nil {
+		printBuild(c, x, most, c.Verbose)
 	}
 }
 
-// isRoutine reports whether b was built on this machine and records no revision and no lockfiles.
-func (b *buildView) isRoutine() bool {
-	return b.Revision == "" && len(b.Locks) == 0 && b.Unread == "" && isLocalBuilder(b.Builder)
-}
-
-// printBuild prints a build and its changes, with at most the given number of dependencies.
-func printBuild(c *cli.Env, x *BuildChange, most int) {
+// printBuild prints a build and its changes, with at most the given number of dependencies. Unless
+// full is set, it prints the builder only if it has changed, and the revision only if there is one.
+func printBuild(c *cli.Env, x *BuildChange, most int, full bool) {
 	now, before := x.Now, cmp.Or(x.Before, x.Now)
 	revision, builder := now.revisionText(), now.builderText()
 	if was := before.revisionText(); before.Revision != now.Revision {
@@ -220,9 +216,13 @@ func printBuild(c *cli.Env, x *BuildChange, most int) {
 	if before.Builder != now.Builder {
 		builder = before.builderText() + " → " + builder
 	}
-	c.Print("Build: revision %s, built by %s", revision, builder)
+	if full || before.Builder != now.Builder {
+		c.Print("Build:     revision %s, built by %s", revision, builder)
+	} else if before.Revision != "" || now.Revision != "" {
+		c.Print("Build:     revision %s", revision)
+	}
 	warn := func(format string, args ...any) {
-		c.Print("%s %s", c.Color(cli.Yellow, "!"), fmt.Sprintf(format, args...))
+		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), fmt.Sprintf(format, args...))
 	}
 	if now.Dirty {
 		warn("%s was built from source with uncommitted changes", now.Version)
@@ -268,7 +268,7 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 			rows = append(rows, []string{"  " + p.Action(), p.Kind, p.Name, strings.Join(versions, " → ")})
 		}
 	}
-	text := "Dependencies: " + strings.Join(human.Shorten(files, 8), ", ")
+	text := "Lockfiles: " + strings.Join(human.Shorten(files, 8), ", ")
 	switch b := x.Before; {
 	case b == nil || b.Unread != "":
 	case len(b.Locks) == 0:

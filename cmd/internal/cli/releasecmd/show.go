@@ -166,7 +166,7 @@ func releaseShow(c *cli.Env) *cobra.Command {
 			}
 			return c.Result(out, func() {
 				printRelease(c, rel, v.Trust)
-				printBuild(c, compareBuilds(nil, out.Build), 0)
+				printBuild(c, compareBuilds(nil, out.Build), 0, true)
 				c.Print("status in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
 			})
 		},
@@ -203,7 +203,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	return c.Result(out, func() {
 		printRelease(c, rel, nil)
 		c.Print("built with %s", strings.TrimSpace(out.Build.Tool+" "+out.Build.Revision))
-		printBuild(c, compareBuilds(nil, out.Build), 0)
+		printBuild(c, compareBuilds(nil, out.Build), 0, true)
 		if out.Packs > 0 {
 			c.Print("delta packs: %d", out.Packs)
 		}
@@ -298,7 +298,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 		c.Print("%s: all checksums match", path)
 		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
 		c.Print("builder key: %s", key)
-		printBuild(c, compareBuilds(nil, out.Build), 0)
+		printBuild(c, compareBuilds(nil, out.Build), 0, true)
 		c.Print("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
 			c.Print("delta packs: %d (%d signed by the operator; robots use only signed packs)", n, out.Packs)
