@@ -64,7 +64,7 @@ func OpenArmed(data []byte, swarm string, robot envelope.Key) (*Armed, *envelope
 		return nil, nil, err
 	}
 	if a.Format != ArmFormat || !manifest.ValidName(a.Component) {
-		return nil, nil, fmt.Errorf("%w: armed, format %d, for component %q", ErrInvalid, a.Format, a.Component)
+		return nil, nil, fmt.Errorf("%w: request to activate (format %d, component %q)", ErrInvalid, a.Format, a.Component)
 	}
 	return &a, e, nil
 }
@@ -84,7 +84,7 @@ func OpenAck(data []byte, swarm string, v Voter, armed manifest.Digest) (*Ack, e
 		return nil, err
 	}
 	if a.Format != ArmFormat || a.Armed != armed || a.Voter != v.Member || len(a.Reason) > member.MaxReason {
-		return nil, fmt.Errorf("%w: the answer is to another question", envelope.ErrKind)
+		return nil, fmt.Errorf("%w: the response belongs to another request", envelope.ErrKind)
 	}
 	return &a, nil
 }

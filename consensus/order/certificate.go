@@ -103,7 +103,7 @@ type Proven struct {
 func (p Proven) checkMatch() error {
 	s := &p.Certificate.Statement
 	if s.Swarm != p.Order.Swarm || s.Generation != p.Order.Generation || s.Index != p.Order.Index || s.Order != p.Order.Digest() {
-		return fmt.Errorf("%w: the certificate is for another order", ErrUncertified)
+		return fmt.Errorf("%w: the certificate is for another swarm state", ErrUncertified)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (l *Ledger) Electorate() *Electorate {
 func (l *Ledger) Accept(p Proven) error {
 	o := p.Order
 	if o.Swarm != l.newest.Order.Swarm || o.Generation != l.newest.Order.Generation {
-		return fmt.Errorf("%w: of %s %s, the ledger is at %s %s", ErrInvalid, o.Swarm, o.Pointer(), l.newest.Order.Swarm, l.newest.Order.Pointer())
+		return fmt.Errorf("%w: the state belongs to %s %s, but this node is at %s %s", ErrInvalid, o.Swarm, o.Pointer(), l.newest.Order.Swarm, l.newest.Order.Pointer())
 	}
 	if p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", ErrUncertified)
@@ -88,23 +88,23 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 	e, parent := l.electorateAfter(len(l.chain))
 	switch {
 	case o.Electorate.Version < e.Version:
-		return false, fmt.Errorf("%w: %s of electorate %d, now is %d", ErrOld, o.Pointer(), o.Electorate.Version, e.Version)
+		return false, fmt.Errorf("%w: %s has voter list %d, but the current list is %d", ErrOld, o.Pointer(), o.Electorate.Version, e.Version)
 	case o.Electorate.Version > e.Version+1:
-		return false, fmt.Errorf("%w: %s of electorate %d, known is %d", ErrUncertified, o.Pointer(), o.Electorate.Version, e.Version)
+		return false, fmt.Errorf("%w: %s has voter list %d, but this node has list %d", ErrUncertified, o.Pointer(), o.Electorate.Version, e.Version)
 	case !p.Certificate.By(e):
 		return false, l.uncertified(p)
 	case o.Electorate.Version == e.Version+1:
 		if !p.Certificate.By(&o.Electorate) {
-			return false, fmt.Errorf("%w: %s has no quorum of its new voters", ErrUncertified, o.Pointer())
+			return false, fmt.Errorf("%w: %s is not signed by a quorum of its new voters", ErrUncertified, o.Pointer())
 		}
 		if o.Parent != parent { // a later order, signed by quorums of both electorates
-			return false, fmt.Errorf("%w: %s comes after a change of voters that is not known here", ErrUncertified, o.Pointer())
+			return false, fmt.Errorf("%w: %s follows a change of voters that this node has not received", ErrUncertified, o.Pointer())
 		}
 		return true, nil
 	case !slices.Equal(o.Electorate.Voters, e.Voters):
-		return false, fmt.Errorf("%w: %s has other voters under electorate %d", ErrFork, o.Pointer(), e.Version)
+		return false, fmt.Errorf("%w: %s names different voters for voter list %d", ErrFork, o.Pointer(), e.Version)
 	case o.Parent != parent && o.Digest() != parent:
-		return false, fmt.Errorf("%w: %s is of another line of voters", ErrFork, o.Pointer())
+		return false, fmt.Errorf("%w: %s follows a different history of voters", ErrFork, o.Pointer())
 	}
 	return false, nil
 }
@@ -117,7 +117,7 @@ func (l *Ledger) uncertified(p Proven) error {
 	if e, _ := l.electorateAfter(n); n > 0 && o.Electorate.Version == e.Version {
 		old, parent := l.electorateAfter(n - 1)
 		if o.Parent == parent && p.Certificate.By(old) {
-			return fmt.Errorf("%w: %s changes the voters in another way", ErrFork, o.Pointer())
+			return fmt.Errorf("%w: %s conflicts with a known change of voters", ErrFork, o.Pointer())
 		}
 	}
 	return fmt.Errorf("%w: %s", ErrUncertified, o.Pointer())
@@ -132,7 +132,7 @@ func (l *Ledger) advance(p Proven, change bool) error {
 		}
 		return nil
 	case at.Before(now):
-		return fmt.Errorf("%w: %s, newest is %s", ErrOld, at, now)
+		return fmt.Errorf("%w: %s (the newest is %s)", ErrOld, at, now)
 	}
 	l.newest = p
 	if change {

@@ -40,14 +40,14 @@ const (
 
 var (
 	// ErrInvalid is wrapped by every error about an order's contents.
-	ErrInvalid = errors.New("order: invalid")
+	ErrInvalid = errors.New("invalid swarm state")
 	// ErrUncertified is returned if an order lacks a quorum of the required voters.
-	ErrUncertified = errors.New("order: not certified by a quorum of its voters")
+	ErrUncertified = errors.New("the swarm state is not signed by a quorum of its voters")
 	// ErrOld is returned for an order that is older than the newest verified order.
-	ErrOld = errors.New("order: older than what this robot has seen")
+	ErrOld = errors.New("the swarm state is outdated")
 	// ErrFork is returned if two different orders are certified for one index, or two genesis
 	// documents are signed for one generation. Suspend updates and alert an operator.
-	ErrFork = errors.New("order: two different decisions for one index")
+	ErrFork = errors.New("two conflicting swarm states have the same index")
 )
 
 // A Voter is one member of an electorate.
@@ -86,17 +86,17 @@ func (e *Electorate) Has(i member.Index) bool {
 
 func (e *Electorate) check() error {
 	if e.Version == 0 || len(e.Voters) == 0 || len(e.Voters) > MaxVoters {
-		return fmt.Errorf("%w: electorate %d of %d voters", ErrInvalid, e.Version, len(e.Voters))
+		return fmt.Errorf("%w: voter list %d has %d voters", ErrInvalid, e.Version, len(e.Voters))
 	}
 	for i, v := range e.Voters {
 		if i > 0 && v.Member <= e.Voters[i-1].Member {
-			return fmt.Errorf("%w: voters out of order", ErrInvalid)
+			return fmt.Errorf("%w: the voters are not sorted", ErrInvalid)
 		}
 		if v.Key.IsZero() || v.Server == "" || len(v.Server) > 48 {
-			return fmt.Errorf("%w: voter %d has no key or server id", ErrInvalid, v.Member)
+			return fmt.Errorf("%w: voter %d has no key or server ID", ErrInvalid, v.Member)
 		}
 		if slices.ContainsFunc(e.Voters[:i], func(w Voter) bool { return w.Key == v.Key || w.Server == v.Server }) {
-			return fmt.Errorf("%w: voter %d has the key or server id of another", ErrInvalid, v.Member)
+			return fmt.Errorf("%w: voter %d has the key or server ID of another voter", ErrInvalid, v.Member)
 		}
 	}
 	return nil
@@ -279,7 +279,7 @@ func (o *Order) Check() error {
 		return err
 	}
 	if len(o.Components) > MaxComponents || len(o.Quarantine) > MaxQuarantine {
-		return fmt.Errorf("%w: %d components, %d quarantined", ErrInvalid, len(o.Components), len(o.Quarantine))
+		return fmt.Errorf("%w: %d components, %d blocked releases", ErrInvalid, len(o.Components), len(o.Quarantine))
 	}
 	for i, c := range o.Components {
 		if !manifest.ValidName(c.Name) || (i > 0 && c.Name <= o.Components[i-1].Name) {

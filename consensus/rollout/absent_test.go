@@ -37,5 +37,5 @@ func TestNobodyWaitsForTheAbsent(t *testing.T) {
 	require.Len(t, worth, 1)
 	require.NoError(t, back.observe(worth...))
 	back.pass(absentSeconds)
-	require.ErrorContains(t, back.advance(), "robot 5 of the open batch on the way")
+	require.ErrorContains(t, back.advance(), "waiting for robot 5 to finish updating")
 }

@@ -19,7 +19,7 @@ const RetrySeconds = 600
 func (s *State) advanceOne() error {
 	r := s.Rollout
 	if r == nil || r.Status.Final() {
-		return fmt.Errorf("%w: nothing is rolling out", ErrNoRollout)
+		return fmt.Errorf("%w: no rollout is in progress", ErrNoRollout)
 	}
 	moved := s.enforceGates()
 	if r.Status == order.RollingOff {
@@ -61,10 +61,10 @@ func (s *State) step() (wait string) {
 		return ""
 	}
 	if r.gathers() {
-		return fmt.Sprintf("%s: %s not ready, and the batch switches together", stageName(r.Stage, r.Wave), robots(s.unready()))
+		return fmt.Sprintf("%s: waiting for %s to be ready, because the robots of this batch update together", stageDisplayName(r.Stage, r.Wave), robots(s.unready()))
 	}
 	if open := s.unsettled(); len(open) > 0 {
-		return fmt.Sprintf("%s: %s of the open batch on the way", stageName(r.Stage, r.Wave), robots(open))
+		return fmt.Sprintf("%s: waiting for %s to finish updating", stageDisplayName(r.Stage, r.Wave), robots(open))
 	}
 	if why := s.stalled(); why != "" {
 		r.Open = nil // the batch has timed out; a resume excuses its robots
@@ -109,7 +109,7 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 		return nil, "", false
 	}
 	if len(r.Recalled) > 0 {
-		return nil, fmt.Sprintf("%s: %s may be on the way", stageName(r.Stage, r.Wave), robots(r.Recalled)), false
+		return nil, fmt.Sprintf("%s: waiting for a report from %s, which may have started to update", stageDisplayName(r.Stage, r.Wave), robots(r.Recalled)), false
 	}
 	candidates := minus(r.cohort(), r.Opened)
 	if len(candidates) == 0 && (r.Stage == order.Canary || r.Stage == order.Wave) && s.Clock-r.BatchAt >= RetrySeconds && s.lacksEvidence() {
@@ -123,7 +123,7 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	}
 	switching := s.switchingFor()
 	if batch = r.chooseBatch(candidates, switching, &s.Electorate); len(batch) == 0 {
-		why = fmt.Sprintf("%s: %s of an earlier batch on the way", stageName(r.Stage, r.Wave), robots(switching))
+		why = fmt.Sprintf("%s: waiting for %s (of an earlier batch) to finish updating", stageDisplayName(r.Stage, r.Wave), robots(switching))
 	}
 	return batch, why, false
 }
@@ -169,7 +169,7 @@ func (s *State) passStage() (wait string) {
 	switch r.Stage {
 	case order.Sim, order.HIL:
 		if (r.Stage == order.Sim && r.SimReport.IsZero()) || (r.Stage == order.HIL && r.HILReport.IsZero()) {
-			return fmt.Sprintf("%s: waiting for a signed report that it passed", r.Stage)
+			return fmt.Sprintf("%s: waiting for a signed result", stageDisplayName(r.Stage, 0))
 		}
 	default:
 		g := r.gateOf(r.Stage, r.Wave)
@@ -252,7 +252,7 @@ func (s *State) finishRollback(moved bool) error {
 		if moved {
 			return nil
 		}
-		return fmt.Errorf("%w: %s still going back", ErrNotYet, robots(left))
+		return fmt.Errorf("%w: waiting for %s to roll back", ErrNotYet, robots(left))
 	}
 	why := r.Reason
 	if len(left) > 0 {

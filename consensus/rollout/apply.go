@@ -32,10 +32,10 @@ func (s *State) ApplyLog(index uint64, data []byte) error {
 // support. It does not modify s.
 func (s *State) mayApply(index uint64) error {
 	if index <= s.Index {
-		return fmt.Errorf("%w: %d, the state is at %d", ErrApplied, index, s.Index)
+		return fmt.Errorf("%w: index %d (the state is at index %d)", ErrApplied, index, s.Index)
 	}
 	if s.Level > order.Level {
-		return fmt.Errorf("%w: the swarm is at feature level %d, this build knows %d", ErrTooNew, s.Level, order.Level)
+		return fmt.Errorf("%w: the swarm is at feature level %d, but this version of Starling supports only level %d", ErrTooNew, s.Level, order.Level)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (s *State) Apply(index uint64, d *Decision) error {
 		return err
 	}
 	if d.Kind == KindSample && s.Level < MetricsLevel { // reject before stamping, as older builds do
-		return fmt.Errorf("%w: samples need feature level %d, the swarm is at %d", ErrDecision, MetricsLevel, s.Level)
+		return fmt.Errorf("%w: metric samples require feature level %d, but the swarm is at level %d", ErrDecision, MetricsLevel, s.Level)
 	}
 	s.stamp(d.Time)
 	next := s.Clone()
@@ -122,7 +122,7 @@ func (s *State) apply(d *Decision) error {
 // checkForm checks d's format and time, and that only the field for its kind is set.
 func (d *Decision) checkForm() error {
 	if d == nil || d.Format != DecisionFormat || d.Time < 0 || d.Time > maxTime {
-		return fmt.Errorf("%w: no format or time", ErrDecision)
+		return fmt.Errorf("%w: invalid format or time", ErrDecision)
 	}
 	var got Kind
 	set := 0
@@ -139,7 +139,7 @@ func (d *Decision) checkForm() error {
 	}
 	bare := d.Kind == KindAdvance || d.Kind == KindCheckpoint
 	if (bare && set != 0) || (!bare && (set != 1 || got != d.Kind)) {
-		return fmt.Errorf("%w: %s carries what it should not, or not what it should", ErrDecision, d.Kind)
+		return fmt.Errorf("%w: the fields do not match the kind %s", ErrDecision, d.Kind)
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func (s *State) checkOrderSize() error {
 		o.Rollout.Reason = string(make([]byte, order.MaxReasonBytes))
 	}
 	if n := len(o.Encode()); n > order.MaxBytes {
-		return fmt.Errorf("%w: the order could grow to %d bytes, the limit is %d: use fewer components or shorter versions", ErrFull, n, order.MaxBytes)
+		return fmt.Errorf("%w: the swarm state could grow to %d bytes, but the limit is %d; use fewer components or shorter version names", ErrFull, n, order.MaxBytes)
 	}
 	return nil
 }

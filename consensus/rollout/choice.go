@@ -61,18 +61,18 @@ func (c *Choice) check(bad func(string, ...any)) {
 		return
 	}
 	if c.Generation == 0 {
-		bad("names robots and no generation of the swarm")
+		bad("robots are selected, but the swarm's generation is missing")
 	}
 	for _, set := range []member.Set{c.First, c.Last, c.Only, c.Together} {
 		if !isNormalized(set) {
-			bad("a set of robots has more than %d places, or empty ones at its end", member.MaxMembers)
+			bad("a set of robots has more than %d entries, or trailing zero bytes", member.MaxMembers)
 		}
 	}
 	if len(intersect(c.First, union(c.Last, c.Together))) > 0 {
-		bad("robots that go first also go last, or together with others")
+		bad("a robot that is selected to update first is also selected to update last or together with others")
 	}
 	if len(c.Only) > 0 && !subset(union(c.First, c.Together), c.Only) {
-		bad("robots that go first, or together, do not take part")
+		bad("a robot that is selected to update first or together with others is excluded from the rollout")
 	}
 }
 
@@ -85,12 +85,12 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 	case c.IsZero():
 		return nil
 	case s.Level < ChoiceLevel:
-		return fmt.Errorf("%w: to choose robots, or to replace a rollout, needs feature level %d, the swarm is at %d", ErrImpossible, ChoiceLevel, s.Level)
+		return fmt.Errorf("%w: selecting robots or replacing a rollout requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
 	case c.Generation != s.Generation:
-		return fmt.Errorf("%w: the plan names robots of generation %d, now is %d; make a new plan", ErrStale, c.Generation, s.Generation)
+		return fmt.Errorf("%w: the plan selects robots of generation %d, but the swarm is at generation %d; create a new plan", ErrStale, c.Generation, s.Generation)
 	}
 	if gone := minus(c.First, x.Robots); len(gone) > 0 {
-		return fmt.Errorf("%w: %s should go first and is not in the roster; make a new plan", ErrImpossible, robots(gone))
+		return fmt.Errorf("%w: selected to update first, but not in the member list: %s; create a new plan", ErrImpossible, robots(gone))
 	}
 	return nil
 }

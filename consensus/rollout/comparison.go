@@ -210,11 +210,11 @@ func (r *Rollout) checkComparison() error {
 	both := union(c.Trial, c.Control)
 	switch {
 	case len(r.Plan.Metrics) == 0 || len(c.Trial) == 0 || c.Trial.Count() > MaxCompared || c.Control.Count() > MaxCompared:
-		return errors.New("a comparison of nothing, or of too many robots")
+		return errors.New("the comparison has no metrics, no robots or too many robots")
 	case !isNormalized(c.Trial) || !isNormalized(c.Control) || !subset(both, r.Extract.Robots) || len(intersect(c.Trial, c.Control)) > 0:
-		return errors.New("a robot is compared that is not in the roster, or with itself")
+		return errors.New("a compared robot is not in the member list, or is in both groups")
 	case slices.ContainsFunc(c.Answers, func(a Answer) bool { return !both.Has(int(a.Robot)) || !validMeasures(a.Measures, &r.Plan) }), c.answered().Count() != len(c.Answers):
-		return errors.New("a sample that nobody asked for")
+		return errors.New("the comparison contains a sample that was not requested")
 	case c.Judged && len(c.Findings) != len(r.Plan.Metrics), !c.Judged && len(c.Findings) > 0:
 		return fmt.Errorf("%d findings for %d metrics", len(c.Findings), len(r.Plan.Metrics))
 	}

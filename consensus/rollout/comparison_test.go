@@ -114,7 +114,7 @@ func TestEachStageIsComparedAndTheLastWithItsHistory(t *testing.T) {
 		g.untilCompared()
 	}
 	require.Equal(t, []string{"canary: 2 against 18", "wave 1: 6 against 12", "wave 2: 12 against 0", "soak: 20 against 0"}, seen)
-	require.Contains(t, Explain(g.state.Order()), "final watch: robot 0, robot 2 and 8 more: path_error_m 0.21, before the release 0.12; worse by 75 %")
+	require.Contains(t, Explain(g.state.Order()), "held in final soak: robot 0, robot 2 and 8 more: path_error_m 0.21 (0.12 before the release); worse by 75%")
 	g.command(VerbResume)
 	require.NoError(t, g.advance())
 	require.Equal(t, order.Finished, g.state.Rollout.Status)

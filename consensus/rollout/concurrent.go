@@ -112,7 +112,7 @@ func (s *State) advance() error {
 	}
 	open := s.openRollouts()
 	if s.Rollout.ended() && len(open) > 0 && s.Clock-s.Rollout.BatchAt < showSeconds {
-		return fmt.Errorf("%w: orders show that rollout %d has ended", ErrNotYet, s.Rollout.ID)
+		return fmt.Errorf("%w: the end of rollout %d is still being announced", ErrNotYet, s.Rollout.ID)
 	}
 	moved := s.Rollout.ended() && len(open) > 0
 	if moved {
@@ -132,7 +132,7 @@ func (s *State) advance() error {
 	if s.chooseDisplayed() || moved || len(s.Beside) < beside { // a replaced rollout has drained
 		return nil
 	}
-	return cmp.Or(waits, fmt.Errorf("%w: plans that are over", ErrNotYet))
+	return cmp.Or(waits, fmt.Errorf("%w: the remaining plans have expired", ErrNotYet))
 }
 
 // showSeconds is how long orders contain a rollout that has just started or ended, so that users
@@ -205,7 +205,7 @@ func (s *State) takeTurn() (wait string, closed bool) {
 			first = union(first, other.unsettled())
 		}
 		if len(first) > 0 {
-			return fmt.Sprintf("%s: %s first, for rollout %d of %s", stageName(mine.Stage, mine.Wave), robots(first), r.ID, r.Plan.Component), false
+			return fmt.Sprintf("%s: waiting for %s to finish updating in rollout %d (%s)", stageDisplayName(mine.Stage, mine.Wave), robots(first), r.ID, r.Plan.Component), false
 		}
 	}
 	for _, r := range s.unfinishedRollouts() {
@@ -263,11 +263,11 @@ func (s *State) mayStartConcurrently(p *Plan) error {
 			continue
 		}
 		if s.Level < ChoiceLevel || r.Plan.Component == p.Component || r.Plan.isDowngrade() || p.isDowngrade() {
-			return fmt.Errorf("%w: rollout %d of %s %s is %s; wait for it, or roll it back", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version, r.Status)
+			return fmt.Errorf("%w: rollout %d (%s %s) is %s; wait for it to end, or roll it back", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version, statusDisplayName(r.Status))
 		}
 	}
 	if n := p.Choice.Replaces; n != 0 && s.replaced(p) == nil {
-		return fmt.Errorf("%w: rollout %d of %s is over, or being taken back: there is nothing to replace", ErrNoRollout, n, p.Component)
+		return fmt.Errorf("%w: cannot replace rollout %d (%s): it has ended or is rolling back", ErrNoRollout, n, p.Component)
 	}
 	return nil
 }
@@ -285,7 +285,7 @@ func (s *State) checkStateSize() error {
 		}
 	}
 	if n > MaxStateBytes-restBytes {
-		return fmt.Errorf("%w: %d rollouts beside each other are too many for so many robots; wait until one has ended", ErrFull, len(s.Beside)+1)
+		return fmt.Errorf("%w: %d concurrent rollouts are too many for a swarm of this size; wait until a rollout has ended", ErrFull, len(s.Beside)+1)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -23,7 +24,7 @@ func (p *Preview) detectionNotes() []string {
 		switch share := Bound(st.Limit, n); {
 		case n < p.Robots && (st.Stage == order.Canary || st.Stage == order.Wave && last && share <= found/2):
 			found = share
-			out = append(out, st.detectionNote(percent(share)+" % of robots"))
+			out = append(out, st.detectionNote(percent(share)+"%"))
 		case st.Stage == order.Soak && st.Soak > 0: // covers all robots, so no share applies
 			out = append(out, st.detectionNote(""))
 		}
@@ -31,24 +32,21 @@ func (p *Preview) detectionNotes() []string {
 	return out
 }
 
-// detectionNote returns a sentence such as "canary: 1 robot watched for 20h shows faults that hit
-// 95 % of robots, or a robot every 6h40m; rarer ones can pass". The argument is the text for the
-// share of affected robots, here "95 % of robots". If the stage has a soak time, the argument may
-// be empty.
-func (st *StagePreview) detectionNote(who string) string {
+// detectionNote returns a sentence such as "canary: 1 robot soaking for 20h can detect faults that
+// affect 95% of robots, or that occur every 6h40m on a robot; rarer faults can pass". The argument is
+// the share of affected robots, here "95%". If the stage has a soak time, it may be empty.
+func (st *StagePreview) detectionNote(share string) string {
 	n := st.Robots.Count()
-	robots, show := fmt.Sprintf("%d robots", n), "show"
-	if n == 1 {
-		robots, show = "1 robot", "shows"
+	robots := countRobots(n)
+	var faults []string
+	if share != "" {
+		faults = append(faults, "that affect "+share+" of robots")
 	}
 	if each := max(st.Soak, st.Exposure/time.Duration(n)); each > 0 {
-		robots += " watched for " + approxDuration(each)
-		if who != "" {
-			who += ", or "
-		}
-		who += "a robot every " + approxDuration(detectableMTBF(st.Limit, time.Duration(n)*each))
+		robots += " soaking for " + approxDuration(each)
+		faults = append(faults, "that occur every "+approxDuration(detectableMTBF(st.Limit, time.Duration(n)*each))+" on a robot")
 	}
-	return fmt.Sprintf("%s: %s %s faults that hit %s; rarer ones can pass", stageDisplayName(st.Stage, st.Wave), robots, show, who)
+	return fmt.Sprintf("%s: %s can detect faults %s; rarer faults can pass", stageDisplayName(st.Stage, st.Wave), robots, strings.Join(faults, ", or "))
 }
 
 // approxDuration formats d to about two significant digits: 45s, 30m, 6h40m, 32h, 12 days.

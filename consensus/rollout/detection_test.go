@@ -28,23 +28,23 @@ func TestWhatChecksShow(t *testing.T) {
 		{"four robots", []StagePreview{
 			stage(order.Canary, 0, 1, 0, 2*h, 20*h), stage(order.Wave, 1, 1, 0, h/2, 0), stage(order.Wave, 2, 2, 0, h/2, 0), stage(order.Soak, 0, 4, 0, 24*h, 0),
 		}, []string{
-			"canary: 1 robot watched for 20h shows faults that hit 95 % of robots, or a robot every 6h40m; rarer ones can pass",
-			"final watch: 4 robots watched for 24h show faults that hit a robot every 32h; rarer ones can pass",
+			"canary: 1 robot soaking for 20h can detect faults that affect 95% of robots, or that occur every 6h40m on a robot; rarer faults can pass",
+			"final soak: 4 robots soaking for 24h can detect faults that occur every 32h on a robot; rarer faults can pass",
 		}},
 		{"four hundred", []StagePreview{
 			stage(order.Canary, 0, 20, 0, 2*h, 20*h), stage(order.Wave, 1, 38, 1, h/2, 0), stage(order.Wave, 2, 38, 1, h/2, 0),
 			stage(order.Wave, 3, 76, 1, h/2, 0), stage(order.Wave, 4, 228, 1, h/2, 0), stage(order.Soak, 0, 400, 1, 24*h, 0),
 		}, []string{
-			"canary: 20 robots watched for 2h show faults that hit 14 % of robots, or a robot every 13h; rarer ones can pass",
-			"wave 3: 76 robots watched for 30m show faults that hit 6.1 % of robots, or a robot every 8h; rarer ones can pass",
-			"final watch: 400 robots watched for 24h show faults that hit a robot every 84 days; rarer ones can pass",
+			"canary: 20 robots soaking for 2h can detect faults that affect 14% of robots, or that occur every 13h on a robot; rarer faults can pass",
+			"wave 3: 76 robots soaking for 30m can detect faults that affect 6.1% of robots, or that occur every 8h on a robot; rarer faults can pass",
+			"final soak: 400 robots soaking for 24h can detect faults that occur every 84 days on a robot; rarer faults can pass",
 		}},
 		{"on the bench", []StagePreview{stage(order.Canary, 0, 2, 0, 0, 0), stage(order.Wave, 1, 2, 2, 0, 0), stage(order.Soak, 0, 4, 0, 10*time.Second, 0)}, []string{
-			"canary: 2 robots show faults that hit 77.7 % of robots; rarer ones can pass",
-			"final watch: 4 robots watched for 10s show faults that hit a robot every 13s; rarer ones can pass",
+			"canary: 2 robots can detect faults that affect 77.7% of robots; rarer faults can pass",
+			"final soak: 4 robots soaking for 10s can detect faults that occur every 13s on a robot; rarer faults can pass",
 		}},
 		{"one robot", []StagePreview{stage(order.Canary, 0, 1, 0, h, 0), stage(order.Soak, 0, 1, 0, 24*h, 0)}, []string{
-			"final watch: 1 robot watched for 24h shows faults that hit a robot every 8h; rarer ones can pass",
+			"final soak: 1 robot soaking for 24h can detect faults that occur every 8h on a robot; rarer faults can pass",
 		}},
 		{"no check can fail", []StagePreview{stage(order.Canary, 0, 1, 1, h, 0), stage(order.Soak, 0, 1, 1, h, 0)}, nil},
 	} {

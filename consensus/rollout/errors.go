@@ -9,36 +9,38 @@ var (
 	// ErrDecision means that the decision is malformed. Do not retry it.
 	ErrDecision = errors.New("rollout: malformed decision")
 	// ErrApplied means that the log index was already applied. The state is unchanged.
-	ErrApplied = errors.New("rollout: log index applied before")
+	ErrApplied = errors.New("rollout: log entry already applied")
 	// ErrTooNew means that only newer builds can apply the decision. The replica must stop and keep
 	// its state until Starling is updated.
-	ErrTooNew = errors.New("rollout: this build is too old for the log")
+	ErrTooNew = errors.New("rollout: this version of Starling is too old for the replicated log")
 	// ErrStale means that the document refers to outdated state. Rebuild it and sign again.
+	// Released commands match its text.
 	ErrStale = errors.New("rollout: made against what is not current")
 	// ErrReplay means that the key has already used the intent's counter. Sign with a higher one.
+	// Released commands match its text, and the words "has used N" after it.
 	ErrReplay = errors.New("rollout: intent was seen before")
 	// ErrSeen is wrapped together with ErrReplay if the counter is the key's latest. A client that
 	// retries an intent can conclude that the first attempt succeeded.
-	ErrSeen = errors.New("rollout: it was applied already")
+	ErrSeen = errors.New("rollout: already applied")
 	// ErrBusy means that an unfinished rollout prevents the change. Roll it back or wait.
-	ErrBusy = errors.New("rollout: another one is not finished")
+	ErrBusy = errors.New("rollout: conflict with another rollout")
 	// ErrExpired means that the plan has expired. Sign a new one.
-	ErrExpired = errors.New("rollout: plan has expired")
+	ErrExpired = errors.New("rollout: the plan expired")
 	// ErrForbidden means that the release may not run or may not replace the active release. The
 	// message names the rule.
-	ErrForbidden = errors.New("rollout: release may not run")
+	ErrForbidden = errors.New("rollout: not allowed")
 	// ErrImpossible means that this swarm can never satisfy the plan. Change the plan.
 	ErrImpossible = errors.New("rollout: plan cannot be satisfied")
 	// ErrNoRollout means that the rollout does not exist or has ended.
 	ErrNoRollout = errors.New("rollout: no such rollout")
 	// ErrNotYet means that an advance needs more time or evidence. The message gives the reason.
-	ErrNotYet = errors.New("rollout: not yet")
+	ErrNotYet = errors.New("rollout: not ready")
 	// ErrOldNews means that an observe or a report contains no new information.
-	ErrOldNews = errors.New("rollout: nothing new")
+	ErrOldNews = errors.New("rollout: no new information")
 	// ErrElectorate means that a voter change would leave too few, too many or duplicate voters.
-	ErrElectorate = errors.New("rollout: electorate cannot change so")
+	ErrElectorate = errors.New("rollout: invalid change of voters")
 	// ErrFull means that a table is at its bound. The message names the table and the remedy.
-	ErrFull = errors.New("rollout: no room")
+	ErrFull = errors.New("rollout: limit reached")
 )
 
 // busyRobot is an ErrBusy caused by a switching robot rather than by another rollout.

@@ -39,7 +39,7 @@ func NewExtract(plan *Plan, rel *manifest.Release, r *member.Roster, ref order.R
 		fits = fits || (st.Variant != "" && !st.Bench)
 	}
 	if !fits {
-		return Extract{}, fmt.Errorf("%w: no robot of the roster has a variant of %s %s", ErrImpossible, rel.Component, rel.Version)
+		return Extract{}, fmt.Errorf("%w: no variant of %s %s matches any robot", ErrImpossible, rel.Component, rel.Version)
 	}
 	return x, nil
 }
@@ -72,7 +72,7 @@ func (x *Extract) stratify(rel *manifest.Release, robots []member.Member) error 
 		}
 		return nil
 	}
-	return fmt.Errorf("%w: more than %d kinds of robots", ErrImpossible, MaxStrata)
+	return fmt.Errorf("%w: the robots form more than %d groups by variant", ErrImpossible, MaxStrata)
 }
 
 func compareStrata(a, b Stratum) int {
@@ -105,13 +105,13 @@ func (x *Extract) only(set member.Set) Extract {
 // roster, so each voter checks separately that x matches the roster.
 func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 	if x.Roster != s.Roster {
-		return fmt.Errorf("%w: the extract is of roster %d, current is %d; start anew", ErrStale, x.Roster.Epoch, s.Roster.Epoch)
+		return fmt.Errorf("%w: the plan is based on member list %d, but the current list is %d; run the command again", ErrStale, x.Roster.Epoch, s.Roster.Epoch)
 	}
 	if x.Trust != s.Trust.Digest {
-		return fmt.Errorf("%w: the extract is of trust metadata %s, current is %s; start anew", ErrStale, x.Trust.Short(), s.Trust.Digest.Short())
+		return fmt.Errorf("%w: the plan is based on trust metadata %s, but the current metadata is %s; run the command again", ErrStale, x.Trust.Short(), s.Trust.Digest.Short())
 	}
 	if len(x.Floors) != len(p.Floors) {
-		return fmt.Errorf("%w: %d floors for a plan with %d", ErrDecision, len(x.Floors), len(p.Floors))
+		return fmt.Errorf("%w: the extract has %d availability floors, but the plan has %d", ErrDecision, len(x.Floors), len(p.Floors))
 	}
 	for _, st := range x.Table {
 		if st.Variant != "" && !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Name == st.Variant }) {
@@ -125,30 +125,30 @@ func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 func (x *Extract) wellFormed() error {
 	n := x.Robots.Count()
 	if !isNormalized(x.Robots) || n == 0 || len(x.Keys) != n*len(envelope.Key{}) || len(x.Strata) != n {
-		return fmt.Errorf("%w: extract of %d robots with %d bytes of keys and %d strata", ErrDecision, n, len(x.Keys), len(x.Strata))
+		return fmt.Errorf("%w: inconsistent extract: %d robots, %d bytes of keys, %d strata", ErrDecision, n, len(x.Keys), len(x.Strata))
 	}
 	for i, st := range x.Table {
 		if len(st.Variant) > maxLabelBytes || len(st.Model) > maxLabelBytes || len(st.Site) > maxLabelBytes || len(st.Role) > maxLabelBytes ||
 			(i > 0 && compareStrata(x.Table[i-1], st) >= 0) || i >= MaxStrata {
-			return fmt.Errorf("%w: extract: stratum %d is out of order, too long or too many", ErrDecision, i)
+			return fmt.Errorf("%w: extract: stratum %d is unsorted, too long or beyond the limit", ErrDecision, i)
 		}
 	}
 	for _, at := range x.Strata {
 		if int(at) >= len(x.Table) {
-			return fmt.Errorf("%w: extract: stratum %d of %d", ErrDecision, at, len(x.Table))
+			return fmt.Errorf("%w: extract: stratum %d is out of range (%d strata)", ErrDecision, at, len(x.Table))
 		}
 	}
 	seen := make(map[envelope.Key]bool, n)
 	for k := range slices.Chunk(x.Keys, len(envelope.Key{})) {
 		if key := envelope.Key(k); key.IsZero() || seen[key] {
-			return fmt.Errorf("%w: extract: key %s is zero or stands twice", ErrDecision, key.Short())
+			return fmt.Errorf("%w: extract: key %s is zero or a duplicate", ErrDecision, key.Short())
 		} else {
 			seen[key] = true
 		}
 	}
 	for _, f := range x.Floors {
 		if !isNormalized(f) || !subset(f, x.Robots) {
-			return fmt.Errorf("%w: extract: a floor covers robots that are not there", ErrDecision)
+			return fmt.Errorf("%w: extract: an availability floor covers unknown robots", ErrDecision)
 		}
 	}
 	return nil

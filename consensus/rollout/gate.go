@@ -102,7 +102,8 @@ func (s *State) mayRevert(bad member.Set) bool {
 	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
 }
 
-// passBlocker returns the reason why gate g cannot pass yet, or "" if it can.
+// passBlocker returns the reason why gate g cannot pass yet, or "" if it can. A stalled stage stores
+// the reason in the state, so its wording is frozen; see frozenReasons.
 //
 // Failures up to the gate's limit are tolerated. A robot that committed the release and then
 // stopped reporting also counts against that limit. Such a robot can keep the gate from passing,

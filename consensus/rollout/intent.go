@@ -21,11 +21,11 @@ func (s *State) openIntent(data []byte) (*Intent, []envelope.Key, error) {
 		return nil, nil, err
 	}
 	if (in.Format == SkipIntentFormat) != (in.Verb == VerbSkip) || (in.Format == SkipIntentFormat && s.Level < ChoiceLevel) {
-		return nil, nil, fmt.Errorf("%w: intent of format %d to %s; to skip robots takes format %d and feature level %d, the swarm is at %d",
+		return nil, nil, fmt.Errorf("%w: command of format %d to %s: skipping robots requires format %d and feature level %d, but the swarm is at level %d",
 			ErrImpossible, in.Format, in.Verb, SkipIntentFormat, ChoiceLevel, s.Level)
 	}
 	if in.Format != e.Format || (in.Format != IntentFormat && in.Format != SkipIntentFormat) || in.Swarm != s.Swarm || len(in.Reason) > maxIntentReason || in.Counter == 0 {
-		return nil, nil, fmt.Errorf("%w: intent of format %d for swarm %q, counter %d", ErrDecision, in.Format, in.Swarm, in.Counter)
+		return nil, nil, fmt.Errorf("%w: invalid command (format %d, swarm %q, counter %d)", ErrDecision, in.Format, in.Swarm, in.Counter)
 	}
 	var keys []envelope.Key
 	for _, sig := range e.Signatures {
@@ -60,7 +60,7 @@ func (s *State) recordCounter(keys []envelope.Key, value uint64) error {
 			at, _ = s.counter(k)
 		}
 		if len(s.Counters) >= order.MaxCounters {
-			return fmt.Errorf("%w: %d operators' keys are all that a swarm can count", ErrFull, order.MaxCounters)
+			return fmt.Errorf("%w: a swarm supports at most %d operator keys", ErrFull, order.MaxCounters)
 		}
 		s.Counters = slices.Insert(s.Counters, at, order.Counter{Key: k, Value: value})
 	}
@@ -88,11 +88,11 @@ func (s *State) intent(data []byte) error {
 		err = s.Rollout.checkInProgress()
 	case VerbSkip:
 		if in.Robots == nil {
-			return fmt.Errorf("%w: to skip takes robots", ErrDecision)
+			return fmt.Errorf("%w: the command names no robots to skip", ErrDecision)
 		}
 		err = s.skip(*in.Robots)
 	default:
-		err = fmt.Errorf("%w: verb %q", ErrDecision, in.Verb)
+		err = fmt.Errorf("%w: unknown command %q", ErrDecision, in.Verb)
 	}
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (s *State) selectRollout(in *Intent) error {
 		return nil
 	}
 	if in.Rollout != s.Rollouts || (s.Rollout == nil && in.Verb != VerbRollback) || (s.Rollout != nil && s.Rollout.ID != in.Rollout && in.To.IsZero()) {
-		return fmt.Errorf("%w: rollout %d, the last one is %d", ErrNoRollout, in.Rollout, s.Rollouts)
+		return fmt.Errorf("%w: rollout %d (the latest rollout is %d)", ErrNoRollout, in.Rollout, s.Rollouts)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (s *State) renewLease() {
 // checkInProgress returns ErrNoRollout if r cannot be paused, resumed or renewed any more.
 func (r *Rollout) checkInProgress() error {
 	if r.Status.Final() || r.Status == order.RollingOff || r.draining() {
-		return fmt.Errorf("%w: rollout %d is %s", ErrNoRollout, r.ID, r.Status)
+		return fmt.Errorf("%w: rollout %d is %s", ErrNoRollout, r.ID, statusDisplayName(r.Status))
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (s *State) pause(in *Intent) error {
 	}
 	known := r.Held == ByGate || r.Held == ByReport || r.Held == ByStall || r.Held == ByMetrics || (r.Held == ByOperator && in.Reason == "")
 	if !known {
-		s.hold(ByOperator, withReason("paused by the operator", in.Reason))
+		s.hold(ByOperator, withReason(pausedByOperator, in.Reason))
 	}
 	return nil
 }

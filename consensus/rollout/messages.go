@@ -20,7 +20,8 @@ func singleLine(s string) string {
 	}, strings.ToValidUTF8(s, " "))
 }
 
-// truncate shortens s to order.MaxReasonBytes at a character boundary.
+// truncate shortens s to order.MaxReasonBytes at a character boundary. Every text that passes through
+// it is stored in the state and must never change; see frozenReasons.
 func truncate(s string) string {
 	s = singleLine(s)
 	if len(s) <= order.MaxReasonBytes {
@@ -36,28 +37,41 @@ func truncate(s string) string {
 // stageDisplayName returns a stage's name for users. The log uses stageName.
 func stageDisplayName(stage order.Stage, wave uint8) string {
 	switch stage {
+	case order.Verify:
+		return "preparation"
 	case order.Sim:
 		return "simulation"
 	case order.HIL:
 		return "bench test"
 	case order.Soak:
-		return "final watch"
+		return "final soak"
 	}
 	return stageName(stage, wave)
 }
 
-// displayReason replaces the log's wording at the start of a reason with user-facing terms. The
-// log's wording is fixed, because all replicas must write the same bytes.
-func displayReason(reason string) string {
-	for _, w := range [...][2]string{
-		{"sim report by ", "simulation result by "}, {"hil report by ", "bench result by "}, {"sim: ", "simulation: "}, {"hil: ", "bench test: "}, {"soak", "final watch"},
-		{"no word of the operator for the length of the lease", "the operator was not heard for the length of the lease"},
-	} {
-		if rest, ok := strings.CutPrefix(reason, w[0]); ok {
-			return w[1] + rest
-		}
+// statusDisplayName returns a status in the words of messages.
+func statusDisplayName(s order.Status) string {
+	switch s {
+	case order.Running:
+		return "in progress"
+	case order.RollingOff:
+		return "rolling back"
+	case order.Finished:
+		return "completed"
+	case order.Reverted:
+		return "rolled back"
+	case order.Superseded:
+		return "replaced"
 	}
-	return reason
+	return s.String()
+}
+
+// countRobots returns "1 robot" or "n robots".
+func countRobots(n int) string {
+	if n == 1 {
+		return "1 robot"
+	}
+	return fmt.Sprintf("%d robots", n)
 }
 
 // withReason appends an optional reason to a statement.
@@ -88,7 +102,8 @@ func robots(set member.Set) string {
 	}
 }
 
-// failure returns the message that explains why a gate failed.
+// failure returns the message that explains why a gate failed. It is stored in the state, so its
+// wording is frozen; see frozenReasons.
 func (s *State) failure(g gate, bad member.Set) string {
 	why := fmt.Sprintf("%s failed: %d of %d robots failed (limit %d)", g.name, bad.Count(), g.cohort.Count(), g.Limit(g.cohort.Count()))
 	for _, i := range members(bad) {

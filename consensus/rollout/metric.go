@@ -32,7 +32,7 @@ func CheckMetricName(name string) error {
 		return r != '_' && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9')
 	}
 	if name == "" || len(name) > MaxMetricName || name[0] <= '9' || strings.ContainsFunc(name, odd) {
-		return fmt.Errorf("metric %.80q: want a name of at most %d letters, digits and _, which begins with no digit", name, MaxMetricName)
+		return fmt.Errorf("invalid metric name %.80q: expected at most %d letters, digits and underscores, not starting with a digit", name, MaxMetricName)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func ParseWatch(text string) (Watch, error) {
 	signed := percent < 0 || strings.HasPrefix(human.Trim(limit), "+")
 	permille := math.Round(10 * percent)
 	if err != nil || !signed || !(permille > -1000 && permille <= maxLimitPermille) || permille == 0 {
-		return w, fmt.Errorf("%s: want %s=+10%% if it may rise by 10 %%, or %[2]s=-10%% if it may fall by as much", text, w.Name)
+		return w, fmt.Errorf("invalid metric limit %q: expected %s=+10%% (may rise by 10%%) or %[2]s=-10%% (may fall by 10%%)", text, w.Name)
 	}
 	w.LimitPermille = int16(permille)
 	return w, nil
@@ -81,7 +81,7 @@ func (p *Plan) Watch(metrics []Watch) {
 // checkMetrics reports each problem in p.Metrics by calling the function bad.
 func (p *Plan) checkMetrics(bad func(string, ...any)) {
 	if len(p.Metrics) > MaxWatched {
-		bad("%d metrics are watched, the limit is %d", len(p.Metrics), MaxWatched)
+		bad("%d metrics are listed, but the limit is %d", len(p.Metrics), MaxWatched)
 		return
 	}
 	for i, w := range p.Metrics {
@@ -89,13 +89,13 @@ func (p *Plan) checkMetrics(bad func(string, ...any)) {
 		case err != nil:
 			bad("%v", err)
 		case w.LimitPermille == 0 || w.LimitPermille <= -1000 || w.LimitPermille > maxLimitPermille:
-			bad("metric %s may change by %d per mille", w.Name, w.LimitPermille)
+			bad("metric %s has an invalid limit of %d per mille", w.Name, w.LimitPermille)
 		case slices.ContainsFunc(p.Metrics[:i], func(o Watch) bool { return o.Name == w.Name }):
-			bad("metric %s is watched twice", w.Name)
+			bad("metric %s is listed twice", w.Name)
 		}
 	}
 	if len(p.Metrics) > 0 && !p.CanaryGate.hasSoakTime() && !p.WaveGate.hasSoakTime() && !p.SoakGate.hasSoakTime() {
-		bad("metrics are watched, and no stage has a watch time in which to measure them")
+		bad("comparing metrics requires a soak time in at least one stage")
 	}
 }
 

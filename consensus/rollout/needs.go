@@ -140,7 +140,7 @@ func (s *State) rollbackWithNeeds(in *Intent) error {
 		}
 		for _, n := range s.needsOf(c.Active.Digest) {
 			if _, highest := s.provided(n.Component); highest < n.Counter {
-				return fmt.Errorf("%w: %s %s needs a newer release of %s than the swarm has; roll that out first", ErrForbidden, c.Name, c.Active.Version, n.Component)
+				return fmt.Errorf("%w: %s %s needs a newer release of %s than the swarm has; roll out that release first", ErrForbidden, c.Name, c.Active.Version, n.Component)
 			}
 		}
 	}

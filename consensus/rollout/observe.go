@@ -19,14 +19,14 @@ var errNotOurs = errors.New("not about this rollout")
 // rollout stops immediately, without waiting for an advance decision.
 func (s *State) observe(reports [][]byte) error {
 	if !s.live() {
-		return fmt.Errorf("%w: nothing is rolling out", ErrNoRollout)
+		return fmt.Errorf("%w: no rollout is in progress", ErrNoRollout)
 	}
 	total := 0
 	for _, data := range reports {
 		total += len(data)
 	}
 	if len(reports) > MaxObserved || total > MaxObservedBytes {
-		return fmt.Errorf("%w: %d reports of %d bytes, the limits are %d and %d", ErrDecision, len(reports), total, MaxObserved, MaxObservedBytes)
+		return fmt.Errorf("%w: %d reports with %d bytes exceed the limit of %d reports and %d bytes", ErrDecision, len(reports), total, MaxObserved, MaxObservedBytes)
 	}
 	merged := 0
 	for i, data := range reports {
@@ -42,7 +42,7 @@ func (s *State) observe(reports [][]byte) error {
 		})
 	}
 	if merged == 0 {
-		return fmt.Errorf("%w: %d reports, all of them old or of robots that are in no batch", ErrOldNews, len(reports))
+		return fmt.Errorf("%w: all %d reports are outdated or come from robots that are in no batch", ErrOldNews, len(reports))
 	}
 	s.forEachRollout(func() { s.enforceGates() })
 	return nil

@@ -22,7 +22,7 @@ const (
 )
 
 // ErrPlan is wrapped by every error about a plan's contents.
-var ErrPlan = errors.New("rollout: plan")
+var ErrPlan = errors.New("rollout: invalid plan")
 
 // Prefetch selects the robots that may download a release before their batch opens.
 type Prefetch uint8
@@ -164,65 +164,65 @@ func (p *Plan) Check() error {
 		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{ErrPlan}, args...)...))
 	}
 	if p.Format != p.minFormat() {
-		bad("format %d; what it says is of format %d", p.Format, p.minFormat())
+		bad("the format is %d, but the contents require format %d", p.Format, p.minFormat())
 	}
 	p.Transfer.check(bad)
 	p.Choice.check(bad)
 	p.checkMetrics(bad)
 	if !manifest.ValidName(p.Component) || p.Release.IsZero() || !manifest.ValidVersion(p.Release.Version) || p.Release.Counter == 0 {
-		bad("names no release")
+		bad("no release is named")
 	}
 	if p.Release.Digest == p.From.Digest {
-		bad("release %s is what it starts from", p.Release.Version)
+		bad("release %s is already the active release", p.Release.Version)
 	}
 	if p.Expires <= p.Created {
-		bad("expires before it was created")
+		bad("the expiry time is not after the creation time")
 	}
 	if p.CanaryPermille > 1000 || p.BatchPermille > 1000 {
-		bad("a share above 1000 per mille: canary %d, batch %d", p.CanaryPermille, p.BatchPermille)
+		bad("shares must not exceed 1000 per mille (canary %d, batch %d)", p.CanaryPermille, p.BatchPermille)
 	}
 	if p.BatchPermille == 0 && p.BatchMax == 0 {
-		bad("no batch: set batch_permille or batch_max, or nothing could ever switch")
+		bad("the batch size is missing: set batch_permille or batch_max")
 	}
 	if n := len(p.Waves); n == 0 || n > MaxWaves || p.Waves[n-1] != 1000 {
-		bad("waves %v: want 1 to %d rising shares, the last 1000", p.Waves, MaxWaves)
+		bad("waves %v: expected 1 to %d increasing shares that end with 1000", p.Waves, MaxWaves)
 	}
 	for i := range p.Waves {
 		if p.Waves[i] == 0 || p.Waves[i] > 1000 || (i > 0 && p.Waves[i] <= p.Waves[i-1]) {
-			bad("waves %v do not rise from above 0 to 1000", p.Waves)
+			bad("waves %v: shares must increase, from above 0 to 1000", p.Waves)
 			break
 		}
 	}
 	for _, g := range []struct {
 		name string
 		Gate
-	}{{"canary", p.CanaryGate}, {"wave", p.WaveGate}, {"final watch", p.SoakGate}} {
+	}{{"canary", p.CanaryGate}, {"wave", p.WaveGate}, {"final soak", p.SoakGate}} {
 		if g.MaxFailuresPermille > 1000 || (g.OnFail != Hold && g.OnFail != Revert) || (g.OnPass != Advance && g.OnPass != Hold) {
-			bad("check of %s: failures %d per mille, on_fail %d, on_pass %d", g.name, g.MaxFailuresPermille, g.OnFail, g.OnPass)
+			bad("invalid settings for the %s stage: failures %d per mille, on_fail %d, on_pass %d", g.name, g.MaxFailuresPermille, g.OnFail, g.OnPass)
 		}
 	}
 	if p.MinHealthySeconds == 0 || p.HealthyDeadlineSeconds <= p.MinHealthySeconds {
-		bad("healthy_deadline %d s must exceed min_healthy %d s, and that 0", p.HealthyDeadlineSeconds, p.MinHealthySeconds)
+		bad("healthy_deadline (%ds) must be longer than min_healthy (%ds), and min_healthy must not be 0", p.HealthyDeadlineSeconds, p.MinHealthySeconds)
 	}
 	if p.SilenceDeadlineSeconds <= p.HealthyDeadlineSeconds {
-		bad("silence_deadline %d s must exceed healthy_deadline %d s, or a robot that is reverting would count as lost", p.SilenceDeadlineSeconds, p.HealthyDeadlineSeconds)
+		bad("silence_deadline (%ds) must be longer than healthy_deadline (%ds), so that a robot has time to roll back", p.SilenceDeadlineSeconds, p.HealthyDeadlineSeconds)
 	}
 	if p.InstallDeadlineSeconds == 0 {
-		bad("install_deadline 0: every robot would be deferred at once")
+		bad("install_deadline must not be 0: every robot would be deferred immediately")
 	}
 	if p.Prefetch > FetchAll || p.OnOperatorLost == Revert || p.OnOperatorLost > FinishHold {
-		bad("prefetch %d, on_operator_lost %d", p.Prefetch, p.OnOperatorLost)
+		bad("invalid prefetch (%d) or on_operator_lost (%d)", p.Prefetch, p.OnOperatorLost)
 	}
 	if len(p.Floors) > MaxFloors || len(p.Reason) > 200 || len(p.Waived) > 200 {
-		bad("more than %d floors, or a reason above 200 bytes", MaxFloors)
+		bad("more than %d availability floors, or a reason longer than 200 bytes", MaxFloors)
 	}
 	for _, f := range p.Floors {
 		if !manifest.ValidName(f.Label) || f.Value == "" || len(f.Value) > 64 {
-			bad("floor for %s=%q", f.Label, f.Value)
+			bad("invalid label %s=%q in an availability floor", f.Label, f.Value)
 		}
 	}
 	if p.DespiteQuarantine && p.Reason == "" {
-		bad("a release that is blocked needs a reason to go out again")
+		bad("rolling out a blocked release requires a reason")
 	}
 	return errors.Join(errs...)
 }
@@ -241,10 +241,10 @@ func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.E
 		return nil, nil, err
 	}
 	if e.Format != p.Format {
-		return nil, nil, fmt.Errorf("%w: of format %d inside an envelope for format %d", ErrPlan, p.Format, e.Format)
+		return nil, nil, fmt.Errorf("%w: the plan has format %d, but its envelope has format %d", ErrPlan, p.Format, e.Format)
 	}
 	if p.Swarm != swarm {
-		return nil, nil, fmt.Errorf("%w: for swarm %q inside an envelope for %q", ErrPlan, p.Swarm, swarm)
+		return nil, nil, fmt.Errorf("%w: the plan is for swarm %q, but its envelope is for swarm %q", ErrPlan, p.Swarm, swarm)
 	}
 	return &p, e, p.Check()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -49,7 +50,7 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 		return nil, err
 	}
 	if len(x.Floors) != len(plan.Floors) {
-		return nil, fmt.Errorf("%w: the extract was made for another plan", ErrDecision)
+		return nil, fmt.Errorf("%w: the extract belongs to another plan", ErrDecision)
 	}
 	r := &Rollout{Plan: *plan, PlanDigest: plan.Seal().Digest(), Extract: x}
 	r.Cohorts, r.Bench = cohorts(plan, r.PlanDigest, &x, &e)
@@ -59,7 +60,7 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	}
 	p.NotApplicable = minus(minus(minus(x.Robots, r.all()), r.Bench), p.Apart)
 	if p.Robots == 0 {
-		return p, fmt.Errorf("%w: no robot has a variant of %s", ErrImpossible, plan.Release)
+		return p, fmt.Errorf("%w: no variant of %s matches any robot", ErrImpossible, plan.Release)
 	}
 	if err := r.checkFloors(); err != nil {
 		return p, err
@@ -126,8 +127,8 @@ func (p *Preview) checkExpiry(plan *Plan) error {
 	var errs []error
 	for _, st := range p.Stages {
 		if st.Stage != order.Soak && st.Opens > life {
-			errs = append(errs, fmt.Errorf("%w: %s can open %s after the start at the earliest, and the plan ends after %s: give it longer, or ask for less watch time and fewer robot-hours before",
-				ErrImpossible, stageDisplayName(st.Stage, st.Wave), st.Opens, life))
+			errs = append(errs, fmt.Errorf("%w: %s can start after %s at the earliest, but the plan expires after %s; extend the plan, or reduce the soak times and robot-hours of the earlier stages",
+				ErrImpossible, stageDisplayName(st.Stage, st.Wave), human.FormatDuration(st.Opens), human.FormatDuration(life)))
 		}
 	}
 	return errors.Join(errs...)
@@ -135,7 +136,7 @@ func (p *Preview) checkExpiry(plan *Plan) error {
 
 // warn collects what an operator should know before signing.
 func (p *Preview) warn(r *Rollout) {
-	say := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
+	warnf := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
 	p.Warnings = append(p.Warnings, p.detectionNotes()...)
 	for _, st := range p.Stages {
 		if st.Stage == order.HIL {
@@ -143,28 +144,28 @@ func (p *Preview) warn(r *Rollout) {
 		}
 		n, name := st.Robots.Count(), stageDisplayName(st.Stage, st.Wave)
 		if st.Limit >= n {
-			say("%s: its check can never fail: %d of %d robots may", name, st.Limit, n)
+			warnf("%s can never fail: it has %s, and the failure limit is %d", name, countRobots(n), st.Limit)
 		}
 	}
 	if len(r.Cohorts[0]) == 0 {
-		say("no canaries: the first wave meets the release unproven")
+		warnf("no canaries: the first wave installs a release that no robot has tested")
 	}
 	share := r.Plan.CanaryPermille
 	drawn := minus(r.all(), r.Plan.Choice.Together).Count()
 	switch n, asked := p.Canaries.Count(), max(int(r.Plan.CanaryMin), ceilPermille(p.Robots, share)); {
 	case n > asked:
-		say("%d canaries instead of %d: each variant gives one", n, asked)
+		warnf("%d canaries instead of %d, because each variant needs its own canary", n, asked)
 	case len(r.Plan.Choice.First) == 0 && n < min(drawn, max(int(r.Plan.CanaryMin), ceilPermille(drawn, share))):
-		say("canaries: %d instead of %d, for only one of the robots that decide goes first; the others go with the waves", n, min(asked, drawn))
+		warnf("canaries: %d instead of %d, because only one voter can be a canary; the other voters update in the waves", n, min(asked, drawn))
 	}
 	if len(p.NotApplicable) > 0 {
-		say("%d robots have no variant of %s and keep what they run", p.NotApplicable.Count(), r.Plan.Release.Version)
+		warnf("%s will not be updated: no variant of %s matches", countRobots(p.NotApplicable.Count()), r.Plan.Release.Version)
 	}
 	if n := p.Apart.Count(); n > 0 {
-		say("%d robots do not take part, and keep what they run until a later rollout includes them", n)
+		warnf("this rollout excludes %s; excluded robots keep their release until a later rollout includes them", countRobots(n))
 	}
 	if r.Plan.HIL && len(r.Bench) == 0 {
-		say("bench test: no robot is labelled role=hil, so the result must come from another bench")
+		warnf("bench test: no robot is labelled role=hil, so the result must come from another bench")
 	}
 }
 
@@ -185,7 +186,7 @@ func (p *Preview) warnMetrics(r *Rollout) {
 		return
 	}
 	if !g.hasSoakTime() {
-		p.Warnings = append(p.Warnings, stageDisplayName(first.Stage, first.Wave)+" has no watch time: its metrics are not compared")
+		p.Warnings = append(p.Warnings, stageDisplayName(first.Stage, first.Wave)+" has no soak time, so its metrics are not compared")
 		return
 	}
 	kinds, controls := r.kinds(r.pickCompared(g.cohort)), minus(r.Extract.Robots, union(union(g.cohort, r.Bench), r.Plan.Choice.Last))
@@ -193,7 +194,7 @@ func (p *Preview) warnMetrics(r *Rollout) {
 	for _, trial := range kinds {
 		m, n := trial.Count(), min(r.sameKind(members(trial)[0], controls).Count(), MaxCompared/len(kinds))
 		if !(stats.Chance{Cases: 1, Of: stats.Choose(m+n, m)}).AtMost(alpha.Cases, alpha.Of) {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("metrics of %s: %d against %d robots of the model are too few for a test, so only a change beyond the limit holds it", robots(trial), m, n))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("metrics of %s: too few robots of this model for a significance test (%d updated, %d not updated), so only a change beyond the limit holds the rollout", robots(trial), m, n))
 		}
 	}
 }

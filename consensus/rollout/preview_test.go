@@ -53,15 +53,15 @@ func TestPreviewWarnsAndRefuses(t *testing.T) {
 	p, err := preview(t, g)
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"final watch: its check can never fail: 3 of 3 robots may",
-		"3 canaries instead of 1: each variant gives one",
+		"final soak can never fail: it has 3 robots, and the failure limit is 3",
+		"3 canaries instead of 1, because each variant needs its own canary",
 	}, p.Warnings)
 
 	g = newRig(t, 10, 1, 1)
 	g.plan.CanaryGate.ExposureSeconds = 100 * 86400
 	_, err = preview(t, g)
 	require.ErrorIs(t, err, ErrImpossible)
-	require.Contains(t, err.Error(), "wave 1 can open 2400h1m0s after the start")
+	require.Contains(t, err.Error(), "wave 1 can start after 2400h1m at the earliest")
 
 	g = newRig(t, 10, 1, 1)
 	g.plan.Floors = []Floor{{Label: "model", Value: "mk1", MinAvailable: 10}}
@@ -74,7 +74,7 @@ func TestPreviewSaysThatVotersAreHeldBack(t *testing.T) {
 	g.plan.CanaryPermille = 1000
 	p, err := preview(t, g)
 	require.NoError(t, err)
-	require.Contains(t, p.Warnings, "canaries: 7 instead of 10, for only one of the robots that decide goes first; the others go with the waves")
+	require.Contains(t, p.Warnings, "canaries: 7 instead of 10, because only one voter can be a canary; the other voters update in the waves")
 
 	g.plan.CanaryPermille = 700
 	p, err = preview(t, g)

@@ -18,10 +18,10 @@ func (s *State) publish(data []byte) error {
 		return err
 	}
 	if p.Format != PublishFormat || p.Swarm != s.Swarm {
-		return fmt.Errorf("%w: publish of format %d for swarm %q", ErrDecision, p.Format, p.Swarm)
+		return fmt.Errorf("%w: invalid request to publish (format %d, swarm %q)", ErrDecision, p.Format, p.Swarm)
 	}
 	if p.ExpectTrust != s.Trust.Digest || p.ExpectRoster != s.Roster.Digest {
-		return fmt.Errorf("%w: somebody else published first: now trust metadata %d.%d (%s) and roster %d (%s) are current; fetch them and publish again",
+		return fmt.Errorf("%w: another change was published first: trust metadata %d.%d (%s) and member list %d (%s) are now current; run the command again",
 			ErrStale, s.Trust.Root, s.Trust.Targets, s.Trust.Digest.Short(), s.Roster.Epoch, s.Roster.Digest.Short())
 	}
 	if err := s.mayPublish(&p); err != nil {
@@ -36,26 +36,26 @@ func (s *State) publish(data []byte) error {
 func (s *State) mayPublish(p *Publish) error {
 	t, u := s.Trust, p.Trust
 	if u.Root < t.Root || u.Timestamp < t.Timestamp || u.Snapshot < t.Snapshot || u.Targets < t.Targets || p.Roster.Epoch < s.Roster.Epoch {
-		return fmt.Errorf("%w: versions would go back: trust %d.%d.%d.%d after %d.%d.%d.%d, roster %d after %d", ErrForbidden,
+		return fmt.Errorf("%w: versions must not decrease: trust metadata %d.%d.%d.%d after %d.%d.%d.%d, member list %d after %d", ErrForbidden,
 			u.Root, u.Timestamp, u.Snapshot, u.Targets, t.Root, t.Timestamp, t.Snapshot, t.Targets, p.Roster.Epoch, s.Roster.Epoch)
 	}
 	sameTrust := u.Root == t.Root && u.Timestamp == t.Timestamp && u.Snapshot == t.Snapshot && u.Targets == t.Targets
 	if sameTrust != (u.Digest == t.Digest) || (p.Roster.Epoch == s.Roster.Epoch) != (p.Roster.Digest == s.Roster.Digest) {
-		return fmt.Errorf("%w: two documents with one version", ErrForbidden)
+		return fmt.Errorf("%w: a document and its version number must change together", ErrForbidden)
 	}
 	if u.Digest.IsZero() || p.Roster.Digest.IsZero() {
-		return fmt.Errorf("%w: publishes nothing", ErrDecision)
+		return fmt.Errorf("%w: the trust metadata or the member list is missing", ErrDecision)
 	}
 	if u == t {
 		if p.Roster == s.Roster {
-			return fmt.Errorf("%w: trust metadata and roster are current already", ErrOldNews)
+			return fmt.Errorf("%w: the trust metadata and the member list are already current", ErrOldNews)
 		}
 		if !bytesEqual(p.Roles, s.Roles) {
-			return fmt.Errorf("%w: roles change only with the trust metadata that delegates to them", ErrForbidden)
+			return fmt.Errorf("%w: changing the signing roles requires new trust metadata", ErrForbidden)
 		}
 	}
 	if p.Roles.Plan.Threshold == 0 || p.Roles.Roster.Threshold == 0 || p.Roles.Genesis.Threshold == 0 {
-		return fmt.Errorf("%w: nobody could sign for role plan, roster or genesis any more", ErrForbidden)
+		return fmt.Errorf("%w: the role plan, roster or genesis would have no signing key", ErrForbidden)
 	}
 	if err := p.Roles.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrForbidden, err)
@@ -69,10 +69,10 @@ func bytesEqual(a, b any) bool { return slices.Equal(canonical.Encode(a), canoni
 // and each report must announce support for the new level.
 func (s *State) raiseLevel(level uint, reports [][]byte) error {
 	if level != s.Level+1 {
-		return fmt.Errorf("%w: level %d after %d", ErrDecision, level, s.Level)
+		return fmt.Errorf("%w: feature level %d cannot follow level %d", ErrDecision, level, s.Level)
 	}
 	if len(reports) > order.MaxVoters {
-		return fmt.Errorf("%w: %d reports of %d voters", ErrDecision, len(reports), len(s.Electorate.Voters))
+		return fmt.Errorf("%w: %d reports for %d voters", ErrDecision, len(reports), len(s.Electorate.Voters))
 	}
 	announced := map[envelope.Key]bool{}
 	for _, data := range reports {
@@ -86,11 +86,11 @@ func (s *State) raiseLevel(level uint, reports [][]byte) error {
 	}
 	for _, v := range s.Electorate.Voters {
 		if !announced[v.Key] {
-			return fmt.Errorf("%w: voter %d has not announced level %d", ErrNotYet, v.Member, level)
+			return fmt.Errorf("%w: voter %d has not announced support for feature level %d", ErrNotYet, v.Member, level)
 		}
 	}
 	if level > order.Level {
-		return fmt.Errorf("%w: every voter, this one too, has announced level %d, and this build knows %d", ErrTooNew, level, order.Level)
+		return fmt.Errorf("%w: all voters have announced feature level %d, but this version supports only level %d", ErrTooNew, level, order.Level)
 	}
 	s.Level, s.Format = level, stateFormat(level)
 	return nil

@@ -28,7 +28,7 @@ func OpenReport(data []byte, trustScope string, keys envelope.Keys) (*Report, *e
 		return nil, nil, err
 	}
 	if r.Format != ReportFormat || (r.Stage != order.Sim && r.Stage != order.HIL) || len(r.By) > 64 || len(r.Summary) > 1000 || r.Failed > r.Runs {
-		return nil, nil, fmt.Errorf("%w: report of format %d on stage %s, %d of %d failed", ErrDecision, r.Format, r.Stage, r.Failed, r.Runs)
+		return nil, nil, fmt.Errorf("%w: invalid test result (format %d, stage %s, %d of %d runs failed)", ErrDecision, r.Format, r.Stage, r.Failed, r.Runs)
 	}
 	return &r, e, nil
 }
@@ -44,7 +44,7 @@ func (s *State) report(data []byte) error {
 		return r.checkInProgress() == nil && rep.Release == r.Plan.Release.Digest
 	})
 	if of < 0 {
-		return fmt.Errorf("%w: no rollout of %s waits for a report", ErrNoRollout, rep.Release.Short())
+		return fmt.Errorf("%w: no rollout of release %s is waiting for a test result", ErrNoRollout, rep.Release.Short())
 	}
 	r := s.unfinishedRollouts()[of]
 	accepted, wanted := &r.SimReport, r.Plan.Sim
@@ -54,9 +54,9 @@ func (s *State) report(data []byte) error {
 	digest := e.Digest()
 	switch {
 	case !wanted || r.Stage > rep.Stage:
-		return fmt.Errorf("%w: the plan asks for no %s report, or the stage has passed", ErrOldNews, rep.Stage)
+		return fmt.Errorf("%w: the plan requires no %s result, or that stage has already passed", ErrOldNews, stageDisplayName(rep.Stage, 0))
 	case digest == *accepted || digest == r.FailedReport:
-		return fmt.Errorf("%w: this %s report is known", ErrOldNews, rep.Stage)
+		return fmt.Errorf("%w: this %s result was already submitted", ErrOldNews, stageDisplayName(rep.Stage, 0))
 	case rep.Passed:
 		*accepted = digest
 		if r.Held == ByReport {

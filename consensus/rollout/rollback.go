@@ -13,18 +13,18 @@ import (
 // handled by rollbackActive. The release is blocked if any robot may have installed it.
 func (s *State) rollback(in *Intent) error {
 	r := s.Rollout
-	why := withReason("rolled back by the operator", in.Reason)
+	why := withReason(rolledBackByOperator, in.Reason)
 	c := s.componentListing(in.To)
 	switch {
 	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= ChoiceLevel: // targets an ended concurrent rollout
 		if o := s.unfinishedOf(c.Name); o != nil {
-			return fmt.Errorf("%w: rollout %d of %s is unfinished: take that one back first", ErrBusy, o.ID, c.Name)
+			return fmt.Errorf("%w: roll back rollout %d (%s) first", ErrBusy, o.ID, c.Name)
 		}
 		return s.rollbackActive(in, why)
 	case r == nil || r.Status == order.Finished || r.Status == order.Reverted:
 		return s.rollbackActive(in, why)
 	case !in.To.IsZero() && in.To != r.Plan.From:
-		return fmt.Errorf("%w: rollout %d is not finished, so it goes back to %s, not to %s; after that, say it again", ErrForbidden, r.ID, r.Plan.From, in.To)
+		return fmt.Errorf("%w: rollout %d has not completed, so it can only roll back to %s; roll it back first, then roll back to %s", ErrForbidden, r.ID, r.Plan.From, in.To)
 	case r.Status == order.RollingOff:
 		return nil
 	}
@@ -50,7 +50,7 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 		c = s.component(r.Plan.Component)
 	}
 	if c == nil {
-		return fmt.Errorf("%w: name the release to go back to", ErrNoRollout)
+		return fmt.Errorf("%w: specify the release to roll back to", ErrNoRollout)
 	}
 	last := r != nil && r.Status == order.Finished && c.Name == r.Plan.Component // r installed the active release
 	switch {
@@ -62,13 +62,13 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	}
 	switch {
 	case to.IsZero():
-		return fmt.Errorf("%w: nothing ran before %s; name a fallback", ErrForbidden, c.Active)
+		return fmt.Errorf("%w: %s has no previous release; specify a fallback release", ErrForbidden, c.Active)
 	case to != c.Previous && !slices.Contains(s.fallbacks(c.Name), to):
-		return fmt.Errorf("%w: %s lists no fallback %s", ErrForbidden, c.Active, to)
+		return fmt.Errorf("%w: %s does not list %s as a fallback release", ErrForbidden, c.Active, to)
 	case to.Counter < c.Floor:
 		return fmt.Errorf("%w: %s is below the security floor %d", ErrForbidden, to, c.Floor)
 	case s.quarantined(to.Digest):
-		return fmt.Errorf("%w: %s is blocked itself", ErrForbidden, to)
+		return fmt.Errorf("%w: the rollback target %s is blocked", ErrForbidden, to)
 	}
 	was := c.Active
 	s.quarantine(c.Name, was)

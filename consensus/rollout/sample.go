@@ -74,7 +74,7 @@ func (s *State) question(r *Rollout) Question {
 func (s *State) CheckSample(robot member.Index, sealed []byte) error {
 	_, m, err := s.openSample(sealed)
 	if err == nil && m.Robot != robot {
-		return fmt.Errorf("%w: robot %d sends the sample of robot %d", ErrDecision, robot, m.Robot)
+		return fmt.Errorf("%w: robot %d sent the sample of robot %d", ErrDecision, robot, m.Robot)
 	}
 	return err
 }
@@ -92,19 +92,19 @@ func (s *State) openSample(sealed []byte) (*Rollout, *Sample, error) {
 	all := s.unfinishedRollouts()
 	i := slices.IndexFunc(all, func(r *Rollout) bool { return r.comparing() && s.question(r) == m.Question })
 	if i < 0 || !all[i].unanswered().Has(int(m.Robot)) {
-		return nil, nil, fmt.Errorf("%w: no comparison waits for this sample of robot %d", ErrOldNews, m.Robot)
+		return nil, nil, fmt.Errorf("%w: no comparison is waiting for this sample of robot %d", ErrOldNews, m.Robot)
 	}
 	r := all[i]
 	if err := e.Verify(envelope.SwarmScope(s.Swarm), envelope.Only(r.Extract.Key(m.Robot))); err != nil {
 		return nil, nil, err
 	}
 	if m.Format != SampleFormat || e.Format != SampleFormat || !validMeasures(m.Measures, &r.Plan) {
-		return nil, nil, fmt.Errorf("%w: the sample of robot %d has other metrics than the plan", ErrDecision, m.Robot)
+		return nil, nil, fmt.Errorf("%w: the sample of robot %d does not match the plan's metrics", ErrDecision, m.Robot)
 	}
 	// Otherwise a leader could collect a sample before the release had any effect, and submit it
 	// later.
 	if r.Comparison.Trial.Has(int(m.Robot)) && (m.Running != r.Plan.Release.Digest || m.RanSeconds < m.Question.Seconds/2) {
-		return nil, nil, fmt.Errorf("%w: the sample of robot %d is not of %d s with the release", ErrDecision, m.Robot, m.Question.Seconds)
+		return nil, nil, fmt.Errorf("%w: the sample of robot %d does not cover %ds on the release", ErrDecision, m.Robot, m.Question.Seconds)
 	}
 	return r, &m, nil
 }
@@ -118,7 +118,7 @@ func validMeasures(all []Measure, p *Plan) bool {
 // whole decision, because an honest leader checks each one.
 func (s *State) sample(all [][]byte) error {
 	if len(all) > MaxObserved {
-		return fmt.Errorf("%w: %d samples, the limit is %d", ErrDecision, len(all), MaxObserved)
+		return fmt.Errorf("%w: %d samples exceed the limit of %d", ErrDecision, len(all), MaxObserved)
 	}
 	for i, sealed := range all {
 		r, m, err := s.openSample(sealed)

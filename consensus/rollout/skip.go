@@ -18,13 +18,13 @@ func (s *State) skip(set member.Set) error {
 		return err
 	}
 	if !isNormalized(set) || len(set) == 0 || !subset(set, r.Extract.Robots) {
-		return fmt.Errorf("%w: to skip takes robots that the rollout knows", ErrDecision)
+		return fmt.Errorf("%w: only robots of this rollout can be skipped", ErrDecision)
 	}
 	if switching := intersect(set, s.switching()); len(switching) > 0 {
-		return busyRobot(robots(switching) + " is switching now: it cannot be skipped before it is through")
+		return busyRobot("cannot skip " + robots(switching) + " in the middle of an update; wait until the update has ended")
 	}
 	if left := minus(union(r.all(), r.Bench), set); len(left) == 0 {
-		return fmt.Errorf("%w: nobody would be left; take the rollout back instead", ErrImpossible)
+		return fmt.Errorf("%w: cannot skip all robots; roll back instead", ErrImpossible)
 	}
 	canaries := intersect(r.Cohorts[0], set)
 	r.Cohorts = slices.Clone(r.Cohorts)

@@ -23,10 +23,10 @@ func (s *State) start(d *Start) error {
 		return err
 	}
 	if in.Verb != VerbStart || in.Plan != env.Digest() {
-		return fmt.Errorf("%w: the intent to %s is not for plan %s", ErrDecision, in.Verb, env.Digest().Short())
+		return fmt.Errorf("%w: the %s command does not refer to plan %s", ErrDecision, in.Verb, env.Digest().Short())
 	}
 	if got := d.Extract.Digest(); got != in.Extract {
-		return fmt.Errorf("%w: the extract %s is not the one that the operator signed for, %s", ErrDecision, got.Short(), in.Extract.Short())
+		return fmt.Errorf("%w: the extract is %s, but the operator signed %s", ErrDecision, got.Short(), in.Extract.Short())
 	}
 	rel, err := decodeAs(d.Release, plan.Release, plan.Component)
 	if err != nil {
@@ -47,14 +47,14 @@ func (s *State) start(d *Start) error {
 // decodeAs parses an encoded release and checks that it is the one that ref names.
 func decodeAs(data []byte, ref manifest.Ref, component string) (*manifest.Release, error) {
 	if manifest.Sum(data) != ref.Digest {
-		return nil, fmt.Errorf("%w: the release that came along is not %s", ErrDecision, ref)
+		return nil, fmt.Errorf("%w: the attached release is not %s", ErrDecision, ref)
 	}
 	rel, err := manifest.DecodeRelease(data)
 	if err != nil {
 		return nil, err
 	}
 	if rel.Ref() != ref || rel.Component != component {
-		return nil, fmt.Errorf("%w: %s is %s %s, counter %d", ErrDecision, ref, rel.Component, rel.Version, rel.Counter)
+		return nil, fmt.Errorf("%w: %s does not match the attached release %s %s (counter %d)", ErrDecision, ref, rel.Component, rel.Version, rel.Counter)
 	}
 	return rel, nil
 }
@@ -65,43 +65,43 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		return err
 	}
 	if !p.Transfer.IsZero() && s.Level < TransferLevel {
-		return fmt.Errorf("%w: limits for transfers need feature level %d, the swarm is at %d: plan without max-rate and only-when", ErrImpossible, TransferLevel, s.Level)
+		return fmt.Errorf("%w: transfer limits require feature level %d, but the swarm is at level %d; remove --max-rate and --only-when", ErrImpossible, TransferLevel, s.Level)
 	}
 	if len(p.Metrics) > 0 && s.Level < MetricsLevel {
-		return fmt.Errorf("%w: to watch metrics needs feature level %d, the swarm is at %d", ErrImpossible, MetricsLevel, s.Level)
+		return fmt.Errorf("%w: comparing metrics requires feature level %d, but the swarm is at level %d", ErrImpossible, MetricsLevel, s.Level)
 	}
 	if rel.Format > manifest.PlainReleaseFormat && s.Level < ChoiceLevel {
-		return fmt.Errorf("%w: a release that needs other components takes feature level %d, the swarm is at %d", ErrImpossible, ChoiceLevel, s.Level)
+		return fmt.Errorf("%w: a release that depends on other components requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
 	}
 	if s.Time > p.Expires {
-		return fmt.Errorf("%w: %d s ago; sign a new plan", ErrExpired, s.Time-p.Expires)
+		return fmt.Errorf("%w %s ago; create a new plan", ErrExpired, formatSeconds(uint64(s.Time-p.Expires)))
 	}
 	active := s.from(p)
 	if s.component(p.Component) == nil && len(s.Components) == order.MaxComponents {
-		return fmt.Errorf("%w: %d components are all that a swarm can have", ErrFull, order.MaxComponents)
+		return fmt.Errorf("%w: a swarm supports at most %d components", ErrFull, order.MaxComponents)
 	}
 	if p.From != active.Active {
-		return fmt.Errorf("%w: the plan was made when %s was active, now it is %s; make a new plan", ErrStale, p.From, active.Active)
+		return fmt.Errorf("%w: the plan was created when %s was active, but the active release is now %s; create a new plan", ErrStale, p.From, active.Active)
 	}
 	if r := s.replaced(p); r != nil && r.Batch > 0 && p.Release.Counter <= r.Plan.Release.Counter {
-		return fmt.Errorf("%w: %s is older than %s, which it should replace, and robots that run that would keep it; take rollout %d back first", ErrForbidden, p.Release, r.Plan.Release, r.ID)
+		return fmt.Errorf("%w: %s cannot replace the newer release %s, which some robots already run; roll back rollout %d first", ErrForbidden, p.Release, r.Plan.Release, r.ID)
 	}
 	for _, k := range s.Kept {
 		if len(p.Choice.Only) == 0 && k.Component == p.Component && k.Counter > p.Release.Counter && s.aboveActive(k) {
-			return fmt.Errorf("%w: some robots run a release that is newer than %s, and would keep it; take that back first, by a rollback to %s", ErrForbidden, p.Release, active.Active)
+			return fmt.Errorf("%w: some robots run a release that is newer than %s and would keep it; first roll back to %s", ErrForbidden, p.Release, active.Active)
 		}
 	}
 	if p.Release.Counter < active.Floor {
-		return fmt.Errorf("%w: %s has counter %d, below the security floor %d", ErrForbidden, p.Release, p.Release.Counter, active.Floor)
+		return fmt.Errorf("%w: %s has counter %d, which is below the security floor %d", ErrForbidden, p.Release, p.Release.Counter, active.Floor)
 	}
 	if s.quarantined(p.Release.Digest) && !p.DespiteQuarantine {
-		return fmt.Errorf("%w: %s failed before and is blocked; ship a better one, or plan with allow-blocked and a reason", ErrForbidden, p.Release)
+		return fmt.Errorf("%w: %s was rolled back and is blocked; ship a fixed release, or use --allow-blocked with --reason", ErrForbidden, p.Release)
 	}
 	if !rel.MayReplace(p.From) {
-		return fmt.Errorf("%w: %s replaces only %s, active is %s; go through one of those", ErrForbidden, p.Release, strings.Join(rel.From, ", "), p.From)
+		return fmt.Errorf("%w: %s can only be installed over %s, but the active release is %s; roll out one of those releases first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), p.From)
 	}
 	if r := s.replaced(p); r != nil && r.Batch > 0 && !rel.MayReplace(r.Plan.Release) {
-		return fmt.Errorf("%w: %s replaces only %s, and some robots run %s; take rollout %d back first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), r.Plan.Release, r.ID)
+		return fmt.Errorf("%w: %s can only be installed over %s, but some robots run %s; roll back rollout %d first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), r.Plan.Release, r.ID)
 	}
 	if !p.From.IsZero() && p.Release.Counter <= p.From.Counter {
 		return cmp.Or(mayDowngrade(p, from), s.checkDowngradeNeeds(p))
@@ -113,7 +113,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 // argument from is the encoded active release.
 func mayDowngrade(p *Plan, from []byte) error {
 	if len(from) == 0 {
-		return fmt.Errorf("%w: %s is not newer than %s (counter %d, %d); to go back, send the active release along", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)
+		return fmt.Errorf("%w: %s is not newer than %s (counters %d and %d); a downgrade request must include the active release", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)
 	}
 	old, err := decodeAs(from, p.From, p.Component)
 	if err != nil {
@@ -133,7 +133,7 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	}
 	r.Cohorts, r.Bench = cohorts(p, plan, &x, &s.Electorate)
 	if len(r.all()) == 0 {
-		return fmt.Errorf("%w: no robot of the roster has a variant of %s", ErrImpossible, p.Release)
+		return fmt.Errorf("%w: no variant of %s matches any robot", ErrImpossible, p.Release)
 	}
 	if err := r.checkFloors(); err != nil {
 		return err
@@ -156,9 +156,9 @@ func (r *Rollout) checkFloors() error {
 	var errs []error
 	for i, f := range r.Plan.Floors {
 		if n := r.Extract.Floors[i].Count(); n > 0 && n <= int(f.MinAvailable) && len(intersect(r.Extract.Floors[i], r.all())) > 0 {
-			errs = append(errs, fmt.Errorf("%w: the floor keeps %d robots with %s=%s in service, and there are %d: none could ever switch", ErrImpossible, f.MinAvailable, f.Label, f.Value, n))
+			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %s with %s=%s in service, but the swarm has only %d, so none could update", ErrImpossible, countRobots(int(f.MinAvailable)), f.Label, f.Value, n))
 		} else if t := intersect(intersect(r.Extract.Floors[i], r.all()), r.Plan.Choice.Together).Count(); t > 1 && n-t < int(f.MinAvailable) {
-			errs = append(errs, fmt.Errorf("%w: the floor keeps %d of %d robots with %s=%s in service, and %d of them switch together", ErrImpossible, f.MinAvailable, n, f.Label, f.Value, t))
+			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %d of %d robots with %s=%s in service, but %d of them must update together", ErrImpossible, f.MinAvailable, n, f.Label, f.Value, t))
 		}
 	}
 	return errors.Join(errs...)

@@ -80,7 +80,7 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 	reverting := r != nil && r.Status == order.RollingOff
 	if !planted.Is("keep-quarantined") && !running.IsZero() && (o.Quarantined(running) || (r != nil && running == r.Release.Digest && (reverting || r.Status == order.Reverted))) {
 		if c.Active.Digest == running {
-			return Target{Reason: "what it runs is blocked and active at once; waiting for the operator"}
+			return Target{Reason: "the active release is blocked; waiting for an operator"}
 		}
 		if c.Active.IsZero() && r != nil && running != r.Release.Digest {
 			// There is no release to roll back to, but the rollout offers a new one.
@@ -88,7 +88,7 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 				return t
 			}
 		}
-		return Target{Cause: GoingBack, Release: c.Active, May: MayArm, Reason: "the release it runs was taken back"}
+		return Target{Cause: GoingBack, Release: c.Active, May: MayArm, Reason: "the release was rolled back"}
 	}
 	if r != nil {
 		if t, decided := inRollout(r, me, running); decided {
@@ -96,21 +96,23 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 		}
 	}
 	switch {
-	case c.Active.IsZero() || c.Active.Digest == running:
-		return Target{Reason: "runs what is active"}
+	case c.Active.IsZero():
+		return Target{Reason: "no release is active"}
+	case c.Active.Digest == running:
+		return Target{Reason: "the active release is installed"}
 	case o.Level >= ChoiceLevel && runs.Counter > c.Active.Counter && !o.Quarantined(manifest.Digest{}):
 		if o.Level >= RecoveryLevel && r != nil && r.Opened.Has(int(me)) { // deferred, so it must be able to report that it is ready
 			if t, decided := inRollout(r, me, r.From.Digest); decided {
 				return t
 			}
 		}
-		return Target{Reason: "runs a newer release than the swarm"}
+		return Target{Reason: "the installed release is newer than the active release"}
 	case o.Quarantined(c.Active.Digest):
-		return Target{Reason: "what is active is blocked; waiting for the operator"}
+		return Target{Reason: "the active release is blocked; waiting for an operator"}
 	case reverting:
-		return Target{Cause: CatchingUp, Release: c.Active, May: MayFetch, Reason: "waits until the rollout is taken back everywhere"}
+		return Target{Cause: CatchingUp, Release: c.Active, May: MayFetch, Reason: "waiting for the rollback to complete"}
 	}
-	return Target{Cause: CatchingUp, Release: c.Active, May: MayArm, Reason: "missed what the swarm runs"}
+	return Target{Cause: CatchingUp, Release: c.Active, May: MayArm, Reason: "catching up with the active release"}
 }
 
 // Turn returns the target that the running rollout sets for the robot with index me, regardless of
@@ -136,16 +138,16 @@ func GoesOn(o *order.Order, component string, to manifest.Ref) bool {
 // inRollout returns the target that a rollout sets, and whether it sets one.
 func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Target, bool) {
 	if running == r.Release.Digest {
-		return Target{Reason: "runs the release that is rolling out"}, r.Status != order.Finished
+		return Target{Reason: "the rollout's release is installed"}, r.Status != order.Finished
 	}
 	t := Target{Cause: InRollout, Release: r.Release}
 	switch {
 	case r.Status == order.Running && (r.Open.Has(int(me)) || (planted.Is("any-batch") && r.Fetch.Has(int(me)))):
-		t.May, t.Reason = MayArm, "is in the open batch"
+		t.May, t.Reason = MayArm, "its batch has started"
 	case r.Status == order.Held && r.Open.Has(int(me)):
 		t.May, t.Reason = MayFetch, withReason("the rollout is held", displayReason(r.Reason))
 	case (r.Status == order.Running || r.Status == order.Held) && r.Fetch.Has(int(me)) && running == r.From.Digest:
-		t.May, t.Reason = MayFetch, "its batch is not open"
+		t.May, t.Reason = MayFetch, "its batch has not started yet"
 	default:
 		return Target{}, false
 	}

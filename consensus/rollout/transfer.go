@@ -65,10 +65,10 @@ func ConditionsOf(names []string) (c Conditions, err error) {
 	for _, name := range names {
 		i := slices.Index(conditionNames[:], name)
 		if i < 0 {
-			return 0, fmt.Errorf("%w: condition %q: want %s", ErrPlan, name, strings.Join(conditionNames[:], ", "))
+			return 0, fmt.Errorf("%w: unknown condition %q: expected one of %s", ErrPlan, name, strings.Join(conditionNames[:], ", "))
 		}
 		if c&(1<<i) != 0 {
-			return 0, fmt.Errorf("%w: condition %s stands twice", ErrPlan, name)
+			return 0, fmt.Errorf("%w: condition %s is listed twice", ErrPlan, name)
 		}
 		c |= 1 << i
 	}
@@ -98,11 +98,11 @@ func (t *Transfer) check(bad func(string, ...any)) {
 		rate int64
 	}{{"up", t.UpBytesPerSec}, {"down", t.DownBytesPerSec}, {"peer", t.PeerBytesPerSec}} {
 		if r.rate != 0 && r.rate < MinRateBytesPerSec {
-			bad("max_rate %s of %d bytes per second: want 0 for none, or at least %d", r.name, r.rate, MinRateBytesPerSec)
+			bad("max_rate %s is %d bytes per second: expected 0 (unlimited) or at least %d", r.name, r.rate, MinRateBytesPerSec)
 		}
 	}
 	if t.OnlyWhen&^allConditions != 0 {
-		bad("only_when %#x: there is no such condition", uint8(t.OnlyWhen))
+		bad("only_when %#x: unknown condition", uint8(t.OnlyWhen))
 	}
 }
 
@@ -112,13 +112,13 @@ func (p *Plan) Limit(t Transfer) {
 	p.Format = p.minFormat()
 }
 
-// String describes t, for example "at most 200 KiB/s up, fetching only when charging and still".
+// String describes t, for example "at most 200 KiB/s up, downloading only when charging and still".
 func (t Transfer) String() string {
 	var out []string
 	for _, r := range []struct {
 		rate int64
 		way  string
-	}{{t.UpBytesPerSec, "up"}, {t.DownBytesPerSec, "down"}, {t.PeerBytesPerSec, "to any one member"}} {
+	}{{t.UpBytesPerSec, "up"}, {t.DownBytesPerSec, "down"}, {t.PeerBytesPerSec, "per member"}} {
 		if r.rate > 0 {
 			out = append(out, formatRate(r.rate)+" "+r.way)
 		}
@@ -127,7 +127,7 @@ func (t Transfer) String() string {
 		out[0] = "at most " + out[0]
 	}
 	if t.OnlyWhen != 0 {
-		out = append(out, "fetching only when "+strings.Join(t.OnlyWhen.Names(), " and "))
+		out = append(out, "downloading only when "+strings.Join(t.OnlyWhen.Names(), " and "))
 	}
 	return strings.Join(out, ", ")
 }

@@ -75,19 +75,19 @@ func byKey(a, b envelope.Signature) int { return bytes.Compare(a.Key[:], b.Key[:
 // single invalid signature is an error.
 func (c *SetVoters) checkEndorsements(s *State) error {
 	if n := len(c.Endorsed); n > order.MaxVoters {
-		return fmt.Errorf("%w: %d endorsements, more than %d voters could give", ErrElectorate, n, order.MaxVoters)
+		return fmt.Errorf("%w: %d endorsements exceed the limit of %d voters", ErrElectorate, n, order.MaxVoters)
 	}
 	msg := c.signed(s)
 	for i, sig := range c.Endorsed {
 		if i > 0 && byKey(c.Endorsed[i-1], sig) >= 0 {
-			return fmt.Errorf("%w: an endorsement stands twice or out of order", ErrElectorate)
+			return fmt.Errorf("%w: the endorsements are unsorted or contain a duplicate", ErrElectorate)
 		}
 		if err := c.verifyEndorsement(s, msg, sig); err != nil {
 			return err
 		}
 	}
 	if n, q := len(c.Endorsed), order.Quorum(len(s.Electorate.Voters)); n < q {
-		return fmt.Errorf("%w: %d of %d voters have endorsed it, it takes %d", ErrElectorate, n, len(s.Electorate.Voters), q)
+		return fmt.Errorf("%w: %d of %d voters endorsed the change, but %d are required", ErrElectorate, n, len(s.Electorate.Voters), q)
 	}
 	return nil
 }
@@ -96,9 +96,9 @@ func (c *SetVoters) checkEndorsements(s *State) error {
 func (c *SetVoters) verifyEndorsement(s *State, msg []byte, sig envelope.Signature) error {
 	switch {
 	case s.Electorate.Seat(sig.Key) < 0:
-		return fmt.Errorf("%w: key %s endorses and has no seat", ErrElectorate, sig.Key.Short())
+		return fmt.Errorf("%w: the endorsing key %s does not belong to a voter", ErrElectorate, sig.Key.Short())
 	case !ed25519.Verify(sig.Key[:], msg, sig.Sig[:]):
-		return fmt.Errorf("%w: voter %s has not endorsed this change of electorate %d under roster %d", ErrElectorate, sig.Key.Short(), s.Electorate.Version, s.Roster.Epoch)
+		return fmt.Errorf("%w: voter %s has not endorsed this change (voter list %d, member list %d)", ErrElectorate, sig.Key.Short(), s.Electorate.Version, s.Roster.Epoch)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (s *State) changeVoters(d *SetVoters) error {
 	if d.Remove != nil {
 		voters = slices.DeleteFunc(voters, func(v order.Voter) bool { return v.Member == *d.Remove })
 		if len(voters) == len(old) {
-			return fmt.Errorf("%w: member %d does not vote", ErrElectorate, *d.Remove)
+			return fmt.Errorf("%w: member %d is not a voter", ErrElectorate, *d.Remove)
 		}
 	}
 	if d.Add != nil {
@@ -137,7 +137,7 @@ func (s *State) changeVoters(d *SetVoters) error {
 		slices.SortStableFunc(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	}
 	if len(voters) > order.MaxVoters || len(voters) < min(minVoters, len(old)) {
-		return fmt.Errorf("%w: from %d voters to %d; the bounds are %d and %d, and smaller ones only swap", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
+		return fmt.Errorf("%w: cannot change from %d to %d voters: the range is %d to %d, and a smaller swarm can only replace voters", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
 	}
 	s.Electorate = order.Electorate{Version: s.Electorate.Version + 1, Voters: voters}
 	return s.checkOrderSize()
@@ -146,21 +146,21 @@ func (s *State) changeVoters(d *SetVoters) error {
 // mayVote returns an error if v cannot be added to voters.
 func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 	if v.Key.IsZero() || v.Server == "" || len(v.Server) > 48 || v.Member >= member.MaxMembers {
-		return fmt.Errorf("%w: voter %d has no key or server id", ErrElectorate, v.Member)
+		return fmt.Errorf("%w: voter %d has no key or server ID", ErrElectorate, v.Member)
 	}
 	for _, w := range voters {
 		if w.Member == v.Member || w.Key == v.Key {
-			return fmt.Errorf("%w: member %d votes already", ErrElectorate, w.Member)
+			return fmt.Errorf("%w: member %d is already a voter", ErrElectorate, w.Member)
 		}
 	}
 	for _, w := range old {
 		if w.Server == v.Server {
-			return fmt.Errorf("%w: server id %q is taken; one that lost its log needs a new id", ErrElectorate, v.Server)
+			return fmt.Errorf("%w: server ID %q is in use; a voter that lost its log needs a new ID", ErrElectorate, v.Server)
 		}
 	}
 	for _, r := range s.unfinishedRollouts() {
 		if !s.Electorate.Has(v.Member) && union(r.Open, s.withRollout(r).switching()).Has(int(v.Member)) {
-			return busyRobot(fmt.Sprintf("member %d is switching releases and cannot become a voter now; take another", v.Member))
+			return busyRobot(fmt.Sprintf("member %d is updating and cannot become a voter now; choose another member", v.Member))
 		}
 	}
 	return nil
