@@ -254,7 +254,7 @@ func TestRetriesAreBounded(t *testing.T) {
 		w.play(24 * time.Hour)
 		w.settled("at the end")
 		require.Equal(t, 1+MaxRetries, w.trials[variant("v2").Manifest], "with %d restarts", cuts)
-		require.Contains(t, w.u.Status().Reason, "no retry after 8: program ended")
+		require.Contains(t, w.u.Status().Reason, "8 retries failed: program ended")
 		var at []time.Time
 		for _, c := range w.story {
 			for _, a := range c.actions {

@@ -24,7 +24,7 @@ func (u *Updater) onWanted(w Wanted) {
 	u.want, u.wanted = w, true
 	if u.rec.Phase == member.Trial && u.rec.HasCommitted &&
 		w.Release.Digest == u.rec.Slots[u.rec.Committed].Release.Digest {
-		u.revert(fmt.Sprintf("the swarm wants %s", w.Release), member.Unknown)
+		u.revert(fmt.Sprintf("the swarm returned to %s", w.Release), member.Unknown)
 	}
 }
 
@@ -181,7 +181,7 @@ func (u *Updater) arm(w *Wanted) {
 	if u.rec.Attempts == 0 {
 		u.recordFailure(u.rec.Target.Digest)
 		u.rec.Result = member.Failed
-		u.abandon(fmt.Sprintf("control was given %d times without a commit", MaxAttempts))
+		u.abandon(fmt.Sprintf("started %d times without passing the trial", MaxAttempts))
 		return
 	}
 	u.move(member.Armed, "")
@@ -216,7 +216,7 @@ func (u *Updater) stageFailed(e StageFailed) {
 // failed, but the same rollout does not install it again.
 func (u *Updater) giveUp() {
 	u.recordFailure(u.want.Release.Digest)
-	u.abandon(fmt.Sprintf("gave up %s after %d steps", u.want.Release.Version, MaxTransitions))
+	u.abandon(fmt.Sprintf("gave up on %s after %d state changes", u.want.Release.Version, MaxTransitions))
 	u.rec.Result = member.Deferred
 }
 

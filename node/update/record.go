@@ -141,7 +141,7 @@ func DecodeRecord(data []byte) (Record, error) {
 	body := data[checksumBytes:]
 	sum := manifest.Sum(body)
 	if !bytes.Equal(sum[:checksumBytes], data[:checksumBytes]) {
-		return Record{}, fmt.Errorf("%w: its checksum does not fit", ErrDamaged)
+		return Record{}, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
 	var r Record
 	if err := canonical.DecodeFormat(body, MaxRecordBytes, "update record", RecordFormat, &r); err != nil {
@@ -168,7 +168,7 @@ func (r *Record) Check() error {
 		return bad("phase %d, result %d, kind %d", r.Phase, r.Result, r.Kind)
 	}
 	if r.Current > B || r.Committed > B || r.Into > B {
-		return bad("a slot that is neither a nor b")
+		return bad("a slot is neither a nor b")
 	}
 	for i := range r.Slots {
 		if err := r.Slots[i].check(); err != nil {
@@ -179,7 +179,7 @@ func (r *Record) Check() error {
 		return bad("committed slot %s is %s", r.Committed, r.Slots[r.Committed].State)
 	}
 	if r.Phase == member.Committed && !r.HasCommitted {
-		return bad("committed, but no slot is")
+		return bad("the phase is committed, but no slot is committed")
 	}
 	if r.Phase == member.Trial && (r.Slots[r.Into].State != Whole || r.HasCommitted && r.Into == r.Committed) {
 		return bad("on trial from slot %s, which is %s", r.Into, r.Slots[r.Into].State)
@@ -192,11 +192,11 @@ func (r *Record) Check() error {
 
 func (s *SlotRecord) check() error {
 	if s.State > Whole || len(s.Variant) > 32 || len(s.Run) > 32 || (s.Driver != "" && !manifest.ValidName(s.Driver)) {
-		return fmt.Errorf("state %d, variant %q, driver %q, %d words to run", s.State, s.Variant, s.Driver, len(s.Run))
+		return fmt.Errorf("state %d, variant %q, driver %q, %d command arguments", s.State, s.Variant, s.Driver, len(s.Run))
 	}
 	for _, w := range s.Run {
 		if len(w) > 256 {
-			return errors.New("a word to run has more than 256 bytes")
+			return errors.New("a command argument is longer than 256 bytes")
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (u *Updater) rebuildRecord(e Restarted) {
 	if e.Linked || e.Marked {
 		fresh = Baseline(u.rec.Component, slot, SlotRecord{})
 	}
-	fresh.Reason = "the record was lost"
+	fresh.Reason = "the robot's update record was lost"
 	u.rec, u.save = fresh, true
 }
 
@@ -73,11 +73,11 @@ func (u *Updater) resumeTrial(e Restarted) {
 	case u.stoppedBy != "":
 		u.resumed = true
 	case !u.countTransition():
-		u.revert(fmt.Sprintf("on trial through %d steps", MaxTransitions), member.Failed)
+		u.revert(fmt.Sprintf("trial not passed after %d state changes", MaxTransitions), member.Failed)
 	case u.up && !e.Anew:
 		u.charged = bootCharge{steps: 1}
 	case r.Attempts == 0:
-		u.revert(fmt.Sprintf("control was given %d times, and never went well", MaxAttempts), member.Failed)
+		u.revert(fmt.Sprintf("started %d times without passing the trial", MaxAttempts), member.Failed)
 	default:
 		r.Attempts--
 		u.charged, u.resumed = bootCharge{attempts: 1, steps: 1}, true
@@ -113,7 +113,7 @@ func (u *Updater) restoreCommitted(e Restarted) {
 		u.charged, u.save = bootCharge{boots: 1}, true
 		if r.Boots >= CrashLoop {
 			r.Boots = 0
-			u.crashLoop(fmt.Sprintf("crash loop, %d boots that did not go well", CrashLoop))
+			u.crashLoop(fmt.Sprintf("crash loop, %d failed boots", CrashLoop))
 		}
 	}
 	if r.Phase != member.Reverting && !u.up && (e.Running || r.Current != r.Committed) {

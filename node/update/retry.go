@@ -107,7 +107,7 @@ func (u *Updater) retryReason(s *Status) {
 	case !u.retryAt.IsZero():
 		s.Reason = clip(fmt.Sprintf("retry %d/%d in %s: %s", u.rec.Retries+1, MaxRetries, formatDelay(retryDelay(u.rec.Retries)), s.Reason))
 	case u.rec.Retries == MaxRetries && u.rec.Phase == member.Reverted && u.rec.Result == member.Failed:
-		s.Reason = clip(fmt.Sprintf("no retry after %d: %s", MaxRetries, s.Reason))
+		s.Reason = clip(fmt.Sprintf("%d retries failed: %s", MaxRetries, s.Reason))
 	}
 }
 

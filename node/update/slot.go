@@ -42,7 +42,7 @@ func ParseSlot(text string) (Slot, error) {
 	case "b":
 		return B, nil
 	}
-	return A, fmt.Errorf("slot %q: want a or b", text)
+	return A, fmt.Errorf("invalid slot %q: expected a or b", text)
 }
 
 // A SlotState is the condition of a slot's contents.

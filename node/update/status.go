@@ -107,7 +107,8 @@ func (u *Updater) waitReason(s *Status) {
 }
 
 // TrialAgain is the reason that a robot reports when it resumes an interrupted trial. The report's
-// result is Deferred, but the trial continues.
+// result is Deferred, but the trial continues. Released builds match the text, so
+// rollout.Named rewords it for display.
 const TrialAgain = "on trial again: it was off meanwhile"
 
 // shouldReport reports whether a and b differ enough to send a report. It ignores healthy time and

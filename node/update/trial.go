@@ -38,7 +38,7 @@ func (u *Updater) checkTrial() {
 	case healthy:
 		u.commit()
 	case !u.now.Before(u.trialEnd) && !planted.Is("no-revert"):
-		u.revert(fmt.Sprintf("not healthy for %v within %v", u.minHealthy(),
+		u.revert(fmt.Sprintf("did not stay healthy for %v within %v", u.minHealthy(),
 			time.Duration(u.rec.HealthyDeadline)*time.Second), member.Failed)
 	}
 }
@@ -61,7 +61,7 @@ func (u *Updater) restartTrial() {
 	switch {
 	case u.now.Before(u.actAt):
 	case u.rec.Attempts == 0:
-		u.revert(fmt.Sprintf("control was given %d times, and never went well", MaxAttempts), member.Failed)
+		u.revert(fmt.Sprintf("started %d times without passing the trial", MaxAttempts), member.Failed)
 	default:
 		u.rec.Attempts--
 		u.charged.attempts, u.save = 1, true

@@ -167,15 +167,15 @@ func (r *Runner) checkVariant(v manifest.Variant) error {
 	_, runs := r.cfg.Installer.(*install.DirSlot)
 	switch {
 	case agent.IsStarlingd(r.cfg.Installer) && v.Driver != manifest.AgentDriver:
-		return errors.New("it is no starlingd, and robot.yaml names no component agent")
+		return errors.New("release is not starlingd, and robot.yaml has no component agent")
 	case runs && missing == manifest.ContainerDriver:
-		return errors.New("it is a container, and neither podman nor docker is here")
+		return errors.New("container release: install podman or docker")
 	case runs && missing == manifest.ComposeDriver:
-		return errors.New("it is a compose file: install docker compose or podman-compose")
+		return errors.New("compose release: install docker compose or podman-compose")
 	case missing != "":
-		return fmt.Errorf("the release requires %q, which the driver here cannot do", missing)
+		return fmt.Errorf("the release requires %q, which this robot's driver lacks", missing)
 	case runs && v.Driver == "data":
-		return fmt.Errorf("it is data, not a program: robot.yaml needs %s: {driver: data}", r.cfg.Name)
+		return fmt.Errorf("data release: robot.yaml needs %s: {driver: data}", r.cfg.Name)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 const (
 	// UnavailablePrefix follows WaitingPrefix in the reported reason when no reachable member has some pieces of
-	// the image.
+	// the image. Released builds match the text, so rollout.Named rewords it for display.
 	UnavailablePrefix = "nobody who is there has "
 	// availabilityPollInterval is how often a download is checked for unavailable pieces. They are
 	// reported only after unavailableAfter, because members come and go and advertise their pieces
@@ -59,7 +59,7 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 			continue
 		}
 		if said == "" {
-			r.note("fetch-waits", fmt.Sprintf("%s %s%s%d of the image's %d pieces", r.cfg.Name, WaitingPrefix, UnavailablePrefix, missing, all))
+			r.note("fetch-waits", fmt.Sprintf("%s: download paused: %d of %d pieces are not available from any online member", r.cfg.Name, missing, all))
 		}
 		say(fmt.Sprintf("%s%d of its %d pieces", UnavailablePrefix, missing, all))
 	}

@@ -14,10 +14,11 @@ import (
 const conditionPollInterval = time.Second
 
 // WaitingPrefix is the prefix of the reported reason while a download waits for a condition.
+// Released builds match the text, so rollout.Named rewords it for display.
 const WaitingPrefix = "waits with fetching: "
 
 // errConditions cancels a download whose conditions have stopped holding.
-var errConditions = errors.New("node: the conditions of transfer do not hold any more")
+var errConditions = errors.New("node: the download conditions are no longer met")
 
 // underConditions calls the function fetch, and lets it run only while the release's download
 // conditions are met. If a condition is no longer met, the download is cancelled. When all
@@ -71,13 +72,13 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 	defer tick.Stop()
 	for said := ""; ; why = lacks() {
 		if why == "" {
-			r.node.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": the conditions hold, fetching goes on")
+			r.node.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": download resumed: its conditions are met")
 			return nil
 		}
 		if why != said {
 			said = why
 			r.setWaitReason(why)
-			r.node.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+" "+WaitingPrefix+why)
+			r.node.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+": download paused: "+why)
 		}
 		select {
 		case <-ctx.Done():

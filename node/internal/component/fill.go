@@ -34,7 +34,7 @@ func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.
 }
 
 // errPacked cancels a download because a new delta pack is smaller than the remaining chunks.
-var errPacked = errors.New("node: a pack was made")
+var errPacked = errors.New("node: a delta pack was created")
 
 // fillRemote downloads the parts of an image that are not available locally. If nothing is missing,
 // it does not wait for the download conditions. If a delta pack becomes available during the

@@ -53,7 +53,7 @@ func (r *Runner) trackHealth(e update.Event) {
 		return
 	}
 	var is *probeFailure
-	how := " is well again"
+	how := " is healthy again"
 	if !p.OK {
 		is = &probeFailure{first: now, after: r.unhealthyAfter()}
 		if was != nil {
@@ -69,7 +69,7 @@ func (r *Runner) trackHealth(e update.Event) {
 			}
 		}
 		is.last, is.passing = time.Now(), false
-		how = " is not well: " + is.cause
+		how = " is unhealthy: " + is.cause
 	}
 	r.failure.Store(is)
 	if is.unhealthy() != was.unhealthy() {

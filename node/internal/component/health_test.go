@@ -73,6 +73,6 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 		says(member.Failed, why)
 		feel(true, 1)
 		says(member.Good, "")
-		require.Equal(t, []string{"payload-health: app is not well: " + why, "payload-health: app is well again"}, n.notes)
+		require.Equal(t, []string{"payload-health: app is unhealthy: " + why, "payload-health: app is healthy again"}, n.notes)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
+// Released builds match the two prefixes, so rollout.Named rewords them for display.
 const (
 	// ModifiedPrefix is the prefix of the reported reason when a program has modified files of its own
 	// image. Other members cannot download those files from this robot.
@@ -65,8 +66,8 @@ func (r *Runner) watchImage(ctx context.Context) error {
 		if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
 			r.log.Warn("the image that runs was not looked at", "err", err)
 		}
-		r.noteModified(of.Version, &w.changed, changed, "image-changed", ModifiedPrefix, "others cannot fetch that from here, and it is lost")
-		r.noteModified(of.Version, &w.added, added, "image-added", AddedFilesPrefix, "they are lost")
+		r.noteModified(of.Version, &w.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")
+		r.noteModified(of.Version, &w.added, added, "image-added", "added files to its release directory", "the next update discards these files")
 		why := w.reason()
 		if old := r.modified.Swap(&why); old == nil && why != "" || old != nil && *old != why {
 			r.node.SendReport()
@@ -83,7 +84,7 @@ func (r *Runner) noteModified(version string, known *[]string, names []string, k
 	}
 	*known = append(*known, names...)
 	r.log.Warn("the program writes into its own release", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
-	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
+	r.note(kind, fmt.Sprintf("%s %s %s (%s): %s; store persistent data in $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
 }
 
 // Modifications describes the program's modifications of its own image, or returns "" if none are known.

@@ -27,7 +27,7 @@ const (
 )
 
 // errStalled means that no piece of a pack has arrived for a long time.
-var errStalled = errors.New("node: nobody sends the pack")
+var errStalled = errors.New("node: no member is serving the delta pack")
 
 // patch builds as much of img as possible by applying a delta pack to the installed image. This
 // requires that the operator has signed a pack from the installed image to img. Patching is only an
@@ -59,13 +59,13 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	})
 	if a.Chunks > 0 {
 		r.log.Info("made from a pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
-		r.node.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were made from a pack of %d bytes", a.Bytes, x.Bytes))
+		r.node.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
 	}
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, delta.ErrBad) || errors.Is(err, delta.ErrNotPack):
 		r.log.Error("pack is of no use, fetching chunks instead", "pack", x.Pack.Short(), "err", err)
-		r.node.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("pack %s does not make what its notice says; the chunks are fetched instead", x.Pack.Short()))
+		r.node.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
 		if err := r.images.DropBadPack(x.Pack); err != nil {
 			r.log.Warn("pack not removed", "err", err)
 		}

@@ -41,7 +41,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 		}
 	}
 	if err := r.stopErr.Load(); err != nil {
-		return fmt.Errorf("%s still runs: %w", r.cfg.Name, *err)
+		return fmt.Errorf("%s is still running: %w", r.cfg.Name, *err)
 	}
 	if unsaved != nil {
 		return fmt.Errorf("%s is stopped, but starts again if starlingd is restarted: %w", r.cfg.Name, unsaved)

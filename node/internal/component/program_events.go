@@ -34,7 +34,7 @@ func (r *Runner) onExternalChange(t install.Turn) update.Event {
 		r.log.Warn("a word that no longer counts is still on disk", "err", err)
 	}
 	r.log.Info("payload started by somebody else", "slot", t.Slot)
-	r.note("payload-started", r.cfg.Name+" was started by hand")
+	r.note("payload-started", r.cfg.Name+" was started manually")
 	r.failure.Store(nil)
 	return update.PayloadStarted{Slot: t.Slot}
 }

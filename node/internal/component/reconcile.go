@@ -109,7 +109,7 @@ const FrozenPrefix = "updates are frozen: "
 func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 	switch s := r.Status(); {
 	case s.Phase == member.Trial && v.RolledBack(v.Self, r.cfg.Name, s.Release.Digest):
-		return update.Unwanted{Reason: "the release on trial was taken back"}
+		return update.Unwanted{Reason: "the release on trial was rolled back"}
 	case s.Phase == member.Trial, s.Phase == member.Reverting:
 		return nil
 	}

@@ -41,7 +41,7 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	files, err := os.ReadDir(r.cfg.Installer.SlotDir(slot))
 	isNew := len(files) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) // the component has another directory
 	damaged, err := r.restore(ctx, slot, c)
-	what := fmt.Sprintf("the disk had damaged the files of %s %s in slot %s", r.cfg.Name, c.Release.Version, slot)
+	what := fmt.Sprintf("the files of %s %s in slot %s were corrupted on disk", r.cfg.Name, c.Release.Version, slot)
 	switch {
 	case isNew && err != nil:
 		r.log.Error("the slot is empty, and its release could not be downloaded", "slot", slot, "err", err)
@@ -49,12 +49,12 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 		r.log.Info("downloaded the release into an empty slot", "slot", slot)
 	case err != nil && damaged:
 		r.log.Error("files of the payload are damaged, and not mended yet", "slot", slot, "err", err)
-		r.note("image-damaged", what+", and they could not be fetched: "+err.Error())
+		r.note("image-damaged", what+" and could not be downloaded again: "+err.Error())
 	case err != nil:
 		r.log.Warn("files of the payload not looked at", "slot", slot, "err", err)
 	case damaged:
 		r.log.Warn("files of the payload were damaged, and are mended", "slot", slot)
-		r.note("image-mended", what+"; they were fetched again")
+		r.note("image-mended", what+" and have been downloaded again")
 	}
 }
 

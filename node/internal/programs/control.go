@@ -38,7 +38,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 		return nil, err
 	}
 	if r.IsSelf() {
-		return nil, fmt.Errorf("%w: %s holds this node itself: %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
+		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
 	}
 	select {
 	case <-r.Ready():
@@ -51,7 +51,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 	case "start":
 		err = r.Start(ctx)
 	default:
-		err = fmt.Errorf(`%w: action %q: want "stop" or "start"`, model.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "stop" or "start"`, model.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 	case "release":
 		err = r.Gate().Release(q.Owner)
 	default:
-		err = fmt.Errorf(`%w: action %q: want "permit", "hold" or "release"`, model.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold" or "release"`, model.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -119,12 +119,12 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 		return nil, model.ErrNotReady
 	}
 	if !slices.Contains(ps.Visible(), r) {
-		return nil, fmt.Errorf("%w: starlingd is the one that was installed, and has nothing to go back to", model.ErrRequest)
+		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", model.ErrRequest)
 	}
 	reason = cmp.Or(reason, "rolled back by hand")
 	s, v := r.Status(), ps.Cluster.ReadyView()
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
-		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, model.ErrBlocked)
+		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, model.ErrBlocked)
 	}
 	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -61,9 +62,9 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 		names = append(names, r.Name())
 	}
 	if name == "" && len(names) > 0 {
-		return nil, fmt.Errorf("%w: say which component: %s", model.ErrRequest, strings.Join(names, " or "))
+		return nil, fmt.Errorf("%w: specify a component: %s", model.ErrRequest, strings.Join(names, " or "))
 	}
-	return nil, fmt.Errorf("%w: component %q: this node has %v", model.ErrRequest, name, names)
+	return nil, fmt.Errorf("%w: no component %q on this node (components: %s)", model.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
 // Named returns the component with the given name, or nil. It also finds the component that updates

@@ -33,7 +33,7 @@ func DecodeMessage(data []byte) (*Message, error) {
 		return nil, err
 	}
 	if len(r.Sealed) == 0 || len(r.Sealed) > MaxTogether {
-		return nil, fmt.Errorf("node: %d reports in one message, want 1 to %d", len(r.Sealed), MaxTogether)
+		return nil, fmt.Errorf("node: %d reports in one message, expected 1 to %d", len(r.Sealed), MaxTogether)
 	}
 	return &r, nil
 }

@@ -107,7 +107,7 @@ func (rs *Service) SendNow() {
 func randomUint64() uint64 {
 	var b [8]byte
 	if _, err := rand.Read(b[:]); err != nil {
-		panic(fmt.Sprintf("node: the system has no randomness: %v", err)) // crypto/rand never fails on Linux
+		panic(fmt.Sprintf("node: cannot read from the system's random source: %v", err)) // crypto/rand never fails on Linux
 	}
 	return binary.BigEndian.Uint64(b[:])
 }
