@@ -69,13 +69,13 @@ func (c Cause) String() string {
 	case becauseRevoked:
 		return "revoked"
 	case becauseLost:
-		return "the log of the seat is gone"
+		return "the voter's Raft log was lost"
 	case becauseDead:
-		return "not heard for too long"
+		return "the voter was unreachable for too long"
 	case becauseTooFew, becauseFew:
-		return fmt.Sprintf("fewer than %d deciding robots", InitialVoters)
+		return fmt.Sprintf("the swarm has fewer than %d voters", InitialVoters)
 	case becauseOperator:
-		return "a robot takes over from the operator's node"
+		return "a robot replaces the operator's node as a voter"
 	}
 	return fmt.Sprintf("cause %d", uint8(c))
 }
@@ -170,9 +170,9 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	if remove == nil {
 		switch {
 		case len(seats) >= InitialVoters:
-			return 0, fmt.Errorf("%d voters are enough", len(seats))
+			return 0, fmt.Errorf("the swarm already has %d voters", len(seats))
 		case s.rolloutActive():
-			return 0, fmt.Errorf("more voters wait until rollout %d has ended", s.State.Rollout.ID)
+			return 0, fmt.Errorf("no voter is added until rollout %d has ended", s.State.Rollout.ID)
 		case len(seats) < 3:
 			return becauseTooFew, nil
 		}
@@ -180,7 +180,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	}
 	i := slices.IndexFunc(seats, func(v order.Voter) bool { return v.Member == *remove })
 	if i < 0 {
-		return 0, fmt.Errorf("member %d has no seat", *remove)
+		return 0, fmt.Errorf("member %d is not a voter", *remove)
 	}
 	at := s.Members[*remove]
 	timeout := s.Timeouts.DeadAfter
@@ -195,9 +195,9 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	case at.Unreachable >= timeout:
 		return becauseDead, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
-		return 0, fmt.Errorf("the seat of member %d answered %s ago, a voter is given up after %s", *remove, at.Unreachable.Round(time.Second), timeout)
+		return 0, fmt.Errorf("member %d responded %s ago, and a voter is replaced only after %s", *remove, at.Unreachable.Round(time.Second), timeout)
 	case s.rolloutActive():
-		return 0, fmt.Errorf("member %d keeps its seat until rollout %d has ended", *remove, s.State.Rollout.ID)
+		return 0, fmt.Errorf("member %d remains a voter until rollout %d has ended", *remove, s.State.Rollout.ID)
 	}
 	return becauseOperator, nil
 }

@@ -206,50 +206,50 @@ func TestObjection(t *testing.T) {
 		want   string // substring of the objection; empty if there is none
 	}{
 		{"a dead voter goes", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {}, ""},
-		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(1) }, "answered"},
+		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(1) }, "responded"},
 		{"one that answers after all", func(s *Snapshot, _ *rollout.SetVoters, _ map[member.Index]Response) {
 			s.set(2, func(b *Status) { b.Unreachable = 0 })
-		}, "answered"},
+		}, "responded"},
 		{"one that gossip holds dead but that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			c.Remove = index(1)
 			s.set(1, func(b *Status) { b.Uptime = 0 })
-		}, "answered"},
-		{"a seat is taken away alone", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add = nil }, "only if another takes it"},
-		{"a seat is added to four", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = nil }, "enough"},
-		{"somebody without a seat leaves", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(9) }, "no seat"},
+		}, "responded"},
+		{"a seat is taken away alone", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add = nil }, "only if another member replaces it"},
+		{"a seat is added to four", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = nil }, "already has"},
+		{"somebody without a seat leaves", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(9) }, "is not a voter"},
 		{"a stranger enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			c.Add.Key = envelope.KeyOf(testKey(99))
-		}, "not in the roster"},
-		{"a member that does not exist enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Member = 99 }, "not in the roster"},
-		{"a revoked one enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { s.revoke(c.Add.Member) }, "not in the roster"},
+		}, "not in the member list"},
+		{"a member that does not exist enters", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Member = 99 }, "not in the member list"},
+		{"a revoked one enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { s.revoke(c.Add.Member) }, "not in the member list"},
 		{"one that may not vote enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.Roster.Members[c.Add.Member].NoVote = true
-		}, "may not vote"},
+		}, "does not allow"},
 		{"a voter enters twice", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			in := s.voter(&s.Roster.Members[1])
 			c.Add = &in
-		}, "votes already"},
-		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Server = "r1-v1" }, "is called"},
+		}, "is already a voter"},
+		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Server = "r1-v1" }, "the server ID of"},
 		{"the operator's node, and there are robots", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			s.asOperator(c.Add.Member)
-		}, "come before"},
+		}, "better candidates"},
 		{"the operator's node, beside four robots", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.asOperator(c.Add.Member)
 			m := s.Roster.Members[9]
 			s.State.Electorate.Voters = append(s.State.Electorate.Voters, order.Voter{Member: 9, Key: m.Key, Server: "r9"})
-		}, "robots to vote"},
+		}, "robots are available as voters"},
 		{"one that does not answer here", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			delete(a, c.Add.Member)
-		}, "does not answer here"},
+		}, "does not respond to this voter"},
 		{"one that runs another seat", func(_ *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			a[c.Add.Member] = Response{Server: "r5-v9", Ready: true}
-		}, "does not answer here"},
+		}, "does not respond to this voter"},
 		{"a friend of the leader's, the last of all", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			last := s.candidates(c.Remove, becauseDead)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			a[in.Member] = Response{Server: in.Server, Ready: true}
-		}, "come before"},
+		}, "better candidates"},
 		{"the third best, for links differ", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			in := s.voter(s.candidates(c.Remove, becauseDead)[maxSkipped])
 			c.Add = &in
@@ -273,7 +273,7 @@ func TestObjection(t *testing.T) {
 			in := s.voter(&s.Roster.Members[2])
 			c.Add = &in
 			a[2] = Response{Server: in.Server, Ready: true}
-		}, "answered"},
+		}, "responded"},
 		{"the operator's node leaves for a robot", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.asOperator(1)
 			c.Remove = index(1)

@@ -17,16 +17,16 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 	m, n := s.Roster.At(in.Member), s.Newest.At(in.Member)
 	switch {
 	case m == nil || n == nil || m.Key != in.Key || n.Key != in.Key:
-		return fmt.Errorf("member %d is not in the roster, or with another key", in.Member)
+		return fmt.Errorf("member %d is not in the member list, or has a different key", in.Member)
 	case m.NoVote || n.NoVote:
-		return fmt.Errorf("%s may not vote, by the roster", m.ID)
+		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
-		return fmt.Errorf("the seat of %s is called %q, and not %q", m.ID, s.voter(m).Server, in.Server)
+		return fmt.Errorf("the server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)
 	case m.Role == member.Operator && !s.operatorEligible(in.Member, remove, why):
-		return fmt.Errorf("%s is the operator's node, and there are robots to vote", m.ID)
+		return fmt.Errorf("%s is the operator's node, and robots are available as voters", m.ID)
 	}
 	if s.State.Electorate.Has(in.Member) && (why != becauseLost || *remove != in.Member) {
-		return fmt.Errorf("%s votes already", m.ID)
+		return fmt.Errorf("%s is already a voter", m.ID)
 	}
 	return (&rollout.SetVoters{Remove: remove, Add: &in}).Endorsable(s.State)
 }
@@ -59,7 +59,7 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 // BetterCandidates returns.
 func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Response) error {
 	if c.Add == nil {
-		return errors.New("a seat goes away only if another takes it")
+		return errors.New("a voter is removed only if another member replaces it")
 	}
 	why, err := s.cause(c.Remove)
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 		return err
 	}
 	if a := answers[c.Add.Member]; a.Server != c.Add.Server {
-		return fmt.Errorf("member %d does not answer here for seat %q", c.Add.Member, c.Add.Server)
+		return fmt.Errorf("member %d does not respond to this voter with server ID %q", c.Add.Member, c.Add.Server)
 	}
 	var passed []member.ID
 	for _, m := range s.BetterCandidates(c) {
@@ -78,7 +78,7 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 		}
 	}
 	if len(passed) > maxSkipped {
-		return fmt.Errorf("%v come before member %d and are ready", passed, c.Add.Member)
+		return fmt.Errorf("%v are ready and are better candidates than member %d", passed, c.Add.Member)
 	}
 	return nil
 }
@@ -109,11 +109,11 @@ func (s *Snapshot) BetterCandidates(c *rollout.SetVoters) []*member.Member {
 func (s *Snapshot) Describe(c *Change) string {
 	in := s.Roster.Members[c.Add.Member].ID
 	if c.remove == nil {
-		return fmt.Sprintf("%s becomes a deciding robot: %s", in, c.why)
+		return fmt.Sprintf("%s becomes a voter: %s", in, c.why)
 	}
 	name := fmt.Sprintf("#%d", *c.remove)
 	if int(*c.remove) < len(s.Roster.Members) {
 		name = string(s.Roster.Members[*c.remove].ID)
 	}
-	return fmt.Sprintf("%s decides in place of %s: %s", in, name, c.why)
+	return fmt.Sprintf("%s replaces %s as a voter: %s", in, name, c.why)
 }

@@ -16,42 +16,42 @@ import (
 
 // Errors of the API. node/errors.go documents them.
 var (
-	ErrConfig      = errors.New("node: bad config")
-	ErrPortTaken   = errors.New("node: the port is taken by another process")
+	ErrConfig      = errors.New("node: invalid configuration")
+	ErrPortTaken   = errors.New("node: the port is in use by another process")
 	ErrLocked      = statedir.ErrLocked
 	ErrNotJoined   = statedir.ErrNotJoined
 	ErrDamaged     = statedir.ErrDamaged
 	ErrClock       = verified.ErrClock
-	ErrNobodyThere = errors.New("node: no member of this swarm answers there")
-	ErrRefused     = errors.New("node: not let into the swarm")
-	ErrNotReady    = errors.New("node: has not joined its swarm yet; wait, and see: starling status")
-	ErrNotOperator = errors.New("node: not an operator's node; ask the operator's laptop")
-	ErrRequest     = errors.New("node: cannot be done like this")
-	ErrNoMember    = errors.New("node: no member of this name")
+	ErrNobodyThere = errors.New("node: no member of this swarm responds at that address")
+	ErrRefused     = errors.New("node: not let into the swarm") // commands match this text in starlingd's status line
+	ErrNotReady    = errors.New("node: this node has not joined its swarm yet; to see why, run: starling status")
+	ErrNotOperator = errors.New("node: this is not an operator's node; run the command on the operator's laptop")
+	ErrRequest     = errors.New("node: invalid request")
+	ErrNoMember    = errors.New("node: no such member")
 	ErrNoRelease   = errors.New("node: no such release")
 	ErrNoRollout   = errors.New("node: no such rollout")
 	ErrNoImage     = images.ErrNotFound
 	ErrNoDocument  = verified.ErrNoDocument
-	ErrNeeded      = errors.New("node: still needed")
-	ErrBlocked     = errors.New("was taken back by the swarm and is blocked")
-	ErrNoWay       = errors.New("node: no intermediate releases lead to the active release")
-	ErrNoAck       = errors.New("node: no deciding robot confirms the order")
-	ErrNoQuorum    = errors.New("node: nobody leads: too few deciding robots are within reach of here")
+	ErrNeeded      = errors.New("node: still in use")
+	ErrBlocked     = errors.New("was rolled back and is blocked")
+	ErrNoWay       = errors.New("node: no upgrade path to the active release")
+	ErrNoAck       = errors.New("node: no voter has permitted the update")
+	ErrNoQuorum    = errors.New("node: no leader: too few voters are reachable from this node")
 	ErrProposal    = errors.New("node: refused by the swarm")
 	ErrOvertaken   = verified.ErrOvertaken
 )
 
 // ErrNoVoters is returned while the swarm has not been bootstrapped.
-var ErrNoVoters = fmt.Errorf("node: the swarm has not started yet: %d robots that may decide must join first", electorate.InitialVoters)
+var ErrNoVoters = fmt.Errorf("node: the swarm has not been bootstrapped yet: %d robots that can be voters must join first", electorate.InitialVoters)
 
 // Errors of queries to a member. Their texts are worded to be printed after the member's name.
 var (
-	ErrNoAnswer  = errors.New("does not answer")
-	ErrNotSpoken = errors.New("runs an older Starling, or is starting just now")
+	ErrNoAnswer  = errors.New("does not respond")
+	ErrNotSpoken = errors.New("runs an older version of Starling, or is still starting")
 )
 
 // Errors that request handlers send to the requesting member.
 var (
-	ErrStarting = errors.New("node: has not joined yet")
+	ErrStarting = errors.New("node: the member has not joined the swarm yet")
 	ErrStranger = errors.New("node: not a member of this swarm")
 )

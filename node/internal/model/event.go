@@ -35,11 +35,10 @@ type Event struct {
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status
 }
 
-// DescribeBootstrap describes the start of a generation for users. The text avoids the internal
-// term "generation".
+// DescribeBootstrap describes the start of a generation for users.
 func DescribeBootstrap(generation uint32) string {
 	if generation == 1 {
-		return "the swarm starts"
+		return "the swarm was bootstrapped"
 	}
-	return fmt.Sprintf("the swarm starts anew (start %d)", generation)
+	return fmt.Sprintf("the swarm was re-bootstrapped (generation %d)", generation)
 }

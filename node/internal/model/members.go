@@ -14,13 +14,14 @@ import (
 const MaxNamed = 8
 
 // WithMemberNames takes a message from package rollout and replaces the member indexes in it with
-// member names.
+// member names. It also rewords the message like DisplayReason.
 func WithMemberNames(v *verified.View, sentence string) string {
-	if v.Roster == nil {
-		return sentence
-	}
 	return rollout.Named(sentence, v.Roster)
 }
+
+// DisplayReason rewords the reason in a health report for users. Some reasons are frozen, because
+// released builds match them. Code must match the original text, not the result.
+func DisplayReason(reason string) string { return rollout.Named(reason, nil) }
 
 // MemberNames returns the names of the members in s.
 func MemberNames(v *verified.View, s member.Set) []string {

@@ -18,6 +18,9 @@ const (
 	// NeedWaits is the prefix of a report's reason when the robot waits for a newer release of another
 	// component. NeedNever is the prefix when the robot does not have that component.
 	NeedWaits, NeedNever = "waits for ", "has no "
+	// WaitsForQuorum is the prefix of a report's reason when a voter cannot reach enough other voters
+	// to activate a release.
+	WaitsForQuorum = "waiting for quorum: "
 )
 
 // Unheard is the State of a member with which this node has had no contact since it started. The

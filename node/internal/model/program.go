@@ -20,13 +20,13 @@ func (c *ComponentView) Describe() string { return describeProgram(c.Running, c.
 func describeProgram(installed *ReleaseName, s ProgramState, stale bool) string {
 	switch {
 	case stale && installed != nil && (s.NotRunning() || s.Failing()):
-		return fmt.Sprintf("had %s installed at its last report, and it was %s", installed, s)
+		return fmt.Sprintf("had %s installed at its last report, and the program was %s", installed, s)
 	case stale:
 		return fmt.Sprintf("had %s installed at its last report", installed)
 	case installed == nil:
-		return "runs nothing"
+		return "has no release installed"
 	case s.NotRunning():
-		return fmt.Sprintf("has %s installed, but it is %s", installed, s)
+		return fmt.Sprintf("has %s installed, but the program is %s", installed, s)
 	case s == member.ProgramUnhealthy:
 		return fmt.Sprintf("runs %s, which is unhealthy", installed)
 	case s == member.ProgramUnknown:
@@ -45,19 +45,19 @@ func (r *ReportView) DescribeProblem() string {
 	if r.Result != member.Failed.String() || r.Release == nil || r.Release.Digest == r.Running.Digest {
 		return withCause(r.Describe(), r.ProgramCause)
 	}
-	failed := "failed with " + r.Release.String()
+	failed := "failed to update to " + r.Release.String()
 	if r.Reason != "" {
-		failed += " (" + r.Reason + ")"
+		failed += " (" + DisplayReason(r.Reason) + ")"
 	}
 	if r.Stale || !r.Program.Failing() {
 		return withCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
-	return withCause(fmt.Sprintf("%s, and %s fails too: it is %s", failed, r.Running, r.Program), r.ProgramCause)
+	return withCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
 }
 
 func withCause(text, cause string) string {
 	if cause == "" {
 		return text
 	}
-	return text + ": " + cause
+	return text + ": " + DisplayReason(cause)
 }

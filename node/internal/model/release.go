@@ -54,7 +54,7 @@ func (r *ReleaseName) String() string {
 	case r.Digest == update.Adopted.Digest:
 		return "its own program"
 	case r.Digest == update.Packaged.Digest:
-		return "the one that was installed"
+		return "the packaged version"
 	case r.Version == "":
 		return r.Digest.Short()
 	}

@@ -266,7 +266,7 @@ const EnoughRobots = "enough robots have joined"
 // RejoinHint returns the next step for a machine that was revoked.
 func RejoinHint(operator bool) string {
 	if operator {
-		return "ask who runs the swarm for a new starling operator invite; if a restored laptop has this one's place, go on with that; if a thief has done it: starling help key rotate"
+		return "ask another operator for a new invite (starling operator invite); if a restored laptop has replaced this laptop, use the restored laptop; if a stolen key was used, see: starling help key rotate"
 	}
-	return "to come back as a new member, with a new invite: sudo starling join INVITE --service --anew"
+	return "to rejoin as a new member, get a new invite and run: sudo starling join INVITE --service --rejoin"
 }

@@ -16,7 +16,7 @@ import (
 // AgentWatch returns the health check for a new version of Starling itself. During its trial, the
 // new version must show that it can reach the swarm.
 func (ho *Host) AgentWatch(component string) install.Watch {
-	return install.Watch{Name: "of the swarm", Prober: &swarmProbe{host: ho, component: component}, Timeout: time.Minute, StartAfter: math.MaxInt64}
+	return install.Watch{Name: "swarm connection", Prober: &swarmProbe{host: ho, component: component}, Timeout: time.Minute, StartAfter: math.MaxInt64}
 }
 
 // A swarmProbe is the health check of an agent on trial. It requires contact with the swarm,
@@ -36,7 +36,7 @@ func (p *swarmProbe) Probe(ctx context.Context) error {
 	if v == nil {
 		return model.ErrNotReady
 	}
-	err := errors.New("no member is within reach")
+	err := errors.New("no other member is reachable")
 	if peers := p.host.Cluster.Reachable(v); len(peers) > 0 {
 		err = p.host.Syncer.Pull(ctx, peers[rand.IntN(len(peers))], "")
 	} else if len(v.Roster.Robots()) == 1 { // the only robot has no peers while the laptop is offline

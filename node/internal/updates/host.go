@@ -127,10 +127,10 @@ func (ho *Host) RecordExit(component string, x install.Exit) {
 	ho.Metrics.Exited(component)
 	text := component + " ended: " + x.Words()
 	if x.Log != "" {
-		text += "; its log is " + x.Log
+		text += "; log: " + x.Log
 	}
 	if x.Left != "" {
-		text += "; what it had started was ended with it: " + x.Left
+		text += "; its child processes were stopped: " + x.Left
 	}
 	ho.RecordEvent(component, "payload-ended", text)
 }

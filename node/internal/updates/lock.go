@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -54,22 +56,31 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 	need := order.Quorum(len(voters))
 	var acks []lockAck
 	var errs []error
-	for i, to := range voters {
+	var unreachable []string
+	record := func(to order.Voter) error {
 		err := request(to)
+		if errors.Is(err, p2p.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
+			unreachable = append(unreachable, v.NameOf(to.Member))
+		} else if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
+		}
+		return err
+	}
+	for i, to := range voters {
+		err := record(to)
 		if err == nil {
 			if acks = append(acks, lockAck{to, time.Now()}); len(acks) < need {
 				continue
 			}
-			if acks, err = refreshAcks(acks, request); err == nil {
+			if acks, err = refreshAcks(acks, record); err == nil {
 				return nil
 			}
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
 		if pm.Cluster.View().Pointer() != v.Pointer() {
-			return fmt.Errorf("%w: it was %w", model.ErrNoAck, errBehind)
+			return fmt.Errorf("%w: this robot had %w", model.ErrNoAck, errBehind)
 		}
 		if left := len(voters) - i - 1; len(acks)+left < need {
 			break
@@ -80,5 +91,18 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 			}
 		}
 	}
-	return fmt.Errorf("%w: %d of the %d that a deciding robot needs: %w", model.ErrNoAck, len(acks), need, errors.Join(errs...))
+	return fmt.Errorf("%w: %w", model.ErrNoAck, quorumError(need, len(voters), unreachable, errs))
+}
+
+// quorumError explains why a voter has too few acknowledgements. errs are the failures other than an
+// unreachable voter. The text is short, because it goes into a health report.
+func quorumError(need, voters int, unreachable []string, errs []error) error {
+	names := strings.Join(unreachable, ", ")
+	if len(errs) == 0 {
+		return fmt.Errorf("%s%d of %d voters needed (%s unreachable)", model.WaitsForQuorum, need, voters, names)
+	}
+	if names != "" {
+		errs = append(errs, fmt.Errorf("(%s unreachable)", names))
+	}
+	return fmt.Errorf("%d of %d voters must agree: %w", need, voters, errors.Join(errs...))
 }

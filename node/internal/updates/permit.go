@@ -29,13 +29,13 @@ import (
 const armRounds = 4
 
 // errBehind means that the robot and a voter have different orders. The request should be retried.
-var errBehind = errors.New("behind the newest order")
+var errBehind = errors.New("an outdated swarm state")
 
 // errSwitchRefused is wrapped together with a voter's reason for refusing a switch.
-var errSwitchRefused = errors.New("not now")
+var errSwitchRefused = errors.New("refused")
 
 // errLeaving means that this robot is shutting down.
-var errLeaving = errors.New("the robot is being switched off; it updates when it is on again")
+var errLeaving = errors.New("the robot is shutting down; it updates after the next start")
 
 // Permits requests the voters' permission for this robot to switch releases.
 type Permits struct {
@@ -80,7 +80,7 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 // checkFreeze returns an error if a freeze prevents the component from switching.
 func (pm *Permits) checkFreeze(v *verified.View, component string) error {
 	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MaySwitchWhileFrozen(v, component) {
-		return fmt.Errorf("halted: %s", v.HaltReason)
+		return fmt.Errorf("frozen: %s", v.HaltReason)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (pm *Permits) armRequest(v *verified.View, component string, release manife
 		Component: component, Release: release.Digest, Empty: empty, Sequence: pm.Sequence(),
 	}
 	if _, err := rand.Read(a.Nonce[:]); err != nil {
-		return nil, fmt.Errorf("arm: %w", err)
+		return nil, fmt.Errorf("cannot create the request to activate: %w", err)
 	}
 	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
 }
@@ -195,13 +195,13 @@ func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Vo
 	switch {
 	case v.Pointer().Before(at):
 		if err := pm.Syncer.Pull(ctx, to.Key, ""); err != nil {
-			return fmt.Errorf("knows a newer order, which was not pulled: %w", err)
+			return fmt.Errorf("cannot download its newer swarm state: %w", err)
 		}
-		return fmt.Errorf("this robot was %w, and has pulled it now", errBehind)
+		return fmt.Errorf("this robot had %w and has refreshed it", errBehind)
 	case ack.OK:
 		return nil
 	case at.Before(v.Pointer()):
-		return fmt.Errorf("the deciding robot is %w", errBehind)
+		return fmt.Errorf("the voter has %w", errBehind)
 	}
 	return fmt.Errorf("%w: %s", errSwitchRefused, ack.Reason)
 }

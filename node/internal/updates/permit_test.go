@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
@@ -68,6 +69,18 @@ func TestATurnNeedsAQuorum(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMissingQuorumNamesUnreachableVoters(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(2)
+	n.Cluster.Keeper.SetView(*v)
+	err := n.acquireLock(t.Context(), v, func(to order.Voter) error {
+		if to.Member == 1 {
+			return nil
+		}
+		return fmt.Errorf("open stream: %w", p2p.ErrUnreachable)
+	})
+	require.EqualError(t, err, fmt.Sprintf("%v: waiting for quorum: 3 of 4 voters needed (%s, %s unreachable)", model.ErrNoAck, v.NameOf(2), v.NameOf(3)))
 }
 
 // An unreachable voter causes a delay, so the earlier acknowledgements are requested again.

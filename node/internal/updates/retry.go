@@ -108,7 +108,7 @@ func (rt *Retrier) requestRemote(ctx context.Context, m *member.Member, name str
 		return a, err
 	}
 	if a, err = rt.call(ctx, m, retryRequest{Format: retryFormat, Component: name, Ticket: a.Ticket}); err != nil {
-		return nil, fmt.Errorf("%w; it may have received the request", err)
+		return nil, fmt.Errorf("%w; the robot may have received the request", err)
 	}
 	for _, c := range a.Components {
 		if c.Accepted {
@@ -192,9 +192,9 @@ func (rt *Retrier) respond(ctx context.Context, name, reason string) *retryRespo
 	}
 	switch {
 	case len(names) == 0:
-		a.Refusal = "it runs no program, so there is nothing to retry"
+		a.Refusal = "the robot runs no program, so there is nothing to retry"
 	case len(a.Components) == 0:
-		a.Refusal = fmt.Sprintf("it has no component %s; it has %s", name, strings.Join(names, ", "))
+		a.Refusal = fmt.Sprintf("the robot has no component %s (its components: %s)", name, strings.Join(names, ", "))
 	}
 	a.sanitize()
 	return a

@@ -22,7 +22,7 @@ func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.Retr
 	v, s := ho.Cluster.View(), r.Status()
 	q := retryQuery{v: v, s: &s, frozen: v.Frozen() && !r.MustRollBack(v)}
 	if g := r.Gate().State(); !g.Open {
-		q.lock = cmp.Or(g.Reason, "closed")
+		q.lock = cmp.Or(g.Reason, "no reason given")
 	}
 	if open := ho.Plans.RolloutFor(s.Release.Digest); open != nil && !open.Status.Final() {
 		q.rollout = open.ID
@@ -72,14 +72,14 @@ func (q *retryQuery) state() model.RetryComponent {
 	case s.Phase == member.Trial && s.Stopped == "":
 		return model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	case q.frozen:
-		return refuse(w.Release, "when it is safe: starling freeze --clear", "%s%s%s", component.FrozenPrefix, q.v.HaltReason, q.v.Alarm)
+		return refuse(w.Release, "when it is safe, run: starling freeze --clear", "%s%s%s", component.FrozenPrefix, q.v.HaltReason, q.v.Alarm)
 	}
 	c := model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	if updating := s.Phase >= member.Fetching && s.Phase <= member.Trial; !updating && s.HasFailed(w.Release.Digest) {
-		c.State, c.Reason = model.RetryFailed, s.FullReason()
+		c.State, c.Reason = model.RetryFailed, model.DisplayReason(s.FullReason())
 		c.Next = fmt.Sprintf("find the cause with: starling logs %[1]s; after repairing the robot: starling node retry %[1]s", q.v.ID)
 	} else if c.Reason = q.waitReason(&w); c.Reason != "" {
-		c.State, c.Next = model.RetryWaiting, "the robot continues by itself; to check: starling rollout explain "+string(q.v.ID)
+		c.State, c.Next = model.RetryWaiting, "the robot continues automatically; to check, run: starling rollout explain "+string(q.v.ID)
 	}
 	return c
 }
@@ -91,8 +91,8 @@ func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
 	case o.Quarantined(failed.Digest):
 		return refuse(failed, "ship a corrected release: starling ship PATH --version V", "the release was rolled back and is blocked"), true
 	case q.rollout != 0:
-		return refuse(failed, "retry once the rollout has completed; to see what it waits for: starling rollout explain",
-			"rollout %d is still open, and the failure counts against it", q.rollout), true
+		return refuse(failed, "retry once the rollout has completed; to see why it is waiting, run: starling rollout explain",
+			"rollout %d is still in progress, and the failure counts against it", q.rollout), true
 	case active != nil && active.Active == q.s.Committed && failed.Counter > active.Active.Counter:
 		return refuse(failed, fmt.Sprintf("starling rollout start %s/%s --only %s", q.s.Component, failed.Version, q.v.ID),
 			"only the active release can be retried, and that is %s", active.Active.Version), true
@@ -130,13 +130,13 @@ func (q *retryQuery) waitReason(w *update.Wanted) string {
 	case s.Stopped != "":
 		return "the program is not running: " + s.FullStopped()
 	case q.lock != "":
-		return "the update lock is closed: " + q.lock
+		return "the update lock is locked: " + q.lock
 	case w.Waits != "":
 		return w.Waits
 	case !w.MayArm:
 		return "a rollback is in progress"
 	case s.Result == member.Deferred && !strings.Contains(s.FullReason(), voter.CatchUpsFull):
-		return s.FullReason()
+		return model.DisplayReason(s.FullReason())
 	}
 	return ""
 }

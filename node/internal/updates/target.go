@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -23,7 +24,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	}
 	behind := v.Order.Level > ho.Cluster.Level()
 	if behind && component != manifest.AgentComponent { // the agent must still update, or it would never catch up
-		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this build reads up to %d: update starling", v.Order.Level, ho.Cluster.Level())}, nil
+		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this robot supports %d: update Starling", v.Order.Level, ho.Cluster.Level())}, nil
 	}
 	t := rollout.TargetFor(v.Order, v.Self, component, running)
 	if t.Cause == rollout.Stay {
@@ -108,5 +109,5 @@ func (ho *Host) nextIntermediate(ctx context.Context, v *verified.View, rel *man
 			return next, err
 		}
 	}
-	return nil, fmt.Errorf("%w: %s %s can be reached from %v, this robot runs %s", model.ErrNoWay, rel.Component, rel.Version, rel.From, running.Version)
+	return nil, fmt.Errorf("%w: %s %s can only be installed over %s, but this robot runs %s", model.ErrNoWay, rel.Component, rel.Version, strings.Join(rel.From, ", "), running.Version)
 }

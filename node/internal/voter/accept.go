@@ -35,7 +35,7 @@ func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request 
 func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
 	verify := verifierFor(d.Kind)
 	if verify == nil && d.Kind != rollout.KindLevel {
-		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("a %s is not taken from others", d.Kind)}
+		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("only the leader may propose a decision of kind %s", d.Kind)}
 	}
 	a := Verdict{Format: 1, Code: NotLeader}
 	r := vt.Replica()
@@ -50,7 +50,7 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	}
 	a.Leader, a.Known = vt.Cluster.View().Self, true
 	if lacksTrust(vt.Cluster.View(), r.State(), d.Kind) {
-		a.Text = "leads, but has not got the swarm's trust metadata yet"
+		a.Text = "the leader has not received the swarm's trust metadata yet"
 		return a
 	}
 	if d.Kind == rollout.KindLevel { // the request has no proof; the leader adds the voters' reports
@@ -63,7 +63,7 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	}
 	if d.Publish != nil {
 		if err := vt.fetchPublished(ctx, r.State(), peer, d.Publish); err != nil {
-			a.Text = human.Clip("leads, but has not got what is to be published: "+err.Error(), 1<<10)
+			a.Text = human.Clip("the leader cannot download the documents to publish: "+err.Error(), 1<<10)
 			return a
 		}
 	}
@@ -155,7 +155,7 @@ func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
 	case rollout.KindStart:
 		return func(v *verified.View, d *rollout.Decision) error {
 			if d.Start == nil || v.Trust == nil {
-				return errors.New("a start with nothing in it")
+				return errors.New("the request to start a rollout is empty")
 			}
 			_, err := v.Trust.VerifyRelease(d.Start.Release)
 			return errors.Join(err, signed(v, d.Start.Plan, envelope.Plan), signed(v, d.Start.Intent, envelope.Intent))

@@ -32,7 +32,7 @@ const (
 )
 
 // errNoProof is returned for an accusation that does not prove equivocation.
-var errNoProof = errors.New("node: these signatures prove nothing")
+var errNoProof = errors.New("node: the signatures do not prove that a voter signed conflicting states")
 
 // An accusation is the request message of accuseProtocol.
 type accusation struct {
@@ -126,7 +126,7 @@ func (ac *accusations) record(a *accusation) error {
 	if !ac.add(key, canonical.Encode(a)) {
 		return nil
 	}
-	text := fmt.Sprintf("%s signed two different orders with the number %d: it is in the wrong hands, or its disk forgets, or two machines hold its key (%s)", m.ID, s.Statement.Index, key.Short())
+	text := fmt.Sprintf("%s signed two conflicting swarm states with index %d: it is compromised, its disk has lost data, or two machines share its key (%s)", m.ID, s.Statement.Index, key.Short())
 	ac.Log.Error("a voter signed twice", "member", m.ID, "index", s.Statement.Index)
 	ac.History.Record(model.Event{Kind: model.SignedTwiceEvent, Member: string(m.ID), Text: text})
 	return nil

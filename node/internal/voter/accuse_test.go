@@ -60,7 +60,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 	require.NoError(t, accuse(word(a, 1), word(b, 1)))
 	require.NoError(t, accuse(word(a, 1), word(say("orchard", 7, "third"), 1)), "known")
 	require.Len(t, n.History.Since(0), 1)
-	require.Equal(t, "r01 signed two different orders with the number 7: it is in the wrong hands, or its disk forgets, or two machines hold its key ("+v.Roster.ByID("r01").Key.Short()+")", n.History.All()[0].Text)
+	require.Equal(t, "r01 signed two conflicting swarm states with index 7: it is compromised, its disk has lost data, or two machines share its key ("+v.Roster.ByID("r01").Key.Short()+")", n.History.All()[0].Text)
 	require.Len(t, n.proofs(&v), 1)
 	require.LessOrEqual(t, len(n.proofs(&v)[0]), maxAccuseBytes)
 

@@ -58,21 +58,21 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
 	at := order.Pointer{Generation: a.Generation, Index: a.Index}
 	switch {
 	case v.Halted && !planted.Is("ignore-halt") && !ab.maySwitchWhileFrozen(v, a.Robot, a.Component):
-		return "halted: " + v.HaltReason
+		return "frozen: " + v.HaltReason
 	case v.Alarm != "":
-		return "updates are suspended: conflicting certified orders"
+		return "updates are suspended: conflicting swarm states"
 	case at.Before(v.Pointer()):
-		return "the order is not the newest"
+		return "the robot's swarm state is outdated"
 	case v.Pointer().Before(at):
-		return "this deciding robot has not seen the order yet"
+		return "the voter's swarm state is outdated"
 	case a.Order != v.Order.Digest():
-		return "the order is another one"
+		return "the swarm states differ"
 	case v.Order.Quarantined(a.Release):
 		return "the release is blocked"
 	}
 	if r := v.Order.Rollout; r != nil && r.Release.Digest == a.Release && !r.Status.Final() {
 		if r.Status != order.Running || (!r.Open.Has(int(a.Robot)) && !planted.Is("any-batch")) {
-			return "the robot's batch is not open"
+			return "the robot's batch is not in progress"
 		}
 		if why := ab.groupRefusal(v, a.Robot); why != "" {
 			return why
@@ -84,7 +84,7 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
 		return "the swarm has no such component"
 	}
 	if c.Active.Digest != a.Release && !ab.Cluster.Releases.Intermediate(v, c.Active, a.Release, ab.Documents.Want) {
-		return "the release is not what the swarm runs, nor a known step towards it"
+		return "the release is neither active nor on a known upgrade path"
 	}
 	if a.Empty { // nothing is running yet, so the switch interrupts nothing
 		return ab.majorityRollbackRefusal(v, a)
@@ -113,7 +113,7 @@ func (ab *arbiter) majorityRollbackRefusal(v *verified.View, a *order.Armed) str
 	if all := len(v.Roster.Robots()); 2*failed <= all {
 		return ""
 	}
-	return fmt.Sprintf("%d robots went back from this release, and none runs it: take it back, or ship a better one", failed)
+	return fmt.Sprintf("the release failed on %d robots and runs on none: roll it back or ship a fix", failed)
 }
 
 // maySwitchWhileFrozen reports whether the robot's last reported release was rolled back. The robot
@@ -132,16 +132,16 @@ func (ab *arbiter) groupRefusal(v *verified.View, robot member.Index) string {
 	}
 	s := replica.State()
 	if s.OrderIndex < v.Order.Index {
-		return "this deciding robot does not know yet who switches together"
+		return "the voter does not know the robot's group yet"
 	}
 	switch others, gathers, open := s.Awaits(r.ID, robot); {
 	case !open:
-		return "the robot's batch is not open any more"
+		return "the robot's batch has ended"
 	case !gathers:
 		return ""
 	case others.Count() == 0:
-		return "it switches together with others, in a moment"
+		return "the robot's group is about to update"
 	default:
-		return fmt.Sprintf("it switches together with others: %s not ready yet", strings.Join(model.MemberNames(v, others), ", "))
+		return fmt.Sprintf("waiting for the rest of the group: %s", strings.Join(model.MemberNames(v, others), ", "))
 	}
 }

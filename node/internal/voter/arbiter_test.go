@@ -32,7 +32,7 @@ func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
 	}
 	require.Empty(t, ask(), "half of them may be unlike the others")
 	says(3, manifest.Digest{}, member.Failed)
-	require.Equal(t, "4 robots went back from this release, and none runs it: take it back, or ship a better one", ask())
+	require.Equal(t, "the release failed on 4 robots and runs on none: roll it back or ship a fix", ask())
 	says(4, bad, member.Good)
 	require.Empty(t, ask(), "it is good for somebody")
 }

@@ -18,6 +18,7 @@ const minConcurrentCatchUps = 2
 const catchUpTimeout = 2 * time.Minute
 
 // CatchUpsFull ends the refusal that a robot receives while too many others are catching up.
+// Released builds match the text, so model.DisplayReason rewords it.
 const CatchUpsFull = "robots are between two releases already; wait"
 
 // catchups tracks the robots that this voter has recently permitted to catch up. Robots that are

@@ -72,7 +72,7 @@ func checkTime(v *verified.View, next *rollout.State) error {
 		return fmt.Errorf("%w: %s", consensus.ErrAhead, at.UTC().Format(time.RFC3339))
 	}
 	if o := v.Order; o != nil && o.Pointer().Before(order.Pointer{Generation: next.Generation, Index: next.OrderIndex}) && next.OrderTime < o.Time {
-		return fmt.Errorf("the order's time %s is before that of %s, %s", at.UTC().Format(time.RFC3339), o.Pointer(), time.Unix(o.Time, 0).UTC().Format(time.RFC3339))
+		return fmt.Errorf("the new state's time %s is before the time of state %s (%s)", at.UTC().Format(time.RFC3339), o.Pointer(), time.Unix(o.Time, 0).UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -85,10 +85,10 @@ func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, 
 		return nil, err
 	}
 	if set.Ref() != next.Trust {
-		return nil, errors.New("the trust metadata has other versions than the decision says")
+		return nil, errors.New("the versions of the trust metadata do not match the decision")
 	}
 	if string(canonical.Encode(set.Roles())) != string(canonical.Encode(next.Roles)) {
-		return nil, errors.New("the roles are not those of the trust metadata")
+		return nil, errors.New("the roles do not match the trust metadata")
 	}
 	return set, nil
 }
@@ -120,7 +120,7 @@ func (vt *Voter) loadRoster(v *verified.View, ref order.RosterRef, sets ...*trus
 	doc, err := vt.Cluster.Docs.Get(join.RosterDocument, ref.Digest)
 	if err != nil {
 		vt.Documents.Want(join.RosterDocument, ref.Digest)
-		return nil, fmt.Errorf("the roster is %w: %w", consensus.ErrNotHere, err)
+		return nil, fmt.Errorf("the member list is %w: %w", consensus.ErrNotHere, err)
 	}
 	var errs []error
 	for _, s := range sets {
@@ -129,7 +129,7 @@ func (vt *Voter) loadRoster(v *verified.View, ref order.RosterRef, sets ...*trus
 		case err != nil:
 			errs = append(errs, err)
 		case e.Digest() != ref.Digest || r.Epoch != ref.Epoch:
-			return nil, errors.New("the roster is another one than the decision says")
+			return nil, errors.New("the member list does not match the decision")
 		default:
 			return r, nil
 		}
@@ -145,7 +145,7 @@ func checkVoters(roster *member.Roster, prev, next *rollout.State) error {
 			continue
 		}
 		if m := roster.At(s.Member); m == nil || m.Key != s.Key || m.NoVote {
-			return fmt.Errorf("member %d may not vote, by the roster", s.Member)
+			return fmt.Errorf("the member list does not allow member %d to be a voter", s.Member)
 		}
 	}
 	return nil
@@ -177,7 +177,7 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 		return err
 	}
 	if x.Digest() != r.Extract.Digest() {
-		return errors.New("the extract is not what the roster says")
+		return errors.New("the rollout's list of robots does not match the member list")
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 			continue
 		}
 		if _, _, err := member.OpenHealth(f.Sealed, v.Swarm, r.Extract.Key); err == nil {
-			return fmt.Errorf("the leader leaves out that member %d failed: %s", i, f.Reason)
+			return fmt.Errorf("the leader has omitted the failure of member %d: %s", i, f.Reason)
 		}
 	}
 	return nil

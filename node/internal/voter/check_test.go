@@ -106,10 +106,10 @@ func TestStartIsJudgedByWhatItNames(t *testing.T) {
 	require.NoError(t, b.checkStart(b.view, r))
 
 	r.Extract.Strata[1]++
-	require.ErrorContains(t, b.checkStart(b.view, r), "not what the roster says")
+	require.ErrorContains(t, b.checkStart(b.view, r), "list of robots does not match the member list")
 	r = b.rollout()
 	r.Extract.Roster.Epoch++
-	require.ErrorContains(t, b.checkStart(b.view, r), "another one than the decision says")
+	require.ErrorContains(t, b.checkStart(b.view, r), "the member list does not match the decision")
 }
 
 func TestVotersComeFromTheRoster(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-var errEndorsing = errors.New("looks at another change just now")
+var errEndorsing = errors.New("the voter is checking another change")
 
 // snapshot returns this voter's current knowledge of the voters and candidates. If useLeft is true,
 // it marks the members that gossip reports as having left. The leader waits longer before it
@@ -63,10 +63,10 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 	}
 	state := r.State()
 	if state.Generation != q.Generation || state.Electorate.Version != q.Version || state.Electorate.Seat(vt.Cluster.Key()) < 0 {
-		return nil, errors.New("knows other voters")
+		return nil, errors.New("the voter lists differ")
 	}
 	if l, ok := r.Leader(); !ok || l.Key != peer {
-		return nil, errors.New("only the leader may ask")
+		return nil, errors.New("only the leader may request an endorsement")
 	}
 	select {
 	case vt.endorsing <- struct{}{}: // one at a time, because each check probes several members
@@ -89,13 +89,13 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *rollout.SetVoters) error {
 	v, state := vt.Cluster.View(), r.State()
 	if c.Add == nil {
-		return errors.New("nobody is to enter")
+		return errors.New("the change adds no voter")
 	}
 	if r.Certified().Order.Electorate.Version != state.Electorate.Version {
 		return errors.New("the last change of voters has no certificate yet")
 	}
 	if !r.Prepared(*c.Add) {
-		return fmt.Errorf("member %d has no vote in raft yet, as far as is known here", c.Add.Member)
+		return fmt.Errorf("member %d is not in this voter's Raft configuration yet", c.Add.Member)
 	}
 	vt.Liveness.Watch(&state.Electorate, time.Now())
 	s, err := vt.snapshot(r, v, false)

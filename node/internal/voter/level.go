@@ -40,10 +40,10 @@ const (
 
 // levelFeatures describes the features that each level enables.
 var levelFeatures = map[uint]string{
-	2: "plans that limit transfers",
-	3: "rollouts of several components beside each other, with --only, --replace, --together and skip",
-	4: "rollouts that compare metrics, with --watch METRIC",
-	5: "waves that wait for busy robots, prompt turns for deferred robots, and rollbacks that respect --needs and --replace",
+	2: "transfer limits in plans",
+	3: "concurrent rollouts of several components, --only, --replace, --together and rollout skip",
+	4: "rollouts that compare metrics",
+	5: "waves that wait for busy robots, immediate updates of deferred robots once they are ready, and rollbacks that respect --needs and --replace",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all
@@ -144,53 +144,53 @@ func (l *levels) view() *model.LevelView {
 		Brings: levelFeatures[l.swarm+1], Asks: l.needsOperator(), LeftBehind: left,
 	}
 	out.More = len(all) - len(out.WaitsFor)
-	comes := "comes"
+	enabled := "is enabled"
 	if out.Asks {
-		comes = "can come"
+		enabled = "can be enabled"
 	}
-	out.Text = fmt.Sprintf("the swarm is at feature level %d, this build reads %d; level %d %s ", l.swarm, l.build, out.Next, comes)
+	out.Text = fmt.Sprintf("the swarm is at feature level %d, and this node supports level %d; level %d %s ", l.swarm, l.build, out.Next, enabled)
 	switch {
 	case len(all) > 0:
-		out.Text += "when all members read it, and waits for " + levelBlockers(out)
+		out.Text += "when all members support it; waiting for " + levelBlockers(out)
 	case l.rollout != 0:
 		out.Text += fmt.Sprintf("when rollout %d has ended", l.rollout)
 	case out.Asks && !l.offerAt.IsZero():
-		out.Text += "on your word, and ends the way back to the starlingd before: let the new one prove itself until " + l.offerAt.UTC().Format(time.DateOnly)
+		out.Text += "now, but starlingd can then no longer be rolled back; to test the new starlingd first, wait until " + l.offerAt.UTC().Format(time.DateOnly)
 	case out.Asks:
 		out.Text = levelOffer(out)
 	default:
-		out.Text += "as soon as the leader has heard that all members read it"
+		out.Text += "as soon as all members have reported their support to the leader"
 	}
 	return out
 }
 
 // levelOffer describes the features of the next level and the command that enables it.
 func levelOffer(w *model.LevelView) string {
-	text := fmt.Sprintf("the swarm can go to feature level %d", w.Next)
+	text := fmt.Sprintf("the swarm can be upgraded to feature level %d", w.Next)
 	if w.Brings != "" {
-		text += ", which brings " + w.Brings
+		text += ", which adds " + w.Brings
 	}
 	if len(w.LeftBehind) > 0 {
 		var names []string
 		for _, id := range w.LeftBehind {
 			names = append(names, string(id))
 		}
-		text += "; it leaves behind " + human.JoinFirst(names, maxLevelNames, ", ") + ", not heard of for a month"
+		text += "; the upgrade does not wait for " + human.JoinFirst(names, maxLevelNames, ", ") + " (offline for a month)"
 	}
-	return text + "; on the operator's laptop: starling swarm upgrade"
+	return text + "; on the operator's laptop, run: starling swarm upgrade"
 }
 
-// levelBlockers formats the members that block the next level, for example "r03 (reads 1), r04 (not
-// heard) and 4 more".
+// levelBlockers formats the members that block the next level, for example "r03 (supports level 1),
+// r04 (not seen yet) and 4 more".
 func levelBlockers(w *model.LevelView) string {
 	var names []string
 	for _, m := range w.WaitsFor {
-		what := fmt.Sprintf("reads %d", m.Reads)
+		what := fmt.Sprintf("supports level %d", m.Reads)
 		switch {
 		case m.Reads == 0:
-			what = "not heard"
+			what = "not seen yet"
 		case m.Reads >= w.Next:
-			what = "decides, and its report is to come"
+			what = "voter, report pending"
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", m.ID, what))
 	}
@@ -209,14 +209,14 @@ func (l *levels) decideRequested(level uint) (d *rollout.Decision, code VerdictC
 		return nil, Applied, ""
 	}
 	if level != l.swarm+1 || level > l.build {
-		return nil, Refused, fmt.Sprintf("feature level %d was asked for; the swarm is at %d, and the leader reads %d", level, l.swarm, l.build)
+		return nil, Refused, fmt.Sprintf("cannot enable feature level %d: the swarm is at level %d, and the leader supports level %d", level, l.swarm, l.build)
 	}
 	if d, ok := l.decide(true); ok {
 		return d, NotLeader, "" // the caller replaces the code after proposing d
 	}
 	waits, _ := l.blockers()
 	if l.rollout == 0 && !slices.ContainsFunc(waits, func(m model.LevelWait) bool { return m.Reads < level }) {
-		return nil, NotLeader, "leads, but has not heard yet from all deciding robots which level they read"
+		return nil, NotLeader, "some voters have not reported their supported feature level to the leader yet"
 	}
 	return nil, Refused, l.view().Text
 }

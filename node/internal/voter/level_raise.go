@@ -66,11 +66,11 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 // with such a request, and a compromised leader can already do that.
 func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
 	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
-		return nil, Refused, "only an operator's node may ask for a feature level"
+		return nil, Refused, "only an operator's node may raise the feature level"
 	}
 	l := vt.leaderLevels(s)
 	if l == nil {
-		return nil, NotLeader, "leads, but has not got the newest list of members yet"
+		return nil, NotLeader, "the leader has not received the newest member list yet"
 	}
 	return l.decideRequested(level)
 }

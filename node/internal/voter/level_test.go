@@ -35,9 +35,9 @@ func levelsOf() *levels {
 }
 
 func TestWhenTheFeatureLevelRises(t *testing.T) {
-	const stands = "the swarm is at feature level 1, this build reads 2; level 2 comes "
-	const waits = stands + "when all members read it, and waits for "
-	const comes = stands + "as soon as the leader has heard that all members read it"
+	const stands = "the swarm is at feature level 1, and this node supports level 2; level 2 is enabled "
+	const waits = stands + "when all members support it; waiting for "
+	const comes = stands + "as soon as all members have reported their support to the leader"
 	only := func(report uint) announcedLevel { return announcedLevel{report: reads(report).report} }
 	for _, tt := range []struct {
 		name   string
@@ -59,29 +59,29 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 			for i := range l.announced {
 				l.announced[i] = reads(3)
 			}
-		}, 2, "the swarm is at feature level 1, this build reads 3; level 2 comes as soon as the leader has heard that all members read it"},
-		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 0, waits + "r05 (not heard)"},
-		{"the operator's laptop is off", func(l *levels) { delete(l.announced, 6) }, 0, waits + "op (not heard)"},
-		{"one is older", func(l *levels) { l.announced[5] = reads(1) }, 0, waits + "r05 (reads 1)"},
-		{"a voter is older", func(l *levels) { l.announced[2] = reads(1) }, 0, waits + "r02 (reads 1)"},
+		}, 2, "the swarm is at feature level 1, and this node supports level 3; level 2 is enabled as soon as all members have reported their support to the leader"},
+		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 0, waits + "r05 (not seen yet)"},
+		{"the operator's laptop is off", func(l *levels) { delete(l.announced, 6) }, 0, waits + "op (not seen yet)"},
+		{"one is older", func(l *levels) { l.announced[5] = reads(1) }, 0, waits + "r05 (supports level 1)"},
+		{"a voter is older", func(l *levels) { l.announced[2] = reads(1) }, 0, waits + "r02 (supports level 1)"},
 		{"one is off that was updated before", func(l *levels) { l.announced[5] = only(2) }, 2, comes},
-		{"one is off that was older", func(l *levels) { l.announced[5] = only(1) }, 0, waits + "r05 (reads 1)"},
+		{"one is off that was older", func(l *levels) { l.announced[5] = only(1) }, 0, waits + "r05 (supports level 1)"},
 		{"one is back that was older, and has not reported", func(l *levels) { l.announced[5] = announcedLevel{gossip: 2, report: reads(1).report} }, 2, comes},
-		{"one went back to an older build", func(l *levels) { l.announced[5] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r05 (reads 1)"},
-		{"a voter's report is not here", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (decides, and its report is to come)"},
-		{"a voter's report is of before its update", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (decides, and its report is to come)"},
-		{"a voter of an older build never reports", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1} }, 0, waits + "r02 (reads 1)"},
+		{"one went back to an older build", func(l *levels) { l.announced[5] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r05 (supports level 1)"},
+		{"a voter's report is not here", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (voter, report pending)"},
+		{"a voter's report is of before its update", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (voter, report pending)"},
+		{"a voter of an older build never reports", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1} }, 0, waits + "r02 (supports level 1)"},
 		{"a voter that was updated is off", func(l *levels) { l.announced[2] = only(2) }, 2, comes},
-		{"a voter went back to an older build", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r02 (reads 1)"},
+		{"a voter went back to an older build", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r02 (supports level 1)"},
 		{"a voter's report is not here, where none come", func(l *levels) { l.announced[2], l.signed = announcedLevel{gossip: 2}, false }, 0, comes},
 		{"a voter that the roster does not have", func(l *levels) { l.voters.Voters[0].Member = 9 }, 0, comes},
 		{"one is revoked", func(l *levels) { l.roster.Members[5].Revoked = true; delete(l.announced, 5) }, 2, comes},
-		{"a voter is revoked and has a seat", func(l *levels) { l.roster.Members[2].Revoked = true; delete(l.announced, 2) }, 0, waits + "r02 (not heard)"},
+		{"a voter is revoked and has a seat", func(l *levels) { l.roster.Members[2].Revoked = true; delete(l.announced, 2) }, 0, waits + "r02 (not seen yet)"},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 0, stands + "when rollout 4 has ended"},
-		{"a rollout is open and one is older", func(l *levels) { l.rollout, l.announced[5] = 4, reads(1) }, 0, waits + "r05 (reads 1)"},
-		{"one was not heard of for a month", func(l *levels) { delete(l.announced, 5); l.longOffline = l.longOffline.With(5) }, 0, waits + "r05 (not heard)"},
+		{"a rollout is open and one is older", func(l *levels) { l.rollout, l.announced[5] = 4, reads(1) }, 0, waits + "r05 (supports level 1)"},
+		{"one was not heard of for a month", func(l *levels) { delete(l.announced, 5); l.longOffline = l.longOffline.With(5) }, 0, waits + "r05 (not seen yet)"},
 		{"three are named", func(l *levels) { l.announced = map[member.Index]announcedLevel{2: reads(1), 3: reads(2), 6: reads(2)} }, 0,
-			waits + "r00 (not heard), r01 (not heard), r02 (reads 1) and 2 more"},
+			waits + "r00 (not seen yet), r01 (not seen yet), r02 (supports level 1) and 2 more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := levelsOf()
@@ -109,10 +109,10 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 // From level 3 on, the leader waits for an operator's request. The request in turn waits for all
 // members that were online recently.
 func TestALevelThatTheOperatorAsksFor(t *testing.T) {
-	const stands = "the swarm is at feature level 2, this build reads 3; level 3 can come "
-	const waits = stands + "when all members read it, and waits for "
-	const offer = "the swarm can go to feature level 3, which brings rollouts of several components beside each other, with --only, --replace, --together and skip"
-	const command = "; on the operator's laptop: starling swarm upgrade"
+	const stands = "the swarm is at feature level 2, and this node supports level 3; level 3 can be enabled "
+	const waits = stands + "when all members support it; waiting for "
+	const offer = "the swarm can be upgraded to feature level 3, which adds concurrent rollouts of several components, --only, --replace, --together and rollout skip"
+	const command = "; on the operator's laptop, run: starling swarm upgrade"
 	for _, tt := range []struct {
 		name   string
 		change func(*levels)
@@ -124,15 +124,15 @@ func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 	}{
 		{"all read it", func(*levels) {}, 3, NotLeader, "", offer + command, nil},
 		{"its answer was lost", func(*levels) {}, 2, Applied, "", offer + command, nil},
-		{"two levels at once", func(*levels) {}, 4, Refused, "feature level 4 was asked for; the swarm is at 2, and the leader reads 3", offer + command, nil},
-		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 3, Refused, waits + "r05 (not heard)", waits + "r05 (not heard)", nil},
+		{"two levels at once", func(*levels) {}, 4, Refused, "cannot enable feature level 4: the swarm is at level 2, and the leader supports level 3", offer + command, nil},
+		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 3, Refused, waits + "r05 (not seen yet)", waits + "r05 (not seen yet)", nil},
 		{"one was not heard of for a month", func(l *levels) { delete(l.announced, 5); l.longOffline = l.longOffline.With(5) }, 3, NotLeader, "",
-			offer + "; it leaves behind r05, not heard of for a month" + command, []member.ID{"r05"}},
+			offer + "; the upgrade does not wait for r05 (offline for a month)" + command, []member.ID{"r05"}},
 		{"one that was updated was not heard of for a month", func(l *levels) {
 			l.announced[5], l.longOffline = announcedLevel{report: reads(3).report}, l.longOffline.With(5)
 		}, 3, NotLeader, "", offer + command, nil},
-		{"one is back after a month, and older", func(l *levels) { l.announced[5], l.longOffline = reads(2), l.longOffline.With(5) }, 3, Refused, waits + "r05 (reads 2)", waits + "r05 (reads 2)", nil},
-		{"a voter was not heard of for a month", func(l *levels) { delete(l.announced, 2); l.longOffline = l.longOffline.With(2) }, 3, Refused, waits + "r02 (not heard)", waits + "r02 (not heard)", nil},
+		{"one is back after a month, and older", func(l *levels) { l.announced[5], l.longOffline = reads(2), l.longOffline.With(5) }, 3, Refused, waits + "r05 (supports level 2)", waits + "r05 (supports level 2)", nil},
+		{"a voter was not heard of for a month", func(l *levels) { delete(l.announced, 2); l.longOffline = l.longOffline.With(2) }, 3, Refused, waits + "r02 (not seen yet)", waits + "r02 (not seen yet)", nil},
 		{"five were not heard of for a month", func(l *levels) {
 			l.voters.Voters = l.voters.Voters[:1]
 			for i := range 7 {
@@ -141,9 +141,9 @@ func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 					l.longOffline = l.longOffline.With(i)
 				}
 			}
-		}, 3, NotLeader, "", offer + "; it leaves behind r00, r02, r03 and 3 more, not heard of for a month" + command, []member.ID{"r00", "r02", "r03", "r04", "r05", "op"}},
-		{"a voter's report is to come", func(l *levels) { l.announced[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "leads, but has not heard yet from all deciding robots which level they read",
-			waits + "r02 (decides, and its report is to come)", nil},
+		}, 3, NotLeader, "", offer + "; the upgrade does not wait for r00, r02, r03 and 3 more (offline for a month)" + command, []member.ID{"r00", "r02", "r03", "r04", "r05", "op"}},
+		{"a voter's report is to come", func(l *levels) { l.announced[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "some voters have not reported their supported feature level to the leader yet",
+			waits + "r02 (voter, report pending)", nil},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 3, Refused, stands + "when rollout 4 has ended", stands + "when rollout 4 has ended", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestFirstLevel(t *testing.T) {
 func TestALevelIsOfferedAWeekAfterAnAgent(t *testing.T) {
 	rolled := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 	history := []model.Event{{Time: rolled, Kind: model.OrderEvent, Component: "agent"}, {Time: rolled.AddDate(0, 0, 5), Kind: model.OrderEvent, Component: "app"}}
-	for days, want := range map[int]string{6: "prove itself until 2027-03-08", 7: "starling swarm upgrade"} {
+	for days, want := range map[int]string{6: "first, wait until 2027-03-08", 7: "starling swarm upgrade"} {
 		l := levels{swarm: 2, build: 3, maxAuto: 2, roster: &member.Roster{}, offerAt: agentSoakEnd(history, rolled.AddDate(0, 0, days))}
 		require.Contains(t, l.view().Text, want)
 	}

@@ -28,6 +28,7 @@ import (
 const lockTimeout = update.DefaultHealthyDeadline + 5*time.Minute
 
 // LockedBy is the prefix of the refusal that a voter receives while another voter holds the lock.
+// Released builds match the text, so model.DisplayReason rewords it.
 const LockedBy = "waiting: deciding robot "
 
 // A lockHolder identifies the voter and the component that were granted the lock.

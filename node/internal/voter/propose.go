@@ -27,7 +27,7 @@ var ErrRepeated error = repeatedError{}
 
 type repeatedError struct{}
 
-func (repeatedError) Error() string { return "said before" }
+func (repeatedError) Error() string { return "duplicate command" }
 
 func (repeatedError) Unwrap() error { return rollout.ErrSeen }
 
@@ -110,7 +110,7 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 // only the leader accepts a proposal and the log refuses a duplicate.
 func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
 	if d.Start != nil && pr.Unpublished(v, &d.Start.Extract) {
-		return errors.New("the swarm has not yet decided what was signed here before")
+		return errors.New("an earlier change signed on this node has not been published yet")
 	}
 	request := canonical.Encode(Proposal{Format: 1, Decision: d.Encode()})
 	queue := slices.Clone(v.Electorate.Voters) // voters not tried yet
@@ -168,7 +168,7 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 			prefer(a.Leader)
 		}
 	}
-	return errors.Join(append(errs, errors.New("nobody leads"))...)
+	return errors.Join(append(errs, errors.New("no leader has accepted the request"))...)
 }
 
 func (pr *Proposer) requestProposal(ctx context.Context, v *verified.View, to order.Voter, request []byte) (Verdict, error) {
@@ -213,14 +213,14 @@ func (pr *Proposer) Propose(ctx context.Context, d *rollout.Decision) error {
 		return model.ErrNotReady
 	}
 	if verifierFor(d.Kind) == nil {
-		return fmt.Errorf("%w: a %s is the leader's to propose", model.ErrRequest, d.Kind)
+		return fmt.Errorf("%w: only the leader may propose a decision of kind %s", model.ErrRequest, d.Kind)
 	}
 	if d.Start != nil { // store the documents so that other members can fetch them
 		if _, err := pr.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err != nil {
-			return fmt.Errorf("%w: the release of the start: %w", model.ErrRequest, err)
+			return fmt.Errorf("%w: cannot store the rollout's release: %w", model.ErrRequest, err)
 		}
 		if _, err := pr.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan); err != nil {
-			return fmt.Errorf("%w: the plan of the start: %w", model.ErrRequest, err)
+			return fmt.Errorf("%w: cannot store the rollout's plan: %w", model.ErrRequest, err)
 		}
 	}
 	return pr.Submit(ctx, d)

@@ -30,11 +30,11 @@ func (vt *Voter) LogDir(v *verified.View) string {
 // full, it leaves the directory in place, because the log is then probably intact.
 func (vt *Voter) moveDamagedLog(v *verified.View) error {
 	if v.Proven.Certificate == nil {
-		return errors.New("nothing is certified yet that would tell a lost log from a first start")
+		return errors.New("cannot distinguish a lost log from a first start: no swarm state is certified yet")
 	}
 	probe := vt.Cluster.Dir.Path("raft", "probe")
 	if err := errors.Join(durable.WriteFile(probe, make([]byte, 1<<20), 0o600), os.Remove(probe)); err != nil {
-		return fmt.Errorf("the disk takes nothing: %w", err)
+		return fmt.Errorf("cannot write to the disk: %w", err)
 	}
 	dir := vt.LogDir(v)
 	if err := os.RemoveAll(dir + damagedSuffix); err != nil {

@@ -31,10 +31,10 @@ const (
 
 // errRenewing is returned by Voter.check while signing is paused because an operator is starting a
 // new generation.
-var errRenewing = errors.New("an operator starts the swarm anew just now")
+var errRenewing = errors.New("an operator is re-bootstrapping the swarm")
 
 // errCannotConfirm means that the voter's build does not support renewProtocol.
-var errCannotConfirm = errors.New("cannot say it: update starling there")
+var errCannotConfirm = errors.New("its version of Starling is too old to confirm; update it")
 
 type renewRequest struct {
 	Format     uint   `cbor:"0,keyasint"`
@@ -142,11 +142,11 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 		}
 		v = now
 	}
-	next := "if too many are gone for good: starling recover"
+	next := "if too many voters are permanently lost, run: starling recover"
 	if succession {
-		next = "nothing has changed: type it again in a minute"
+		next = "nothing was changed; run the command again in a minute"
 	}
-	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); %s", model.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
+	return nil, fmt.Errorf("%w: too few voters confirmed that this node has the newest swarm state (%s); %s", model.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
 }
 
 func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewResponse, err error) {
@@ -171,16 +171,16 @@ func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, request []b
 	m := v.Member(peer)
 	switch {
 	case m == nil || m.Role != member.Operator:
-		a.Refusal = "only an operator may ask"
+		a.Refusal = "only an operator may re-bootstrap the swarm"
 	case r == nil || v.Generation() != q.Generation:
-		a.Refusal = "does not decide for the swarm that was named"
+		a.Refusal = "not a voter in this generation of the swarm"
 	case !vt.Renewal.Promise(q.Generation, peer, time.Now()):
-		a.Refusal = "another operator's node starts the swarm anew; wait ten minutes"
+		a.Refusal = "another operator's node is re-bootstrapping the swarm; wait ten minutes"
 	case !vt.Renewal.pause(time.Now(), renewPauseCalls*vt.Cluster.Timing.Call):
-		a.Refusal = "has decided nothing for a while for this; do it again in a minute"
+		a.Refusal = "the previous attempt was too recent; try again in a minute"
 	case r.State().OrderIndex > q.Index: // checked after the pause began, so nothing newer can be signed
 		vt.Renewal.resume() // otherwise that order would never be certified
-		a.Newer, a.Refusal = true, "has decided more meanwhile; do it again in a minute"
+		a.Newer, a.Refusal = true, "the swarm state has changed in the meantime; try again in a minute"
 	}
 	return canonical.Encode(a), nil
 }

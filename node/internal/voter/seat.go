@@ -95,19 +95,19 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 	v := vt.Cluster.View()
 	if v.Electorate != nil && v.Generation() == q.Generation && v.Electorate.Version < q.Version {
 		if err := vt.Syncer.Pull(ctx, peer, ""); err != nil {
-			return fmt.Errorf("behind: %w", err)
+			return fmt.Errorf("cannot download the newest swarm state: %w", err)
 		}
 		v = vt.Cluster.View()
 	}
 	switch {
 	case v.Electorate == nil || v.Generation() != q.Generation || v.Electorate.Version != q.Version:
-		return errors.New("knows other voters")
+		return errors.New("the voter lists differ")
 	case v.Electorate.Seat(peer) < 0:
-		return errors.New("asked by somebody who does not vote")
+		return errors.New("the invitation is not from a voter")
 	case q.Server == "" || len(q.Server) > 48:
-		return errors.New("no good name for a seat")
+		return errors.New("invalid server ID")
 	case !vt.seatStatus(v, q.Generation).Ready:
-		return errors.New("takes no seat now")
+		return errors.New("the member cannot become a voter now")
 	}
 	vt.seating.mu.Lock()
 	vt.seating.invited = invitation{q.Generation, q.Version + 1, q.Server, time.Now().Add(inviteHeartbeats * vt.Cluster.Timing.Heartbeat)}
@@ -160,7 +160,7 @@ func (vt *Voter) recordReplicaFailure(v *verified.View, server string, err error
 		vt.seating.lost = invitation{generation: v.Generation(), server: server}
 		vt.seating.mu.Unlock()
 		vt.Log.Error("the log of this seat is gone; waiting to be given a new one", "server", server, "err", err)
-		vt.History.Record(model.Event{Kind: "seat-lost", Member: string(v.ID), Text: "this deciding robot has lost its log; it waits until the others let it decide again"})
+		vt.History.Record(model.Event{Kind: "seat-lost", Member: string(v.ID), Text: "this voter has lost its Raft log and is waiting for the other voters to add it again"})
 		return true
 	}
 	vt.Log.Error("voting ended, trying again", "err", err)

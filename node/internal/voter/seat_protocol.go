@@ -54,7 +54,7 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 	case q.Kind == electorate.Endorse && q.Change != nil:
 		sig, err = vt.endorse(ctx, peer, &q)
 	case q.Kind != electorate.Inquire:
-		err = errors.New("not understood")
+		err = errors.New("unknown request")
 	}
 	a := vt.seatStatus(vt.Cluster.View(), q.Generation)
 	a.Endorsement = sig

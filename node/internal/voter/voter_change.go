@@ -168,7 +168,7 @@ func (vt *Voter) collectEndorsementsOnce(ctx context.Context, state *rollout.Sta
 	}
 	_ = g.Wait() // always nil: the errors are in errs
 	if n, q := len(d.Endorsed), order.Quorum(len(state.Electorate.Voters)); n < q {
-		return fmt.Errorf("%d of %d voters endorse it, it takes %d: %w", n, len(state.Electorate.Voters), q, errors.Join(errs...))
+		return fmt.Errorf("%d of %d voters endorsed the change, but %d are required: %w", n, len(state.Electorate.Voters), q, errors.Join(errs...))
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (vt *Voter) requestEndorsement(ctx context.Context, state *rollout.State, s
 	case a.Refusal != "":
 		return envelope.Signature{}, errors.New(a.Refusal)
 	case a.Endorsement == nil:
-		return envelope.Signature{}, errors.New("neither endorses nor says why not")
+		return envelope.Signature{}, errors.New("the response has neither an endorsement nor a reason")
 	}
 	return *a.Endorsement, nil
 }
