@@ -53,9 +53,9 @@ func (sn *Snapshot) fullCauseHint(w *model.NodeView, fetchable bool) string {
 	}
 	switch {
 	case !w.Online():
-		return fmt.Sprintf("when %s is online: %s", w.ID, command)
+		return fmt.Sprintf("when %s is online, run: %s", w.ID, command)
 	case !sn.OperatorNode:
-		return "on the operator's laptop: " + command
+		return "on the operator's laptop, run: " + command
 	}
 	return "see: " + command
 }
@@ -72,7 +72,7 @@ func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
 	for _, m := range v.Roster.Robots() {
 		if robot := string(m.ID) + ": "; strings.Contains(text, robot) {
 			newest, earlier := sn.Causes.Reasons(m.Index, name)
-			full = append(full, robot+newest, robot+earlier)
+			full = append(full, robot+model.DisplayReason(newest), robot+model.DisplayReason(earlier))
 			_, fetching := sn.Causes.Lookup(m.Index, name)
 			pending = pending || fetching
 		}
@@ -87,7 +87,7 @@ func (sn *Snapshot) completeReason(v *verified.View, name, text string) string {
 	for _, cut := range cutPattern.FindAllStringSubmatchIndex(text, -1) {
 		before, after := text[:cut[2]], text[cut[2]:]
 		if !slices.ContainsFunc(full, func(f string) bool { return strings.HasSuffix(before, f) }) { // otherwise the dots are the program's own
-			return before + " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]" + after
+			return before + " [shortened; when the robot is online, run on the operator's laptop: starling logs ROBOT]" + after
 		}
 	}
 	return text

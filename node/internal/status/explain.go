@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -65,18 +66,18 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 	r := v.Order.Rollout
 	switch {
 	case v.Alarm != "":
-		explainAs(x, "alarm", recoverHint, "updates are suspended here: %s", v.Alarm)
+		explainAs(x, "alarm", recoverHint, "updates are suspended on this node: %s", v.Alarm)
 	case v.Halted:
 		explainAs(x, "halted", unfreezeHint, "updates are frozen (%s); %s", v.HaltReason, text)
 	case r == nil:
 		explainAs(x, "none", "starling ship PATH --version V", "%s", text)
 	case !r.Status.Final() && !q.OK:
-		explainAs(x, "no_quorum", quorumHint, "%s; but nothing new can start: %s", text, q.Text)
+		explainAs(x, "no_quorum", quorumHint, "%s; the rollout cannot continue: %s", text, q.Text)
 	default:
 		next := rolloutHint(r) + furtherRollbackHint(v.Order)
 		if missing, _ := sn.pendingRobots(v, r); missing.Count() > 0 && r.Status == order.Finished {
 			only, _ := sn.participants(v, r)
-			next = fmt.Sprintf("%s; to take it back: starling rollout rollback %d", catchUpHint(v, r, missing, only), r.ID)
+			next = fmt.Sprintf("%s; to roll back, run: starling rollout rollback %d", catchUpHint(v, r, missing, only), r.ID)
 		}
 		explainAs(x, r.Status.String(), next, "%s", text)
 	}
@@ -86,13 +87,13 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Explanation) {
 	switch {
 	case w.Revoked:
-		explainAs(x, "revoked", "nothing", "%s is revoked: nobody talks to it", w.ID)
+		explainAs(x, "revoked", "nothing", "%s is revoked: other members refuse its connections", w.ID)
 	case w.Role != member.Robot.String():
 		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, describeRole(w.Role))
 	case w.State == gossip.Left.String():
-		explainAs(x, "off", "switch it on; it catches up by itself", "%s was switched off %s ago", w.ID, seconds(w.SinceSeconds))
+		explainAs(x, "off", "switch on the robot; it then updates automatically", "%s was shut down %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
-		explainAs(x, "off", "switch it on again; it catches up by itself", "%s is being switched off", w.ID)
+		explainAs(x, "off", "switch on the robot again; it then updates automatically", "%s is shutting down", w.ID)
 	case !w.Online():
 		sn.explainUnreachable(w, x)
 	case v.Alarm != "":
@@ -103,7 +104,7 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 		text := sn.Quorum().Text
 		explainAs(x, "no_voters", noVotersHint(text), "%s", text)
 	case w.TooOld:
-		explainAs(x, "too_old", "update starling on "+string(w.ID), "%s cannot read feature level %d and keeps what it runs", w.ID, v.Order.Level)
+		explainAs(x, "too_old", "update Starling on "+string(w.ID), "%s keeps its current release: its version of Starling does not support feature level %d", w.ID, v.Order.Level)
 	default:
 		if name := sn.componentOf(v, w); x.Node == "" {
 			sn.explainUpdate(v, w, name, x)
@@ -164,49 +165,49 @@ func describeRole(role string) string {
 	if role == member.Operator.String() {
 		return "an operator's node"
 	}
-	return "a base node"
+	return "a base station"
 }
 
 func (sn *Snapshot) explainUnreachable(w *model.NodeView, x *model.Explanation) {
-	since := ""
+	text := fmt.Sprintf("is unreachable from %s", x.SeenBy)
 	if w.State != model.Unheard {
-		since = " since " + seconds(w.SinceSeconds)
+		text = fmt.Sprintf("has been unreachable from %s for %s", x.SeenBy, seconds(w.SinceSeconds))
 	}
-	explainAs(x, "out_of_reach", "switch it on, or bring it within reach; it catches up by itself", "%s is out of reach from %s%s", w.ID, x.SeenBy, since)
+	explainAs(x, "out_of_reach", "switch on the robot or check its network connection; it then updates automatically", "%s %s", w.ID, text)
 }
 
-const oneAtATime = "voters switch one at a time"
+const oneAtATime = "voters update one at a time"
 
 // explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
 	rep := model.ReportOf(w, name)
 	t := rollout.TargetFor(v.Order, w.Index, name, sn.refOf(running(rep)))
 	if rep == nil && w.Self && !sn.HasComponents {
-		explainAs(x, "no_payload", "name its components in the configuration", "%s runs no program", w.ID)
+		explainAs(x, "no_payload", "add the robot's components to its robot.yaml", "%s runs no program", w.ID)
 		return
 	}
 	if rep == nil && len(w.Reports) > 0 {
 		next := missingComponentHint
 		if r := v.Order.Rollout; r != nil && r.Component == name && !r.Status.Final() {
-			next = fmt.Sprintf("to go on without it: starling rollout skip %s; else %s", w.ID, missingComponentHint)
+			next = fmt.Sprintf("%s; or, to continue without this robot, run: starling rollout skip %s", missingComponentHint, w.ID)
 		}
 		explainAs(x, "no_component", next, "%s has no component %s", w.ID, name)
 		return
 	}
 	if rep == nil {
-		next := "on a voter or the operator's laptop: starling rollout explain " + string(w.ID)
+		next := "on a voter or the operator's laptop, run: starling rollout explain " + string(w.ID)
 		if sn.watchesSwarm() || v.IsVoter() {
-			next = fmt.Sprintf("try again in a minute; if no report arrives, on %s: sudo starling status", w.ID)
+			next = fmt.Sprintf("try again in a minute; if no report arrives, run on %s: sudo starling status", w.ID)
 		}
 		explainAs(x, "unknown", next, "the state of %s is unknown: %s has not received a report from it yet", w.ID, x.SeenBy)
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {
-		explainAs(x, "pinned", fmt.Sprintf("to let it go on: starling pin %s --clear", w.ID), "%s keeps %s: it is %s", w.ID, rep.Running, p)
+		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, rep.Running, p)
 		return
 	}
 	if why := sn.noVariant(w, name, t); why != "" {
-		explainAs(x, "no_variant", "build the release with a variant for it", "%s", why)
+		explainAs(x, "no_variant", "build the release with a variant for this robot", "%s", why)
 		return
 	}
 	if leftCrashLoop(rep) {
@@ -223,8 +224,9 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	wait := "starling watch"
 	because := ""
 	if rep.Reason != "" {
-		because = ": " + rep.Reason
+		because = ": " + model.DisplayReason(rep.Reason)
 	}
+	progress := fmt.Sprintf("%d.%d%%", rep.Progress/10, rep.Progress%10)
 	switch phase := rep.Phase; {
 	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial.String() && phase != member.Reverting.String() &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
@@ -234,62 +236,64 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		}
 		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
-		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s and is not well%s", w.ID, rep.Running, because)
+		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s and is unhealthy%s", w.ID, rep.Running, because)
 	case phase == member.Reverting.String() && gate != "":
-		explainAs(x, "gate_closed", "its application lets go of the lock: starling lock show; or at once, by hand, on the robot: starling rollback --local", "%s %s and is to go back: %s", w.ID, rep.Describe(), gate+because)
+		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
-		explainAs(x, "failed", repairHint(w.ID, open), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", logsHint(name), "%s failed with %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", logsHint(name), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand):
-		explainAs(x, "stopped", "whoever stopped it starts it when that is safe; until then the robot keeps its release, and a trial waits", "%s runs nothing: %s is %s", w.ID, name, rep.Reason)
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
-		explainAs(x, "reverting", wait, "%s goes back from %s%s", w.ID, rep.Release, because)
+		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, rep.Release, because)
 	case rep.TrialWaits():
-		explainAs(x, "deferred", "mend that on the robot, unless it passes by itself: it tries again, and its trial waits; to take the release back: starling rollback",
+		explainAs(x, "deferred", "if the problem persists, fix it on the robot, which retries automatically and then continues its trial; to roll back, run: starling rollback",
 			"%s cannot start %s%s", w.ID, rep.Release, because)
 	case phase == member.Trial.String() && rep.Program.NotRunning():
-		explainAs(x, "trial", wait, "%s is on trial and %s", w.ID, rep.DescribeProblem())
+		explainAs(x, "trial", wait, "%s is in its trial (health check period) and %s", w.ID, rep.DescribeProblem())
 	case phase == member.Trial.String():
-		explainAs(x, "trial", wait, "%s runs %s on trial", w.ID, rep.Release)
+		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, rep.Release)
 	case gate != "" && t.Cause != rollout.Stay:
-		explainAs(x, "gate_closed", "it counts as busy, not as failed; its application opens the lock: starling lock show", "%s does not switch to %s: %s", w.ID, to, gate)
+		explainAs(x, "gate_closed", "wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show", "%s is waiting to update to %s: %s", w.ID, to, gate)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, localfs.NoInodes):
 		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, reports.NoRoom):
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedWaits):
-		explainAs(x, "deferred", dependencyHint, "%s %s", w.ID, rep.Reason)
+		explainAs(x, "deferred", dependencyHint, "%s is deferred: it %s", w.ID, rep.Reason)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
-		explainAs(x, "deferred", missingComponentHint, "%s can never run %s: it %s", w.ID, to, rep.Reason)
+		explainAs(x, "deferred", missingComponentHint, "%s cannot install %s: it %s", w.ID, to, rep.Reason)
+	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.WaitsForQuorum):
+		explainAs(x, "deferred", quorumHint, "%s is ready and %s", w.ID, rep.Reason)
 	case rep.Result == member.Deferred.String():
 		again := "within ten minutes"
 		if v.Order.Level >= rollout.RecoveryLevel {
 			again = "as soon as it is ready"
 		}
-		explainAs(x, "deferred", fmt.Sprintf("mend that on the robot, unless it passes by itself: it tries again %s; to go on without it: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
+		explainAs(x, "deferred", fmt.Sprintf("if the problem persists, fix it on the robot, which retries %s; to continue without this robot, run: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
-		explainAs(x, "fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
-			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
+		explainAs(x, "fetch_waits", "switch on a member that has the release, such as the laptop that shipped it, or copy the release to the robot and run there: starling release import FILE.star",
+			"%s has downloaded %s of %s; %s", w.ID, progress, rep.Release, model.DisplayReason(rep.Reason))
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
-		explainAs(x, "fetch_waits", "nothing: it goes on when that has changed (transfer in its configuration, or what the plan asks for; starling condition show on it), or bring it: starling release import FILE.star on it",
-			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)
+		explainAs(x, "fetch_waits", "wait until the download conditions of the plan and of robot.yaml are met (on the robot: starling condition show), or copy the release to the robot and run there: starling release import FILE.star",
+			"%s has downloaded %s of %s; %s", w.ID, progress, rep.Release, model.DisplayReason(rep.Reason))
 	case phase == member.Fetching.String():
-		explainAs(x, "fetching", wait, "%s fetches %s: %d.%d %%", w.ID, rep.Release, rep.Progress/10, rep.Progress%10)
+		explainAs(x, "fetching", wait, "%s is downloading %s (%s)", w.ID, rep.Release, progress)
 	case phase == member.Armed.String() && len(sn.unreadyPeers(v, w)) > 0:
 		others := sn.unreadyPeers(v, w)
-		explainAs(x, "gathering", fmt.Sprintf("nothing: they switch when it is ready, or its time is over; to go on without: starling rollout skip %s", others[0]),
-			"%s is ready for %s, and switches together with others: %s not ready yet", w.ID, rep.Release, strings.Join(others, ", "))
+		explainAs(x, "gathering", fmt.Sprintf("wait until all robots of the group are ready or the install deadline has passed; to continue without %s, run: starling rollout skip %[1]s", others[0]),
+			"%s is ready to activate %s and is waiting for the rest of its group (%s)", w.ID, rep.Release, strings.Join(others, ", "))
 	case phase == member.Armed.String():
-		explainAs(x, "armed", wait, "%s is waiting for permission to switch to %s%s", w.ID, rep.Release, because)
+		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, rep.Release, because)
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", "nothing", "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
-		explainAs(x, "batch_not_open", wait, "%s has %s at phase %s: %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
+		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":
-		explainAs(x, "moving", wait, "%s is waiting for its turn to switch to %s: %s, and %s is switching", w.ID, to, oneAtATime, sn.switchingVoter(v, w.Index))
+		explainAs(x, "moving", wait, "%s is waiting to update to %s: %s, and %s is updating now", w.ID, to, oneAtATime, sn.switchingVoter(v, w.Index))
 	default:
-		explainAs(x, "moving", wait, "%s is to run %s (%s), and is at phase %s%s", w.ID, to, model.WithMemberNames(v, t.Reason), phase, because)
+		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, phase, model.WithMemberNames(v, t.Reason), because)
 	}
 }
 
@@ -299,9 +303,9 @@ func stayReason(o *order.Order, component string, runs manifest.Digest, reason s
 	switch {
 	case o.Quarantined(runs):
 	case c != nil && !runs.IsZero() && c.Active.Digest == runs:
-		return ", which is active"
+		return ", the active release"
 	case r != nil && r.Component == component && !r.Status.Final() && r.Release.Digest == runs:
-		return ", which is rolling out"
+		return ", the release of this rollout"
 	}
 	return ": " + reason
 }
@@ -325,26 +329,29 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 	if t.Cause == rollout.Stay || rel == nil || rel.For(w.Labels) != nil {
 		return ""
 	}
-	var has []string
+	var has, labels []string
+	for _, key := range slices.Sorted(maps.Keys(w.Labels)) {
+		labels = append(labels, key+"="+w.Labels[key])
+	}
 	for _, variant := range rel.Variants {
 		has = append(has, variant.Name)
 	}
-	return fmt.Sprintf("no variant of %s %s (%s) matches %s, labelled %v: it keeps what it runs", component, rel.Version, strings.Join(has, ", "), w.ID, w.Labels)
+	return fmt.Sprintf("%s keeps its current release: no variant of %s %s (%s) matches its labels (%s)", w.ID, component, rel.Version, strings.Join(has, ", "), strings.Join(labels, ", "))
 }
 
-// describeGate describes a robot's closed update lock, or returns "" if the lock is open. Details
+// describeGate describes a robot's update lock, or returns "" if it is unlocked. Details
 // of the lock are known only if w is the local robot.
 func (sn *Snapshot) describeGate(w *model.NodeView, component string) string {
 	if !w.Self {
 		if w.Held {
-			return "its application holds the update lock closed"
+			return "its update lock is locked"
 		}
 		return ""
 	}
 	if g, ok := sn.Gates[component]; ok && !g.Open {
-		text := "its update lock is closed: " + g.Reason
+		text := "its update lock is locked: " + g.Reason
 		if !g.Next.IsZero() {
-			text += fmt.Sprintf(" (for %s more at most)", g.Next.Sub(sn.Now).Round(time.Second))
+			text += fmt.Sprintf(" (for at most another %s)", g.Next.Sub(sn.Now).Round(time.Second))
 		}
 		return text
 	}

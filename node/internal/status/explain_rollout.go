@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -51,7 +50,7 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 		out = append(out, x.Text)
 	}
 	if more := len(way) - model.MaxNamed; more > 0 {
-		out = append(out, fmt.Sprintf("and %d more: starling node ls", more))
+		out = append(out, fmt.Sprintf("and %d more; to list all robots, run: starling node ls", more))
 	}
 	return out
 }
@@ -60,7 +59,7 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 // concurrent rollouts, it is returned unchanged. In that case its lines came from a voter's
 // replicated state, which covers all rollouts.
 func appendConcurrent(out []string, beside []model.RolloutView) []string {
-	const begins = "beside it, "
+	const begins = "concurrent: "
 	if slices.ContainsFunc(out, func(line string) bool { return strings.HasPrefix(line, begins) }) {
 		return out
 	}
@@ -89,7 +88,7 @@ func (sn *Snapshot) voterDetails(v *verified.View) []string {
 // of the current stage. It returns "" if the stage has no soak time or no robot has committed the
 // release. An example:
 //
-//	watched in canary: 1 of 2 robots that run it are well for 1m0s (r04 for 34s); 94s of 10m0s together
+//	canary soak: 1 of 2 robots healthy for 1m (r04: 34s so far); total soak time 1m34s of 10m
 func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.Plan) string {
 	g := plans.GateOf(p, r.Stage)
 	if g == nil || (g.SoakSeconds == 0 && g.ExposureSeconds == 0) {
@@ -118,21 +117,17 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 	slices.SortStableFunc(short, func(a, b robot) int { return cmp.Compare(a.healthy, b.healthy) })
 	var names []string
 	for _, s := range short[:min(len(short), model.MaxNamed)] {
-		names = append(names, fmt.Sprintf("%s for %s", s.name, seconds(int64(s.healthy))))
+		names = append(names, fmt.Sprintf("%s: %s so far", s.name, seconds(int64(s.healthy))))
 	}
-	at := "in " + r.Stage.String()
-	if r.Stage == order.Soak {
-		at = "at the end"
-	}
-	text := fmt.Sprintf("watched %s: %d of %d robots that run it are well for %s", at, len(run)-len(short), len(run), seconds(int64(g.SoakSeconds)))
+	text := fmt.Sprintf("%s: %d of %s healthy for %s", soakName(r.Stage), len(run)-len(short), robotCount(len(run)), seconds(int64(g.SoakSeconds)))
 	if len(names) > 0 {
 		text += " (" + strings.Join(names, ", ") + ")"
 	}
 	if g.ExposureSeconds > 0 {
-		text += fmt.Sprintf("; %s of %s together", seconds(int64(sum)), seconds(int64(g.ExposureSeconds)))
+		text += fmt.Sprintf("; total soak time %s of %s", seconds(int64(sum)), seconds(int64(g.ExposureSeconds)))
 	}
 	if p.Choice.InUse {
-		text += "; only time in which they work counts"
+		text += "; only time in use counts"
 	}
 	return text
 }
@@ -184,13 +179,21 @@ func reportsProblem(w *model.NodeView, component string) bool {
 // describeBatchTimeout describes how long the batch waits for a robot that makes no progress.
 func describeBatchTimeout(p *rollout.Plan, w *model.NodeView) string {
 	if p == nil {
-		return "; its batch waits for it"
+		return "; the batch is waiting for this robot"
 	}
 	waits := p.SecondsWaitedFor(w.Index)
 	if rep := model.ReportOf(w, p.Component); rep != nil && rep.Release != nil && rep.Release.Digest == p.Release.Digest {
 		waits = p.InstallDeadlineSeconds
 	}
-	return fmt.Sprintf("; its batch waits up to %s for it, and then goes on without", seconds(int64(waits)))
+	return fmt.Sprintf("; the batch waits up to %s, then continues without this robot", seconds(int64(waits)))
 }
 
-func seconds(n int64) string { return (time.Duration(n) * time.Second).String() }
+// soakName returns "canary soak", "wave soak" or "final soak".
+func soakName(stage order.Stage) string {
+	if stage == order.Soak {
+		return "final soak"
+	}
+	return stage.String() + " soak"
+}
+
+func seconds(n int64) string { return duration(uint64(max(n, 0))) }

@@ -29,38 +29,38 @@ func TestSoakIsCountedFromReports(t *testing.T) {
 	require.Empty(t, n.soakProgress(v, r, p), "a trial is no soak")
 	say(1, member.Committed, 34)
 	say(2, member.Committed, 70)
-	require.Equal(t, "watched in canary: 1 of 2 robots that run it are well for 1m0s (r01 for 34s); 1m44s of 10m0s together", n.soakProgress(v, r, p))
+	require.Equal(t, "canary soak: 1 of 2 robots healthy for 1m (r01: 34s so far); total soak time 1m44s of 10m", n.soakProgress(v, r, p))
 	say(1, member.Committed, 61)
 	p.CanaryGate.ExposureSeconds = 0
-	require.Equal(t, "watched in canary: 2 of 2 robots that run it are well for 1m0s", n.soakProgress(v, r, p))
+	require.Equal(t, "canary soak: 2 of 2 robots healthy for 1m", n.soakProgress(v, r, p))
 	v.Roster.Members[2].Labels["role"] = "hil"
-	require.Equal(t, "watched in canary: 1 of 1 robots that run it are well for 1m0s", n.soakProgress(v, r, p), "the bench does not count")
+	require.Equal(t, "canary soak: 1 of 1 robot healthy for 1m", n.soakProgress(v, r, p), "the bench does not count")
 	require.Empty(t, n.soakProgress(v, &order.Rollout{Stage: order.Sim}, p))
 }
 
 func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
 	p, away := rollout.DefaultPlan(), &model.NodeView{Index: 2}
 	p.Component, p.Release.Digest = "app", manifest.Sum([]byte("1.1"))
-	require.Equal(t, "; its batch waits up to 2h0m0s for it, and then goes on without", describeBatchTimeout(&p, away))
+	require.Equal(t, "; the batch waits up to 2h, then continues without this robot", describeBatchTimeout(&p, away))
 	p.Choice.Last = p.Choice.Last.With(2)
-	require.Contains(t, describeBatchTimeout(&p, away), "up to 5m0s", "it was off when the plan was made")
+	require.Contains(t, describeBatchTimeout(&p, away), "up to 5m,", "it was off when the plan was made")
 	away.Reports = []model.ReportView{{Component: "app", Release: &model.ReleaseName{Digest: p.Release.Digest}}}
-	require.Contains(t, describeBatchTimeout(&p, away), "up to 2h0m0s", "and has been back since")
+	require.Contains(t, describeBatchTimeout(&p, away), "up to 2h,", "and has been back since")
 	require.NotEmpty(t, describeBatchTimeout(nil, away))
 }
 
 func TestWhatIsOpenBesideIsSaidOnce(t *testing.T) {
-	beside := []model.RolloutView{{Text: "rollout 10 of arm 2.0 is in canary"}}
-	require.Equal(t, []string{"beside it, rollout 10 of arm 2.0 is in canary"}, appendConcurrent(nil, beside))
-	voters := []string{"waits: canary: r05", "beside it, rollout 10 of arm 2.0 is in canary"}
+	beside := []model.RolloutView{{Text: "Rollout 10 (arm 2.0): canary, soaking"}}
+	require.Equal(t, []string{"concurrent: Rollout 10 (arm 2.0): canary, soaking"}, appendConcurrent(nil, beside))
+	voters := []string{"canary: waiting for r05 to finish updating", "concurrent: Rollout 10 (arm 2.0): canary, soaking"}
 	require.Equal(t, voters, appendConcurrent(voters, beside))
 }
 
 func TestWhatStaysIsSaidOnce(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1))
 	active, rolling := v.Order.Components[0].Active.Digest, v.Order.Rollout.Release.Digest
-	require.Equal(t, ", which is active", stayReason(v.Order, "app", active, "runs what is active"))
-	require.Equal(t, ", which is rolling out", stayReason(v.Order, "app", rolling, "runs the release that is rolling out"))
+	require.Equal(t, ", the active release", stayReason(v.Order, "app", active, "runs what is active"))
+	require.Equal(t, ", the release of this rollout", stayReason(v.Order, "app", rolling, "runs the release that is rolling out"))
 	v.Order.Quarantine = append(v.Order.Quarantine, active)
 	require.Equal(t, ": waiting for the operator", stayReason(v.Order, "app", active, "waiting for the operator"))
 	require.Equal(t, ": the swarm has no component nav", stayReason(v.Order, "nav", active, "the swarm has no component nav"))

@@ -31,32 +31,38 @@ func TestExplainNode(t *testing.T) {
 		code   string
 		text   string
 	}{
-		{"revoked", canary, func(w *model.NodeView) { w.Revoked = true }, "revoked", "r01 is revoked: nobody talks to it"},
-		{"a base node", canary, func(w *model.NodeView) { w.Role = "base" }, "no_payload", "r01 is a base node and runs no program"},
+		{"revoked", canary, func(w *model.NodeView) { w.Revoked = true }, "revoked", "r01 is revoked: other members refuse its connections"},
+		{"a base node", canary, func(w *model.NodeView) { w.Role = "base" }, "no_payload", "r01 is a base station and runs no program"},
 		{"halted", &verified.View{ID: "op", Roster: clustertest.Roster(), Order: canary.Order, Halted: true, HaltReason: "fire"}, nil, "halted", "updates are frozen on r01: fire"},
-		{"off", canary, func(w *model.NodeView) { w.State, w.SinceSeconds = "left", 90 }, "off", "r01 was switched off 1m30s ago"},
-		{"away", canary, func(w *model.NodeView) { w.State, w.SinceSeconds = "dead", 90 }, "out_of_reach", "r01 is out of reach from op since 1m30s"},
-		{"never heard", canary, func(w *model.NodeView) { w.State = "unheard" }, "out_of_reach", "r01 is out of reach from op"},
-		{"too old", canary, func(w *model.NodeView) { w.TooOld = true }, "too_old", "r01 cannot read feature level 1 and keeps what it runs"},
+		{"off", canary, func(w *model.NodeView) { w.State, w.SinceSeconds = "left", 90 }, "off", "r01 was shut down 1m30s ago"},
+		{"away", canary, func(w *model.NodeView) { w.State, w.SinceSeconds = "dead", 90 }, "out_of_reach", "r01 has been unreachable from op for 1m30s"},
+		{"never heard", canary, func(w *model.NodeView) { w.State = "unheard" }, "out_of_reach", "r01 is unreachable from op"},
+		{"too old", canary, func(w *model.NodeView) { w.TooOld = true }, "too_old", "r01 keeps its current release: its version of Starling does not support feature level 1"},
 		{"no reports here", canary, nil, "unknown", "the state of r01 is unknown: op has not received a report from it yet"},
 		{"it has other components", canary, func(w *model.NodeView) { w.Reports = []model.ReportView{{Component: "maps"}} }, "no_component", "r01 has no component app"},
-		{"failed", canary, func(w *model.NodeView) { w.Reports = runs("reverted", "failed", "probe nav: lost", 0) }, "failed", "r01 failed with 1.1.0 and runs 1.0.0: probe nav: lost"},
-		{"on trial", canary, func(w *model.NodeView) { w.Reports = runs("trial", "unknown", "", 1000) }, "trial", "r01 runs 1.1.0 on trial"},
+		{"failed", canary, func(w *model.NodeView) { w.Reports = runs("reverted", "failed", "probe nav: lost", 0) }, "failed", "r01 failed to update to 1.1.0 and runs 1.0.0: probe nav: lost"},
+		{"on trial", canary, func(w *model.NodeView) { w.Reports = runs("trial", "unknown", "", 1000) }, "trial", "r01 runs 1.1.0 on trial (health check in progress)"},
 		{"on trial again", canary, func(w *model.NodeView) {
 			w.Reports = runs("trial", "deferred", "on trial again: it was off meanwhile", 1000)
-		}, "trial", "r01 runs 1.1.0 on trial"},
+		}, "trial", "r01 runs 1.1.0 on trial (health check in progress)"},
 		{"its trial cannot start", canary, func(w *model.NodeView) { w.Reports = runs("trial", "deferred", "systemd says 217", 1000) }, "deferred", "r01 cannot start 1.1.0: systemd says 217"},
-		{"held", canary, func(w *model.NodeView) { w.Held, w.Reports = true, runs("staged", "unknown", "", 1000) }, "gate_closed", "r01 does not switch to 1.1.0: its application holds the update lock closed"},
+		{"held", canary, func(w *model.NodeView) { w.Held, w.Reports = true, runs("staged", "unknown", "", 1000) }, "gate_closed", "r01 is waiting to update to 1.1.0: its update lock is locked"},
 		{"deferred", canary, func(w *model.NodeView) { w.Reports = runs("idle", "deferred", "disk full", 0) }, "deferred", "r01 is deferred: disk full"},
 		{"stopped by hand", canary, func(w *model.NodeView) {
 			w.Reports = runs("trial", "deferred", "stopped by hand: systemctl start nav", 0)
-		}, "stopped", "r01 runs nothing: app is stopped by hand: systemctl start nav"},
-		{"fetching", canary, func(w *model.NodeView) { w.Reports = runs("fetching", "unknown", "", 614) }, "fetching", "r01 fetches 1.1.0: 61.4 %"},
-		{"armed", canary, func(w *model.NodeView) { w.Reports = runs("armed", "unknown", "no voter", 0) }, "armed", "r01 is waiting for permission to switch to 1.1.0: no voter"},
-		{"its turn", canary, func(w *model.NodeView) { w.Reports = runs("staged", "unknown", "", 0) }, "moving", "r01 is to run 1.1.0 (is in the open batch), and is at phase staged"},
-		{"held rollout", clustertest.View(3, clustertest.InStage(order.Held, order.Canary, "robot 2 failed", 1)), func(w *model.NodeView) { w.Reports = runs("staged", "unknown", "", 0) }, "batch_not_open", "r01 has 1.1.0 at phase staged: the rollout is held: r02 failed"},
-		{"it holds on to what failed", clustertest.View(1, nil), func(w *model.NodeView) { w.Held, w.Reports = true, runs("reverting", "failed", "sick", 0) }, "gate_closed", "r01 runs 1.0.0 and is to go back: its application holds the update lock closed: sick"},
-		{"all is well", clustertest.View(1, nil), func(w *model.NodeView) { w.Reports = runs("idle", "good", "", 0) }, "stays", "r01 runs 1.0.0, which is active"},
+		}, "stopped", "r01 is not running app: the program was stopped by hand: systemctl start nav"},
+		{"fetching", canary, func(w *model.NodeView) { w.Reports = runs("fetching", "unknown", "", 614) }, "fetching", "r01 is downloading 1.1.0 (61.4%)"},
+		{"no quorum", canary, func(w *model.NodeView) {
+			w.Reports = runs("staged", "deferred", model.WaitsForQuorum+"3 of 4 voters needed (r02, r03 unreachable)", 0)
+		}, "deferred", "r01 is ready and waiting for quorum: 3 of 4 voters needed (r02, r03 unreachable)"},
+		{"download paused", canary, func(w *model.NodeView) {
+			w.Reports = runs("fetching", "unknown", "waits with fetching: not charging", 614)
+		}, "fetch_waits", "r01 has downloaded 61.4% of 1.1.0; download paused: not charging"},
+		{"armed", canary, func(w *model.NodeView) { w.Reports = runs("armed", "unknown", "no voter", 0) }, "armed", "r01 is waiting for a voter's permission to activate 1.1.0: no voter"},
+		{"its turn", canary, func(w *model.NodeView) { w.Reports = runs("staged", "unknown", "", 0) }, "moving", "r01 is updating to 1.1.0 (phase staged, its batch has started)"},
+		{"held rollout", clustertest.View(3, clustertest.InStage(order.Held, order.Canary, "robot 2 failed", 1)), func(w *model.NodeView) { w.Reports = runs("staged", "unknown", "", 0) }, "batch_not_open", "r01 is waiting to update to 1.1.0 (phase staged): the rollout is held: r02 failed"},
+		{"it holds on to what failed", clustertest.View(1, nil), func(w *model.NodeView) { w.Held, w.Reports = true, runs("reverting", "failed", "sick", 0) }, "gate_closed", "r01 runs 1.0.0 and is waiting to roll back: its update lock is locked: sick"},
+		{"all is well", clustertest.View(1, nil), func(w *model.NodeView) { w.Reports = runs("idle", "good", "", 0) }, "stays", "r01 runs 1.0.0, the active release"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := snapshotOf(tt.v)
@@ -93,10 +99,10 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 	}}
 	x := &model.Explanation{SeenBy: "op", Node: "r01"}
 	n.explainNode(v, w, x)
-	const waiting = "maps: r01 has 2.1 at phase staged: its batch is not open"
+	const waiting = "maps: r01 is waiting to update to 2.1 (phase staged): its batch has not started yet"
 	require.Equal(t, waiting, x.Text)
-	require.Contains(t, x.Until, "its batch opens")
-	require.Equal(t, []string{"app: r01 runs 1.0.0, which is active"}, x.Details)
+	require.Contains(t, x.Until, "its batch starts")
+	require.Equal(t, []string{"app: r01 runs 1.0.0, the active release"}, x.Details)
 	require.Equal(t, "starling watch", x.Next)
 
 	// A problem comes before a wait, and each wait stays with its component.
@@ -104,7 +110,7 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 	until := x.Until
 	x = &model.Explanation{SeenBy: "op", Node: "r01"}
 	n.explainNode(v, w, x)
-	require.Equal(t, "app: r01 has 1.0.0 installed, but it is crash-looping", x.Text)
+	require.Equal(t, "app: r01 has 1.0.0 installed, but the program is crash-looping", x.Text)
 	require.Empty(t, x.Until)
 	require.Equal(t, []string{waiting + "; until " + until}, x.Details)
 }
@@ -115,7 +121,7 @@ func TestNextIsSaidForEveryStatus(t *testing.T) {
 	}
 	require.Contains(t, rolloutHint(&order.Rollout{Status: order.Running, Stage: order.Sim}), "report sign --stage sim")
 	o := &order.Order{Components: []order.Component{{Name: "app", Active: clustertest.Ref("1.1.0", 2), Previous: clustertest.Ref("1.0.0", 1)}}, Rollout: &order.Rollout{Component: "app", Status: order.Reverted}}
-	require.Equal(t, "; to take back 1.1.0 as well: starling rollback --to 1.0.0", furtherRollbackHint(o))
+	require.Equal(t, "; to roll back 1.1.0 as well: starling rollback --to 1.0.0", furtherRollbackHint(o))
 	o.Components[0].Previous = manifest.Ref{}
 	require.Empty(t, furtherRollbackHint(o))
 }
@@ -123,8 +129,8 @@ func TestNextIsSaidForEveryStatus(t *testing.T) {
 func TestWhoMissedARolloutForSomeIsToldApart(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Finished, order.Done, "", 1, 2))
 	missing := member.Set(nil).With(2)
-	require.Equal(t, "they follow by themselves when they can", catchUpHint(v, v.Order.Rollout, missing, nil))
-	require.Contains(t, catchUpHint(v, v.Order.Rollout, missing, member.Set(nil).With(1).With(2)), "to bring it to them: starling rollout start app/1.1.0 --only r02")
+	require.Equal(t, "pending robots update automatically as soon as they can", catchUpHint(v, v.Order.Rollout, missing, nil))
+	require.Contains(t, catchUpHint(v, v.Order.Rollout, missing, member.Set(nil).With(1).With(2)), "to update them: starling rollout start app/1.1.0 --only r02")
 }
 
 func TestCountsSayWhoWasHeard(t *testing.T) {

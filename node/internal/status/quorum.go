@@ -45,13 +45,13 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	q.Term = sn.Term
 	switch {
 	case sn.stillDiscovering(&q):
-		q.Text = fmt.Sprintf("%d of %d deciding robots are heard so far, for this node has just started", q.Alive, len(q.Voters))
+		q.Text = fmt.Sprintf("%d of %d voters seen so far; this node has just started", q.Alive, len(q.Voters))
 	case !q.OK:
-		q.Text = fmt.Sprintf("%d of %d deciding robots must be on, and %d are within reach of here: switch on %d of %s", q.Need, len(q.Voters), q.Alive, q.Need-q.Alive, strings.Join(off, ", "))
+		q.Text = fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed (%s unreachable)", q.Alive, len(q.Voters), q.Need, strings.Join(off, ", "))
 	case q.Leader == "":
-		q.Text = fmt.Sprintf("%d of %d deciding robots are on, and none of them leads yet, as far as is known here", q.Alive, len(q.Voters))
+		q.Text = fmt.Sprintf("%d of %d voters online, no leader yet", q.Alive, len(q.Voters))
 	default:
-		q.Text = fmt.Sprintf("%d of %d voters are there, %s leads", q.Alive, len(q.Voters), q.Leader)
+		q.Text = fmt.Sprintf("%d of %d voters online, leader %s", q.Alive, len(q.Voters), q.Leader)
 	}
 	return q
 }

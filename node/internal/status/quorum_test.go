@@ -32,11 +32,11 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 		finds bool
 		text  string
 	}{
-		"nobody yet":   {time.Second, nil, true, "0 of 4 deciding robots are heard so far, for this node has just started"},
-		"one so far":   {time.Second, heard(gossip.Alive), true, "1 of 4 deciding robots are heard so far"},
-		"two are dead": {time.Second, heard(gossip.Dead, gossip.Dead), false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
-		"long enough":  {discoveryGrace, nil, false, "3 of 4 deciding robots must be on, and 0 are within reach of here"},
-		"all there":    {time.Second, heard(gossip.Alive, gossip.Alive, gossip.Alive), false, "3 of 4 deciding robots are on"},
+		"nobody yet":   {time.Second, nil, true, "0 of 4 voters seen so far; this node has just started"},
+		"one so far":   {time.Second, heard(gossip.Alive), true, "1 of 4 voters seen so far"},
+		"two are dead": {time.Second, heard(gossip.Dead, gossip.Dead), false, "no quorum: 0 of 4 voters reachable, 3 needed"},
+		"long enough":  {discoveryGrace, nil, false, "no quorum: 0 of 4 voters reachable, 3 needed"},
+		"all there":    {time.Second, heard(gossip.Alive, gossip.Alive, gossip.Alive), false, "3 of 4 voters online, no leader yet"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := snapshotOf(v)
@@ -53,10 +53,10 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 // A robot without a network connection does not suggest that it was revoked.
 func TestACutCableComesBeforeAQuorum(t *testing.T) {
 	alone := &model.Status{Members: model.MemberCounts{Alive: 1}}
-	require.Contains(t, noQuorumHint(alone, []model.Warning{{Code: "no_network"}}), "connect this machine first")
-	require.Contains(t, noQuorumHint(alone, nil), "--anew")
+	require.Contains(t, noQuorumHint(alone, []model.Warning{{Code: "no_network"}}), "connect this machine to the network first")
+	require.Contains(t, noQuorumHint(alone, nil), "--rejoin")
 	alone.Self.Operator = true
-	require.Contains(t, noQuorumHint(alone, nil), "this one was revoked", "a laptop that is found again after starling restore")
+	require.Contains(t, noQuorumHint(alone, nil), "this laptop was revoked", "a laptop that is found again after starling restore")
 }
 
 func TestADroughtBeginsWithEachLossOfTheLead(t *testing.T) {
@@ -85,5 +85,5 @@ func TestVotersWithoutALeaderAreAWarning(t *testing.T) {
 	require.Empty(t, got, "an election takes a moment")
 	warnLeaderless(&Machine{Leaderless: leaderlessWarnAfter, Address: join.Address{Control: 7948}}, s, got.warn)
 	require.Len(t, got, 1)
-	require.Regexp(t, `^no_leader: .*r01, r03 are on.*client isolation off.*port 7948`, got[0])
+	require.Regexp(t, `^no_leader: .*r01, r03 are online.*turn off client isolation.*port 7948`, got[0])
 }

@@ -136,53 +136,90 @@ func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only membe
 	return p.Choice.Only, true
 }
 
-// rolloutText describes the state of the last rollout in one sentence. For a rollout that has
-// ended, it also names the pending robots.
+// rolloutText describes the state of the last rollout in one line. It adds the progress of a running
+// rollout and the pending robots of an ended one, if this node receives the reports of all robots.
 func (sn *Snapshot) rolloutText(v *verified.View) string {
-	o, text := v.Order, model.WithMemberNames(v, rollout.Explain(v.Order))
-	if o.Rollout != nil {
-		text = sn.completeReason(v, o.Rollout.Component, text)
-	}
-	set, known := sn.pendingRobots(v, o.Rollout)
-	if !known {
+	r, text := v.Order.Rollout, model.WithMemberNames(v, rollout.Explain(v.Order))
+	if r == nil {
 		return text
 	}
-	var reported, unknown []string
-	allRun := true
-	for _, i := range set.All() {
-		robot := member.Index(i)
-		h, _, _ := sn.Health.Newest(robot, o.Rollout.Component)
-		g, seen := sn.Members[robot]
-		switch name := v.NameOf(robot); {
-		case !sn.hasReported(robot):
-			unknown = append(unknown, name)
-		case o.Rollout.Status == order.Reverted && seen && g.State > gossip.Suspect:
-			reported, allRun = append(reported, name+" (offline)"), false
-		default:
-			reported, allRun = append(reported, name), allRun && !h.Program().NotRunning()
-		}
+	text = sn.completeReason(v, r.Component, text)
+	pending, known := sn.pendingRobots(v, r)
+	switch {
+	case !known:
+		return text + sn.describeProgress(v, r)
+	case r.Status == order.Finished:
+		return strings.Replace(text, rollout.FinishedWords, sn.describeCompleted(v, pending), 1)
 	}
-	switch finished := o.Rollout.Status == order.Finished; {
-	case finished && set.Count() == 0:
-		return strings.Replace(text, rollout.FinishedWords, "is done", 1)
-	case len(reported) == 0:
-	case finished:
-		text += fmt.Sprintf("; %d of %d robots do not run it yet: %s", len(reported), sn.countParticipants(v), nameList(reported))
-	case allRun:
-		text += fmt.Sprintf("; %d still run %s: %s", len(reported), o.Rollout.Release.Version, nameList(reported))
-	default:
-		text += fmt.Sprintf("; %d still have %s installed: %s", len(reported), o.Rollout.Release.Version, nameList(reported))
-	}
-	if len(unknown) > 0 {
-		text += "; no report yet from " + nameList(unknown)
-	}
-	return text
+	return text + sn.describeNotRolledBack(v, r, pending)
 }
 
-// countParticipants returns the number of robots that take part in the last rollout.
-func (sn *Snapshot) countParticipants(v *verified.View) int {
-	c := sn.countRollout(v, v.Order.Rollout)
-	return c.Robots - c.Apart
+// describeProgress returns " (2 of 6 updated)" for a rollout that is updating or soaking, or "".
+func (sn *Snapshot) describeProgress(v *verified.View, r *order.Rollout) string {
+	if r.Status != order.Running || r.Stage < order.Canary || r.Reason != "" || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
+		return ""
+	}
+	only, known := sn.participants(v, r)
+	if !known {
+		return ""
+	}
+	rel := sn.Release(r.Release.Digest)
+	updated, all := 0, 0
+	for _, m := range v.Roster.Robots() {
+		if len(only) > 0 && !only.Has(int(m.Index)) || rel != nil && rel.For(m.Labels) == nil {
+			continue
+		}
+		all++
+		if h, _, ok := sn.Health.Newest(m.Index, r.Component); ok && hasCommitted(&h, r) {
+			updated++
+		}
+	}
+	return fmt.Sprintf(" (%d of %d updated)", updated, all)
+}
+
+// describeCompleted describes a completed rollout and its pending robots.
+func (sn *Snapshot) describeCompleted(v *verified.View, pending member.Set) string {
+	if pending.Count() == 0 {
+		return "completed"
+	}
+	var names []string
+	for _, i := range pending.All() {
+		name := v.NameOf(member.Index(i))
+		if !sn.hasReported(member.Index(i)) {
+			name += ": no report yet"
+		}
+		names = append(names, name)
+	}
+	return fmt.Sprintf("completed with %s pending (%s)", robotCount(len(names)), nameList(names))
+}
+
+// describeNotRolledBack names the robots that still have a rolled-back release, or returns "".
+func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pending member.Set) string {
+	if pending.Count() == 0 {
+		return ""
+	}
+	var names []string
+	state := "running"
+	for _, i := range pending.All() {
+		robot := member.Index(i)
+		name := v.NameOf(robot)
+		h, _, _ := sn.Health.Newest(robot, r.Component)
+		if g, seen := sn.Members[robot]; seen && g.State > gossip.Suspect {
+			name, state = name+": offline", "installed"
+		} else if h.Program().NotRunning() {
+			state = "installed"
+		}
+		names = append(names, name)
+	}
+	return fmt.Sprintf("; %s is still %s on %s (%s)", r.Release.Version, state, robotCount(len(names)), nameList(names))
+}
+
+// robotCount returns "1 robot" or "n robots".
+func robotCount(n int) string {
+	if n == 1 {
+		return "1 robot"
+	}
+	return fmt.Sprintf("%d robots", n)
 }
 
 func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {

@@ -56,7 +56,7 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	all := sn.Rollouts()
 	i := slices.IndexFunc(all.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
 	if i < 0 {
-		return nil, fmt.Errorf("%w: %d; this node knows of %d", model.ErrNoRollout, id, len(all.Rollouts))
+		return nil, fmt.Errorf("%w: %d (rollouts known to this node: %d)", model.ErrNoRollout, id, len(all.Rollouts))
 	}
 	out := &model.RolloutDetail{Schema: model.RolloutDetailSchema, RolloutView: all.Rollouts[i], Details: []string{}, Events: []model.Event{}}
 	for _, e := range sn.Events {
@@ -98,20 +98,20 @@ func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 	o, d := v.Order, e.Release.Digest
 	is := func(s order.Status, format string, args ...any) {
 		e.Status, e.Final = s.String(), s.Final()
-		e.Text = fmt.Sprintf("rollout %d of %s %s ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
+		e.Text = fmt.Sprintf("Rollout %d (%s %s): ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
 	}
 	switch c := o.Component(e.Component); {
 	case interruptedByBootstrap(e, v.Genesis):
-		is(order.Superseded, "ended when the swarm started anew")
+		is(order.Superseded, "ended by a re-bootstrap of the swarm")
 	case c != nil && c.Active.Digest == d:
 		is(order.Finished, rollout.FinishedWords)
 	case o.Quarantined(d):
-		is(order.Reverted, "was taken back")
+		is(order.Reverted, "rolled back")
 	case later:
-		is(order.Superseded, "was replaced")
-		e.Reason = "a later one took its place"
+		is(order.Superseded, "replaced")
+		e.Reason = "replaced by a newer rollout"
 	case o.Rollout != nil:
-		e.Text += fmt.Sprintf("; it goes on beside rollout %d", o.Rollout.ID)
+		e.Text += fmt.Sprintf("; concurrent with rollout %d", o.Rollout.ID)
 	}
 }
 

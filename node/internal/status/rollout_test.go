@@ -50,25 +50,25 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 			n.warnRollout(v, func() *model.Nodes { return &model.Nodes{Nodes: []model.NodeView{r02}} }, got.warn)
 			return got
 		}
-		const head = "rollout 4 of app 1.1.0 "
+		const head = "Rollout 4 (app 1.1.0): "
 		says(1, rel.Digest(), member.Committed)
-		stands(head + "is finished") // r02's first report may still arrive
+		stands(head + "all stages completed") // r02's first report may still arrive
 		time.Sleep(firstReportGrace)
 		n.Now = time.Now()
-		stands(head+"is finished; no report yet from r02", "r02")
+		stands(head+"completed with 1 robot pending (r02: no report yet)", "r02")
 		says(2, manifest.Sum([]byte("1.0.0")), member.Staged)
-		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
+		stands(head+"completed with 1 robot pending (r02)", "r02")
 		staged := reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")
 		v.Order.Time, v.Learnt = time.Now().Unix(), time.Now()
 		require.Empty(t, warns(model.NodeView{State: "alive", Held: true, Reports: staged}), "it may have its reasons for a while")
 		time.Sleep(stallAfter)
 		n.Now = time.Now()
-		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: staged})), "r02 does not switch to 1.1.0: its application holds the update lock closed")
+		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: staged})), "r02 is waiting to update to 1.1.0: its update lock is locked")
 		require.Empty(t, warns(model.NodeView{State: "left", Reports: staged}), "it comes by itself")
 		says(2, rel.Digest(), member.Trial)
-		stands(head+"is finished; 1 of 2 robots do not run it yet: r02", "r02")
+		stands(head+"completed with 1 robot pending (r02)", "r02")
 		says(2, rel.Digest(), member.Committed)
-		stands(head+"is done", []string{}...)
+		stands(head+"completed", []string{}...)
 
 		other := *rel // has no variant for r02
 		other.Version, other.Counter, other.Variants = "1.2.0", 3, []manifest.Variant{rel.Variants[0]}
@@ -77,19 +77,29 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		require.NoError(t, err)
 		v.Order.Rollout.Release = other.Ref()
 		says(1, other.Digest(), member.Committed)
-		stands("rollout 4 of app 1.2.0 is done", []string{}...)
+		stands("Rollout 4 (app 1.2.0): completed", []string{}...)
 
 		v.Order.Rollout.Release = rel.Ref()
 		v.Order.Rollout.Status, v.Order.Components[0].Active = order.Reverted, clustertest.Ref("1.0.0", 1)
 		says(1, manifest.Sum([]byte("1.0.0")), member.Reverted)
-		stands(head+"was taken back; 1.0.0 is active; 1 still run 1.1.0: r02", "r02")
+		stands(head+"rolled back; the active release is 1.0.0; 1.1.0 is still running on 1 robot (r02)", "r02")
 		v.Order.Quarantine = []manifest.Digest{clustertest.Ref("1.1.0", 1).Digest}
 		require.Contains(t, fmt.Sprint(warns(model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")})),
-			"1 still run 1.1.0: r02: r02 does not switch to 1.0.0: its application holds the update lock closed")
+			"1.1.0 is still running on 1 robot (r02): r02 is waiting to update to 1.0.0: its update lock is locked")
 		n.OperatorNode = false // a non-voter has only its own reports
 		v.Electorate = nil
-		stands(head + "was taken back; 1.0.0 is active")
+		stands(head + "rolled back; the active release is 1.0.0")
 	})
+}
+
+func TestRunningRolloutShowsRobotsAndProgress(t *testing.T) {
+	f := newFleet(order.Running, order.Canary)
+	require.Equal(t, "Rollout 4 (app 1.1.0): canary, updating r01, r02 (0 of 2 updated)", f.rolloutText(f.View))
+	f.View.Order.Rollout.Open = nil
+	f.report(1, member.ProgramRunning, committedOn(release11))
+	require.Equal(t, "Rollout 4 (app 1.1.0): canary, soaking (1 of 2 updated)", f.rolloutText(f.View))
+	f.OperatorNode, f.View.Electorate = false, nil // a non-voter has only its own reports
+	require.Equal(t, "Rollout 4 (app 1.1.0): canary, soaking", f.rolloutText(f.View))
 }
 
 func TestAPastRolloutIsWhatItsLastEventSays(t *testing.T) {
@@ -100,5 +110,5 @@ func TestAPastRolloutIsWhatItsLastEventSays(t *testing.T) {
 	require.True(t, r.Final)
 	require.Equal(t, clustertest.Ref("1.1.0", 2).Digest, r.Release.Digest)
 	require.False(t, pastRollout(model.Event{Status: "held"}).Final)
-	require.True(t, strings.HasPrefix(r.Text, "rollout 4"))
+	require.True(t, strings.HasPrefix(r.Text, "Rollout 4"))
 }

@@ -19,7 +19,7 @@ import (
 const (
 	untilUnfrozen = "an operator runs: starling freeze --clear"
 	untilQuorum   = "enough voters are online"
-	untilTurnEnds = "each has passed its health check, or has failed it"
+	untilTurnEnds = "each robot has passed or failed its health check"
 )
 
 // waits returns what the updates of each component are waiting for.
@@ -61,11 +61,15 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 	case v.Halted:
 		return model.Wait{Reason: "updates are frozen", Until: untilUnfrozen}
 	case !q.OK:
-		return model.Wait{Reason: fmt.Sprintf("no quorum: %d of %d voters are reachable, and %d are needed", q.Alive, len(q.Voters), q.Need), Until: untilQuorum}
+		return model.Wait{Reason: fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed", q.Alive, len(q.Voters), q.Need), Until: untilQuorum}
 	case r.Status == order.Held:
-		return model.Wait{Reason: "the rollout is held", Until: "an operator resumes it or rolls it back"}
+		state := "held"
+		if strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
+			state = "paused"
+		}
+		return model.Wait{Reason: "the rollout is " + state, Until: "an operator resumes it or rolls it back"}
 	case r.Stage == order.Sim || r.Stage == order.HIL:
-		w := model.Wait{Reason: "the plan requires a signed test result", Until: "it is submitted, or the plan expires"}
+		w := model.Wait{Reason: "the plan requires a signed test result", Until: "the result is submitted, or the plan expires"}
 		if p != nil {
 			w.Ends = time.Unix(p.Expires, 0).UTC()
 		}
@@ -77,7 +81,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 	case r.Reason != "": // the order names the robots and the end of the wait
 		return model.Wait{Reason: "no robot of this stage has updated yet", Until: "a deferred robot is ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	case r.Opened.Count() == 0:
-		return model.Wait{Reason: "no batch is open yet", Until: "robots are available, and no other rollout has a batch open"}
+		return model.Wait{Reason: "no batch has started yet", Until: "robots are available, and no other rollout is updating robots"}
 	}
 	return sn.stageWait(v, r, p)
 }
@@ -85,7 +89,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 func batchWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
 	return model.Wait{
 		Reason: fmt.Sprintf("batch %d is updating (%s)", r.Batch, nameList(model.MemberNames(v, r.Open))),
-		Until: fmt.Sprintf("each robot has been healthy for %s; one that has not switched within %s is deferred",
+		Until: fmt.Sprintf("each robot has been healthy for %s; a robot that has not activated the release within %s is deferred",
 			duration(uint64(p.MinHealthySeconds)), duration(uint64(p.InstallDeadlineSeconds))),
 	}
 }
@@ -117,17 +121,14 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 		left = max(left, (time.Duration(g.ExposureSeconds)*time.Second-sum)/time.Duration(soaking))
 	}
 	if len(deferred) > 0 && (soaking == 0 || left <= 0) {
-		return model.Wait{Reason: "deferred: " + nameList(deferred), Until: "they are ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
+		return model.Wait{Reason: "deferred: " + nameList(deferred), Until: "the deferred robots are ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	}
 	if g.SoakSeconds == 0 && g.ExposureSeconds == 0 {
 		return model.Wait{}
 	}
-	w := model.Wait{Reason: "soak time of stage " + r.Stage.String(), Until: "each updated robot has been healthy for " + duration(uint64(g.SoakSeconds))}
-	if r.Stage == order.Soak {
-		w.Reason = "final soak time"
-	}
+	w := model.Wait{Reason: soakName(r.Stage), Until: "each updated robot has been healthy for " + duration(uint64(g.SoakSeconds))}
 	if g.ExposureSeconds > 0 {
-		w.Until += ", and all together for " + duration(g.ExposureSeconds)
+		w.Until += ", and the total over all robots has reached " + duration(g.ExposureSeconds)
 	}
 	if p.Choice.InUse {
 		w.Until += ", counting only time in use"
@@ -174,11 +175,11 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 	}
 	switch {
 	case len(voters) > 0 && !sn.Quorum().OK:
-		return model.Wait{Reason: "no quorum, which a voter needs to switch: " + nameList(voters), Until: untilQuorum}
+		return model.Wait{Reason: "no quorum, so these voters cannot update: " + nameList(voters), Until: untilQuorum}
 	case len(voters) > 0:
 		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
 	case len(switching)+len(others) > 0:
-		return model.Wait{Reason: "still switching: " + nameList(slices.Concat(switching, others)), Until: untilTurnEnds}
+		return model.Wait{Reason: "still updating: " + nameList(slices.Concat(switching, others)), Until: untilTurnEnds}
 	}
 	return sn.blockedWait(v, component, locked, stopped)
 }
@@ -188,7 +189,7 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 func (sn *Snapshot) blockedWait(v *verified.View, component string, locked, stopped []string) model.Wait {
 	var reasons, ends []string
 	if len(locked) > 0 {
-		reasons, ends = append(reasons, "the update lock is closed on "+nameList(locked)), append(ends, "the robot's application opens it")
+		reasons, ends = append(reasons, "the update lock is locked on "+nameList(locked)), append(ends, "the lock is released")
 	}
 	if len(stopped) > 0 {
 		reasons, ends = append(reasons, "the program was stopped manually on "+nameList(stopped)), append(ends, "the program is started")
@@ -199,7 +200,7 @@ func (sn *Snapshot) blockedWait(v *verified.View, component string, locked, stop
 		if p := sn.Plans[r.Plan]; p != nil {
 			limit = duration(uint64(p.SilenceDeadlineSeconds))
 		}
-		w.Until += ", or the rollback has lasted " + limit + "; such robots then roll back later"
+		w.Until += ", or the rollback has lasted " + limit + " (these robots then roll back later)"
 	}
 	return w
 }
@@ -207,7 +208,7 @@ func (sn *Snapshot) blockedWait(v *verified.View, component string, locked, stop
 // describeTurns names the voter that is switching and those that come next. Their order is not fixed:
 // the first voter to repeat its request gets the next turn.
 func describeTurns(switching, waiting []string) string {
-	text := oneAtATime + ", to keep the quorum; "
+	text := oneAtATime + " to keep the quorum; "
 	if len(switching) > 0 {
 		text += "now: " + nameList(switching) + "; "
 	}
@@ -245,39 +246,39 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 	}
 	switch x.Code {
 	case "off", "out_of_reach":
-		return "it is online again"
+		return "the robot is online again"
 	case "halted":
 		return untilUnfrozen
 	case "pinned":
-		return "its pin is cleared or expires"
+		return "the pin is cleared or expires"
 	case "gate_closed":
-		return "its application opens the update lock"
+		return "the update lock is unlocked"
 	case "stopped":
 		return "the program is started, or the robot reboots"
 	case "deferred":
-		return "the cause is gone; the robot then continues by itself"
+		return "the cause is resolved; the robot then continues automatically"
 	case "fetch_waits":
-		return "the cause is gone; the download then continues by itself"
+		return "the cause is resolved; the download then continues automatically"
 	case "gathering":
 		return "the other robots are ready, or are deferred"
 	case "armed":
-		return "a voter grants the permission; the robot retries at least once a minute"
+		return "a voter grants permission; the robot retries at least once a minute"
 	case "batch_not_open":
 		if r := plans.OpenRollout(v); r != nil {
 			if wait := sn.rolloutWait(v, r); wait.Reason != "" {
-				return "its batch opens; before that, the rollout is waiting: " + wait.String()
+				return "its batch starts; the rollout is currently waiting: " + wait.String()
 			}
 		}
-		return "its batch opens"
+		return "its batch starts"
 	case "trial":
 		if p != nil && w.Runs(p.Component, p.Release.Digest) {
-			return fmt.Sprintf("it has been healthy for %s; otherwise it rolls back within %s",
+			return fmt.Sprintf("the program has been healthy for %s; otherwise the robot rolls back within %s",
 				duration(uint64(p.MinHealthySeconds)), duration(uint64(p.HealthyDeadlineSeconds)))
 		}
-		return "it has passed its health check, or has failed it"
+		return "the program has passed or failed its health check"
 	case "moving":
 		if other := sn.switchingVoter(v, w.Index); other != "" && strings.Contains(x.Text, oneAtATime) {
-			return other + " has passed its health check, or has failed it"
+			return other + " has passed or failed its health check"
 		}
 	}
 	return ""

@@ -67,19 +67,19 @@ func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
 	f := newFleet(order.Reverted, order.Done)
 	f.report(1, member.ProgramRunning, committedOn(release11))
 	f.report(2, member.ProgramRunning, committedOn(release11))
-	require.Equal(t, "voters switch one at a time, to keep the quorum; next, in any order: r01, r02", f.waits(f.View)[0].Reason)
+	require.Equal(t, "voters update one at a time to keep the quorum; next, in any order: r01, r02", f.waits(f.View)[0].Reason)
 
 	f.report(2, member.ProgramStarting, member.Health{Release: release10, Running: release10, Phase: member.Trial})
-	require.Equal(t, "voters switch one at a time, to keep the quorum; now: r02; next: r01", f.waits(f.View)[0].Reason)
+	require.Equal(t, "voters update one at a time to keep the quorum; now: r02; next: r01", f.waits(f.View)[0].Reason)
 	x := f.explain(t, "r01")
-	require.Equal(t, "r01 is waiting for its turn to switch to 1.0.0: voters switch one at a time, and r02 is switching", x.Text)
-	require.Contains(t, x.Until, "r02 has passed its health check")
+	require.Equal(t, "r01 is waiting to update to 1.0.0: voters update one at a time, and r02 is updating now", x.Text)
+	require.Contains(t, x.Until, "r02 has passed or failed its health check")
 
 	locked := committedOn(release11)
 	locked.Held = true
 	f.report(1, member.ProgramRunning, locked)
 	f.report(2, member.ProgramRunning, committedOn(release10))
-	require.Equal(t, "the update lock is closed on r01; until the robot's application opens it", f.waits(f.View)[0].String())
+	require.Equal(t, "the update lock is locked on r01; until the lock is released", f.waits(f.View)[0].String())
 
 	f.report(1, member.ProgramRunning, committedOn(release10))
 	require.Empty(t, f.waits(f.View))
@@ -97,26 +97,26 @@ func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
 			require.Contains(t, f.explain(t, "").Details, "waiting: "+want)
 			return w
 		}
-		waits("batch 1 is updating (r01, r02); until each robot has been healthy for 1m; one that has not switched within 30m is deferred")
+		waits("batch 1 is updating (r01, r02); until each robot has been healthy for 1m; a robot that has not activated the release within 30m is deferred")
 
 		r.Open = nil
 		soaking := committedOn(release11)
 		soaking.Healthy = 100
 		f.report(1, member.ProgramRunning, soaking)
 		f.report(2, member.ProgramRunning, member.Health{Release: release11, Running: release10, Phase: member.Staged, Result: member.Deferred})
-		const soak = "soak time of stage canary; until each updated robot has been healthy for 10m"
+		const soak = "canary soak; until each updated robot has been healthy for 10m"
 		require.Equal(t, 500*time.Second, waits(soak).Ends.Sub(f.Now))
 		f.report(1, member.ProgramStopped, soaking)
 		require.Zero(t, waits(soak).Ends, "a stopped program gains no soak time")
 
 		soaking.Healthy = 600
 		f.report(1, member.ProgramRunning, soaking)
-		waits("deferred: r02; until they are ready, the plan expires, or an operator runs: starling rollout skip ROBOT")
+		waits("deferred: r02; until the deferred robots are ready, the plan expires, or an operator runs: starling rollout skip ROBOT")
 
 		r.Status = order.Held
 		waits("the rollout is held; until an operator resumes it or rolls it back")
 		delete(f.Members, 2)
-		waits("no quorum: 1 of 2 voters are reachable, and 2 are needed; until enough voters are online")
+		waits("no quorum: 1 of 2 voters reachable, 2 needed; until enough voters are online")
 	})
 }
 
@@ -131,11 +131,11 @@ func TestInstalledIsNotRunning(t *testing.T) {
 	looping.Reason = component.CrashLoopPrefix + "exit status 9"
 	f.report(1, member.ProgramCrashLooping, looping)
 	require.Equal(t, []int{0, 0, 1, 1}, counts())
-	require.Regexp(t, `^r01 has \w+ installed, but it is crash-looping: exit status 9$`, f.explain(t, "r01").Text)
+	require.Regexp(t, `^r01 has \w+ installed, but the program is crash-looping: exit status 9$`, f.explain(t, "r01").Text)
 
 	f.report(1, member.ProgramDown, member.Health{Release: release11, Running: release10, Phase: member.Reverted, Result: member.Failed, Reason: "exit status 42"})
 	x := f.explain(t, "r01")
-	require.Regexp(t, `^r01 failed with \w+ \(exit status 42\), and \w+ fails too: it is down$`, x.Text)
+	require.Regexp(t, `^r01 failed to update to \w+ \(exit status 42\), and \w+ is also down$`, x.Text)
 	require.Contains(t, x.Next, "starling node retry r01")
 
 	f.report(2, member.ProgramRunning, committedOn(release11))
@@ -152,7 +152,7 @@ func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 	f.Members[1] = gossip.Member{Index: 1, State: gossip.Dead}
 	all := f.Nodes().Nodes
 	require.True(t, all[1].Reports[0].Shortened)
-	require.Equal(t, short+" [shortened; when r01 is online: starling node show r01]", all[1].Reports[0].Reason)
+	require.Equal(t, short+" [shortened; when r01 is online, run: starling node show r01]", all[1].Reports[0].Reason)
 	require.Equal(t, short+" [shortened; see: starling logs r02]", all[2].Reports[0].Reason)
 
 	f.View.Order.Rollout.Reason = "canary failed: robot 1: " + short
@@ -162,7 +162,7 @@ func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 func TestMissingReportIsNotAFinding(t *testing.T) {
 	x := newFleet(order.Finished, order.Done).explain(t, "r01")
 	require.Equal(t, "the state of r01 is unknown: op has not received a report from it yet", x.Text)
-	require.Equal(t, "try again in a minute; if no report arrives, on r01: sudo starling status", x.Next)
+	require.Equal(t, "try again in a minute; if no report arrives, run on r01: sudo starling status", x.Next)
 }
 
 // warningsOf returns the status warnings with the given code.
@@ -189,7 +189,7 @@ func TestRepairedCrashLoopIsNoWarning(t *testing.T) {
 }
 
 func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
-	const mark = " [shortened; on the operator's laptop, with the robot online: starling logs ROBOT]"
+	const mark = " [shortened; when the robot is online, run on the operator's laptop: starling logs ROBOT]"
 	const rest = "; the release that it replaced is rolled back too"
 	cause := "canary failed: r01: " + component.Shorten(strings.Repeat("no lidar ", 20))
 	f := newFleet(order.Finished, order.Done)
@@ -202,7 +202,7 @@ func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
 	require.Equal(t, cause+mark+rest, d.Reason)
 	require.Equal(t, cause+mark+rest, d.Events[0].Text)
 
-	const want = "rollout 3 of arm 2.0 was rolled back automatically: "
+	const want = "rollout 3 (arm 2.0) was rolled back automatically: "
 	s := f.Status(&Machine{})
 	i := slices.IndexFunc(s.Warnings, func(w model.Warning) bool { return strings.HasPrefix(w.Text, want) })
 	require.Equal(t, want+cause+mark+rest, s.Warnings[i].Text)
@@ -217,8 +217,8 @@ func TestRollbackNamesBlockedRobotsAndItsDeadline(t *testing.T) {
 	locked.Held, stopped.Result = true, member.Deferred
 	f.report(1, member.ProgramRunning, locked)
 	f.report(2, member.ProgramStopped, stopped)
-	require.Equal(t, "the update lock is closed on r01, and the program was stopped manually on r02; "+
-		"until the robot's application opens it, and the program is started, or the rollback has lasted 30m; such robots then roll back later",
+	require.Equal(t, "the update lock is locked on r01, and the program was stopped manually on r02; "+
+		"until the lock is released, and the program is started, or the rollback has lasted 30m (these robots then roll back later)",
 		f.Status(&Machine{}).Waits[0].String())
 }
 
@@ -234,5 +234,5 @@ func TestFinalSoakTimeHasItsOwnName(t *testing.T) {
 	f := newFleet(order.Running, order.Soak)
 	r := f.View.Order.Rollout
 	r.Open, f.Plans[r.Plan] = nil, new(rollout.DefaultPlan())
-	require.Equal(t, "final soak time", f.waits(f.View)[0].Reason)
+	require.Equal(t, "final soak", f.waits(f.View)[0].Reason)
 }

@@ -112,9 +112,9 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 // The warning about a stalled rollout gives the cause, the duration and the next step.
 func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 	const (
-		stands = "rollout_stands: rollout 4 of app 1.1.0 is in wave 0"
-		batch  = stands + ": batch 1, 2 robots, may switch; no progress for "
-		soaks  = stands + " and watches the robots that switched; no progress for "
+		stands = "rollout_stands: Rollout 4 (app 1.1.0): wave 0"
+		batch  = stands + ", updating r01, r02 (0 of 2 updated); no progress for "
+		soaks  = stands + ", soaking (0 of 2 updated); no progress for "
 		back   = "; to roll back: starling rollout rollback 4"
 		verbs  = "; to continue without waiting: starling rollout resume 4" + back
 	)
@@ -130,19 +130,19 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		want   string
 	}{
 		{"a batch has its time", order.Running, order.Wave, false, 9 * time.Minute, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, ""},
-		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 is out of reach from op since 40s; its batch waits up to 2h0m0s for it, and then goes on without → switch it on, or bring it within reach; it catches up by itself"},
-		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 has no component app; its batch waits up to 2h0m0s for it, and then goes on without → to go on without it: starling rollout skip r01; else " + missingComponentHint},
-		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m; r01 was switched off 15m0s ago; its batch waits up to 2h0m0s for it, and then goes on without → switch it on; it catches up by itself" + back},
-		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h; r01 does not switch to 1.1.0: its application holds the update lock closed → it counts as busy, not as failed; its application opens the lock: starling lock show" + back},
-		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h; r01 is deferred: 12 bytes are free → mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip r01" + back},
-		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h; r01 is deferred: store: no space: free 9 MiB more → " + freeSpaceHint + back},
+		{"it waits for one that is off", order.Running, order.Wave, false, time.Minute, model.NodeView{State: "dead", SinceSeconds: 40}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 has been unreachable from op for 40s; the batch waits up to 2h, then continues without this robot → switch on the robot or check its network connection; it then updates automatically"},
+		{"it waits for one without the component", order.Running, order.Wave, false, time.Minute, model.NodeView{ID: "r01", State: "alive", Reports: []model.ReportView{{Component: "maps"}}}, "rollout_waits: rollout 4 (app 1.1.0) is waiting: r01 has no component app; the batch waits up to 2h, then continues without this robot → " + missingComponentHint + "; or, to continue without this robot, run: starling rollout skip r01"},
+		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m; r01 was shut down 15m ago; the batch waits up to 2h, then continues without this robot → switch on the robot; it then updates automatically" + back},
+		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h; r01 is waiting to update to 1.1.0: its update lock is locked → wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show" + back},
+		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h; r01 is deferred: 12 bytes are free → if the problem persists, fix it on the robot, which retries within ten minutes; to continue without this robot, run: starling rollout skip r01" + back},
+		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h; r01 is deferred: not enough disk space: free 9 MiB more → " + freeSpaceHint + back},
 		{"it fetches", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: fetching}, ""},
 		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, model.NodeView{State: "dead"}, ""},
 		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the soak time is not advancing, because r01 became unreachable without announcing a shutdown → switch the robot on, or move it into network range; to roll back: starling rollout rollback 4"},
 		{"switched off while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "left", Reports: r02.Reports}, ""},
-		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m; r01 is out of reach from op since 1m0s → switch it on, or bring it within reach; it catches up by itself" + verbs},
-		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: rollout 4 of app 1.1.0 waits for the signed result of a bench test; no progress for 1h → starling bench run app/1.1.0; if you use another bench test, run: starling report sign --stage bench --by BENCH 1.1.0"},
-		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: rollout 4 of app 1.1.0 is held in wave 0: r02 failed → to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
+		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m; r01 has been unreachable from op for 1m → switch on the robot or check its network connection; it then updates automatically" + verbs},
+		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: Rollout 4 (app 1.1.0): bench test, waiting for a signed result; no progress for 1h → starling bench run app/1.1.0; if you use another bench test, run: starling report sign --stage bench --by BENCH 1.1.0"},
+		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: Rollout 4 (app 1.1.0): held in wave 0: r02 failed → to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
 		{"over", order.Finished, order.Done, true, time.Hour, model.NodeView{State: "dead"}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -191,9 +191,9 @@ func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 		return got
 	}
 	require.Empty(t, warns(39*time.Minute))
-	require.Contains(t, fmt.Sprint(warns(41*time.Minute)), "no progress for 5h; watched in wave: 0 of 2 robots that run it are well for 30m0s (r01 for 16s, r02 for 16s)")
+	require.Contains(t, fmt.Sprint(warns(41*time.Minute)), "no progress for 5h; wave soak: 0 of 2 robots healthy for 30m (r01: 16s so far, r02: 16s so far)")
 	all.Nodes[0].State = "dead"
-	require.Contains(t, fmt.Sprint(warns(time.Minute)), "r01 is out of reach")
+	require.Contains(t, fmt.Sprint(warns(time.Minute)), "r01 has been unreachable")
 }
 
 // Signing an order again, or receiving it late, does not count as progress.
