@@ -80,9 +80,10 @@ func maxSignatures(k Kind) int {
 var (
 	// ErrKind is returned for an envelope with an unexpected kind or scope. The document may be
 	// authentic, but is not valid in this context.
-	ErrKind = errors.New("envelope: not the document that was asked for")
+	ErrKind = errors.New("envelope: unexpected document type or scope")
 	// ErrUnsigned is returned when fewer keys than the threshold have signed, or a signature is
-	// invalid. The body must not be trusted.
+	// invalid. The body must not be trusted. Released commands match its text in an agent's
+	// responses, so the text must not change.
 	ErrUnsigned = errors.New("envelope: not signed by enough of the right keys")
 )
 
@@ -104,10 +105,10 @@ func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 // UnmarshalText is the inverse of MarshalText.
 func (k *Key) UnmarshalText(b []byte) error {
 	if len(b) != 2*len(k) {
-		return fmt.Errorf("key %q: want 64 hexadecimal digits", b)
+		return fmt.Errorf("invalid key %q: expected 64 hexadecimal digits", b)
 	}
 	if _, err := hex.Decode(k[:], b); err != nil {
-		return fmt.Errorf("key %q: want 64 hexadecimal digits", b)
+		return fmt.Errorf("invalid key %q: expected 64 hexadecimal digits", b)
 	}
 	return nil
 }
@@ -129,11 +130,11 @@ func (k Keys) Check() error {
 		return nil
 	}
 	if k.Threshold == 0 || k.Threshold > uint(len(k.Keys)) || len(k.Keys) > MaxSignatures {
-		return fmt.Errorf("%d of %d keys must sign, want at least 1 of at most %d", k.Threshold, len(k.Keys), MaxSignatures)
+		return fmt.Errorf("invalid threshold %d of %d: expected at least 1 signature, no more signatures than keys, and at most %d keys", k.Threshold, len(k.Keys), MaxSignatures)
 	}
 	for i, key := range k.Keys {
 		if key.IsZero() || slices.Contains(k.Keys[:i], key) {
-			return fmt.Errorf("key %s stands twice, or is no key", key.Short())
+			return fmt.Errorf("key %s is zero or a duplicate", key.Short())
 		}
 	}
 	return nil
@@ -235,7 +236,7 @@ func Decode(data []byte, k Kind) (*Envelope, error) {
 		return nil, err
 	}
 	if e.Kind != k {
-		return nil, fmt.Errorf("%w: %q, want %q", ErrKind, e.Kind, k)
+		return nil, fmt.Errorf("%w: %q, expected %q", ErrKind, e.Kind, k)
 	}
 	if len(e.Body) > maxBody[k] || len(e.Signatures) > maxSignatures(k) || len(e.Scope) > 128 {
 		return nil, fmt.Errorf("%s: %w", k, canonical.ErrTooLarge)
@@ -251,13 +252,13 @@ func Decode(data []byte, k Kind) (*Envelope, error) {
 // ErrKind or ErrUnsigned.
 func (e *Envelope) Verify(scope string, keys Keys) error {
 	if e.Scope != scope {
-		return fmt.Errorf("%w: %s for %q, want %q", ErrKind, e.Kind, e.Scope, scope)
+		return fmt.Errorf("%w: %s for %q, expected %q", ErrKind, e.Kind, e.Scope, scope)
 	}
 	if keys.Threshold == 0 {
-		return fmt.Errorf("%w: nobody may sign a %s here", ErrUnsigned, e.Kind)
+		return fmt.Errorf("%w: no key is authorized to sign a %s", ErrUnsigned, e.Kind)
 	}
 	if !inOrder(e.Signatures) {
-		return fmt.Errorf("%w: %s: a key signs twice, or signatures are out of order", ErrUnsigned, e.Kind)
+		return fmt.Errorf("%w: %s: duplicate or unsorted signatures", ErrUnsigned, e.Kind)
 	}
 	msg := e.signed()
 	var good uint
@@ -266,7 +267,7 @@ func (e *Envelope) Verify(scope string, keys Keys) error {
 			continue
 		}
 		if !ed25519.Verify(s.Key[:], msg, s.Sig[:]) {
-			return fmt.Errorf("%w: %s: wrong signature of key %s", ErrUnsigned, e.Kind, s.Key.Short())
+			return fmt.Errorf("%w: %s: invalid signature from key %s", ErrUnsigned, e.Kind, s.Key.Short())
 		}
 		good++
 	}

@@ -12,7 +12,7 @@ import (
 func (e *Envelope) SignWith(signer crypto.Signer) error {
 	public, ok := signer.Public().(ed25519.PublicKey)
 	if !ok || len(public) != ed25519.PublicKeySize {
-		return fmt.Errorf("sign %s: want an Ed25519 key, got %T", e.Kind, signer.Public())
+		return fmt.Errorf("sign %s: expected an Ed25519 key, got %T", e.Kind, signer.Public())
 	}
 	message := e.signed()
 	signature, err := signer.Sign(rand.Reader, message, crypto.Hash(0))

@@ -23,5 +23,5 @@ func TestSignWithEqualsSign(t *testing.T) {
 
 	other, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	require.ErrorContains(t, e.SignWith(other), "want an Ed25519 key")
+	require.ErrorContains(t, e.SignWith(other), "expected an Ed25519 key")
 }

@@ -144,7 +144,7 @@ func (p *parts) signAndFinish(signers Signers, at time.Time) (*Bundle, error) {
 		return nil, err
 	}
 	if added == 0 && len(lacking) > 0 {
-		return nil, fmt.Errorf("%w: %s wants a signature of one of %s", ErrSigner, lacking[0].Document, missingSigners(lacking[0]))
+		return nil, fmt.Errorf("%w: %s requires a signature from one of these keys: %s", ErrSigner, lacking[0].Document, missingSigners(lacking[0]))
 	}
 	if len(lacking) > 0 || (len(signers.Operator) == 0 && !p.snapshotIsCurrent()) {
 		return p.bundle()
@@ -175,7 +175,7 @@ func (p *parts) finished() (*Bundle, error) {
 		return nil, err
 	}
 	if _, err := Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{}); err != nil {
-		return nil, fmt.Errorf("check what was signed: %w", err)
+		return nil, fmt.Errorf("verify the signed metadata: %w", err)
 	}
 	return b, nil
 }
@@ -223,13 +223,13 @@ func checkVacant(known []Listed, l Listed) (bool, error) {
 		case k == l:
 			return false, nil
 		case k.Ref.Version == l.Ref.Version:
-			return false, fmt.Errorf("%w: %s %s is published with other bytes (%s)", ErrTaken, k.Component, k.Ref.Version, k.Ref.Digest.Short())
+			return false, fmt.Errorf("%w: %s %s is already published with different content (%s)", ErrTaken, k.Component, k.Ref.Version, k.Ref.Digest.Short())
 		case k.Ref.Counter >= newest.Ref.Counter:
 			newest = k
 		}
 	}
 	if l.Ref.Counter <= newest.Ref.Counter {
-		return false, fmt.Errorf("%w: %s %s has counter %d, and %s has %d already: build it with %d or more",
+		return false, fmt.Errorf("%w: %s %s has counter %d, but %s already has counter %d: build the release with a counter of at least %d",
 			ErrTaken, l.Component, l.Ref.Version, l.Ref.Counter, newest.Ref.Version, newest.Ref.Counter, newest.Ref.Counter+1)
 	}
 	return true, nil
@@ -239,7 +239,7 @@ func checkVacant(known []Listed, l Listed) (bool, error) {
 func targetOf(r *manifest.Release) (*metadata.TargetFiles, error) {
 	doc := r.Encode()
 	if len(doc) > manifest.MaxReleaseBytes {
-		return nil, fmt.Errorf("%w: release %s of %d bytes, the limit is %d", ErrInvalid, r.Target(), len(doc), manifest.MaxReleaseBytes)
+		return nil, fmt.Errorf("%w: release %s has %d bytes, the limit is %d", ErrInvalid, r.Target(), len(doc), manifest.MaxReleaseBytes)
 	}
 	return targetOfListed(listing(r))
 }
@@ -248,7 +248,7 @@ func targetOfListed(l Listed) (*metadata.TargetFiles, error) {
 	path := (&manifest.Release{Component: l.Component, Version: l.Ref.Version}).Target()
 	c, err := json.Marshal(customFields{Component: l.Component, Version: l.Ref.Version, Counter: l.Ref.Counter})
 	if err != nil {
-		return nil, fmt.Errorf("encode custom of %s: %w", path, err)
+		return nil, fmt.Errorf("encode the custom fields of %s: %w", path, err)
 	}
 	raw := json.RawMessage(c)
 	return &metadata.TargetFiles{Length: l.Bytes, Hashes: metadata.Hashes{"sha256": l.Ref.Digest[:]}, Custom: &raw, Path: path}, nil

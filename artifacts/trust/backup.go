@@ -20,7 +20,7 @@ const (
 )
 
 // ErrBackup is wrapped by errors for data that is not a backup. Use another copy.
-var ErrBackup = errors.New("trust: not a backup")
+var ErrBackup = errors.New("trust: not a backup file")
 
 // A backupFile holds the data that an operator needs to regain access. Like a key file, it is
 // encrypted under a passphrase with scrypt and secretbox. Only its kind and format are readable
@@ -34,11 +34,11 @@ type backupFile struct {
 // SealBackup returns a backup file with data encrypted under passphrase.
 func SealBackup(data, passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
-		return nil, fmt.Errorf("%w: a backup needs one", ErrPassphrase)
+		return nil, fmt.Errorf("%w: a backup requires a passphrase", ErrPassphrase)
 	}
 	sealed, err := encrypted.Encrypt(data, passphrase)
 	if err != nil {
-		return nil, fmt.Errorf("seal the backup: %w", err)
+		return nil, fmt.Errorf("encrypt the backup: %w", err)
 	}
 	out, err := json.Marshal(backupFile{BackupFormat, backupKind, sealed})
 	if err != nil {
@@ -69,7 +69,7 @@ func OpenBackup(file, passphrase []byte) ([]byte, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w, or a damaged file: %v", ErrPassphrase, err)
+		return nil, fmt.Errorf("%w, or the file is damaged: %v", ErrPassphrase, err)
 	}
 	return data, nil
 }

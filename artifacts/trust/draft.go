@@ -13,7 +13,7 @@ import (
 
 // ErrDraft is returned for a draft that is not based on the given metadata, or that contains
 // changes that a Change cannot express. Do not sign it; create a new draft.
-var ErrDraft = errors.New("trust: the draft is no change of this metadata")
+var ErrDraft = errors.New("trust: the draft is not based on the current metadata")
 
 // A Change is a modification of the trust metadata that the owners are asked to sign. It consists
 // of the new set of keys and the releases to add.
@@ -47,7 +47,7 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	}
 	if !sameKeys(c.Owner.Keys, set.owner.Keys) || c.Owner.Threshold != set.owner.Threshold || !sameKeys(c.Operator, set.operator.Keys) {
 		if len(p.roots) == MaxRoots {
-			return fmt.Errorf("%w: the chain has %d roots, which is the limit", ErrInvalid, MaxRoots)
+			return fmt.Errorf("%w: the root chain has reached the limit of %d roots", ErrInvalid, MaxRoots)
 		}
 		if err := p.renewRoot(set.bundle, at); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (k *Keyring) check() error {
 	}
 	for _, name := range k.Holders {
 		if !manifest.ValidName(name) {
-			return fmt.Errorf("%w: %q is no name", ErrInvalid, name)
+			return fmt.Errorf("%w: %q is not a valid name", ErrInvalid, name)
 		}
 	}
 	return nil
@@ -110,7 +110,7 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	old := base.bundle.Roots
 	if len(ours.roots) != len(theirs.roots) || !slices.EqualFunc(old, draft.Roots[:len(old)], bytes.Equal) ||
 		!sameSigned(ours.root(), theirs.root()) || !sameSigned(ours.targets, theirs.targets) {
-		return c, nil, fmt.Errorf("%w: it would be targets %d under root %d, after %d under %d", ErrDraft, v.Targets, v.Version, base.ref.Targets, base.ref.Root)
+		return c, nil, fmt.Errorf("%w: the draft has targets version %d and root version %d, the current versions are %d and %d", ErrDraft, v.Targets, v.Version, base.ref.Targets, base.ref.Root)
 	}
 	if len(old) == len(ours.roots) { // the root is unchanged
 		return c, v.Needs[len(v.Needs)-1:], nil

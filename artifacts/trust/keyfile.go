@@ -61,22 +61,22 @@ func secret(priv ed25519.PrivateKey, role string) []byte {
 // takes a few tenths of a second and 64 MiB of memory, which even small boards have.
 func SealKey(priv ed25519.PrivateKey, role string, passphrase []byte) ([]byte, error) {
 	if len(priv) != ed25519.PrivateKeySize {
-		return nil, fmt.Errorf("%w: a private key of %d bytes", ErrInvalid, len(priv))
+		return nil, fmt.Errorf("%w: the private key has the wrong length (%d bytes)", ErrInvalid, len(priv))
 	}
 	f := keyFile{Format: KeyFormat, Kind: keyKind, Role: role, Public: envelope.KeyOf(priv)}
 	switch {
 	case !validRole(role):
-		return nil, fmt.Errorf("%w: key role %q, want owner, operator, builder, robot or spare", ErrInvalid, role)
+		return nil, fmt.Errorf("%w: key role %q, expected owner, operator, builder, robot or spare", ErrInvalid, role)
 	case role == RoleRobot && len(passphrase) > 0:
-		return nil, fmt.Errorf("%w: a robot's key cannot have a passphrase: nobody is there to type it", ErrInvalid)
+		return nil, fmt.Errorf("%w: a robot key cannot have a passphrase, because robots start unattended", ErrInvalid)
 	case len(passphrase) > 0:
 		sealed, err := encrypted.Encrypt(secret(priv, role), passphrase)
 		if err != nil {
-			return nil, fmt.Errorf("seal key: %w", err)
+			return nil, fmt.Errorf("encrypt key: %w", err)
 		}
 		f.Sealed = sealed
 	case role == RoleOwner || role == RoleOperator || role == RoleSpare:
-		return nil, fmt.Errorf("%w: the key for role %s needs one", ErrPassphrase, role)
+		return nil, fmt.Errorf("%w: a key for role %s requires a passphrase", ErrPassphrase, role)
 	default:
 		f.Plain = hex.EncodeToString(priv.Seed())
 	}
@@ -97,7 +97,7 @@ func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	var seed []byte
 	if f.Plain != "" {
 		if seed, err = hex.DecodeString(f.Plain); err != nil || len(seed) != ed25519.SeedSize {
-			return nil, "", fmt.Errorf("%w: the secret is not %d bytes in hexadecimal", ErrKeyFile, ed25519.SeedSize)
+			return nil, "", fmt.Errorf("%w: the private key is not %d bytes in hexadecimal", ErrKeyFile, ed25519.SeedSize)
 		}
 	} else {
 		var plain []byte
@@ -106,16 +106,16 @@ func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 			return err
 		})
 		if err != nil {
-			return nil, "", fmt.Errorf("%w, or a damaged file: %v", ErrPassphrase, err)
+			return nil, "", fmt.Errorf("%w, or the file is damaged: %v", ErrPassphrase, err)
 		}
 		if len(plain) < ed25519.SeedSize || string(plain[ed25519.SeedSize:]) != f.Role {
-			return nil, "", fmt.Errorf("%w: it was not sealed for role %s", ErrKeyFile, f.Role)
+			return nil, "", fmt.Errorf("%w: the key was not encrypted for role %s", ErrKeyFile, f.Role)
 		}
 		seed = plain[:ed25519.SeedSize]
 	}
 	priv := ed25519.NewKeyFromSeed(seed)
 	if envelope.KeyOf(priv) != f.Public {
-		return nil, "", fmt.Errorf("%w: the secret is not that of public key %s", ErrKeyFile, f.Public.Short())
+		return nil, "", fmt.Errorf("%w: the private key does not match public key %s", ErrKeyFile, f.Public.Short())
 	}
 	return priv, f.Role, nil
 }
@@ -154,10 +154,10 @@ func readKeyFile(data []byte) (*keyFile, error) {
 		return nil, fmt.Errorf("%w: %v", ErrKeyFile, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: something follows the document", ErrKeyFile)
+		return nil, fmt.Errorf("%w: unexpected data after the JSON document", ErrKeyFile)
 	}
 	if !validRole(f.Role) || f.Public.IsZero() || (len(f.Sealed) > 0) == (f.Plain != "") {
-		return nil, fmt.Errorf("%w: role %q, key %s, want a secret either sealed or plain", ErrKeyFile, f.Role, f.Public.Short())
+		return nil, fmt.Errorf("%w: role %q, key %s: expected a valid role, a public key, and either \"sealed\" or \"plain\"", ErrKeyFile, f.Role, f.Public.Short())
 	}
 	return &f, nil
 }

@@ -45,7 +45,7 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 // pinned parses b and checks that the digest of its first root equals pin.
 func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 	if len(b.Roots) > 0 && manifest.Sum(b.Roots[0]) != pin {
-		return nil, fmt.Errorf("%w: root %s, want %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
+		return nil, fmt.Errorf("%w: root %s, expected %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
 	}
 	return parseBundle(b, false)
 }
@@ -54,7 +54,7 @@ func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 func compareRoots(p, old *parts) error {
 	for i, r := range old.roots {
 		if i >= len(p.roots) {
-			return fmt.Errorf("%w: root %d, stored is %d", ErrRollback, len(p.roots), len(old.roots))
+			return fmt.Errorf("%w: root version %d, stored version %d", ErrRollback, len(p.roots), len(old.roots))
 		}
 		if !sameSigned(r, p.roots[i]) {
 			return fmt.Errorf("%w: root %d", ErrFork, i+1)
@@ -112,7 +112,7 @@ func (v *verifier) timestamp() error {
 	case errors.Is(err, errEqual):
 		return fmt.Errorf("%w: timestamp %d", ErrFork, is)
 	case errors.Is(err, errVersion):
-		return fmt.Errorf("%w: timestamp %d, stored is %d: %v", ErrRollback, is, was, err)
+		return fmt.Errorf("%w: timestamp version %d, stored version %d: %v", ErrRollback, is, was, err)
 	case err != nil:
 		return err
 	}
@@ -170,7 +170,7 @@ func (v *verifier) targets() error {
 	if v.old != nil && signed(v.old.targets) == nil {
 		was, is := v.old.targets.Signed.Version, v.new.targets.Signed.Version
 		if is < was {
-			return fmt.Errorf("%w: targets %d, stored is %d", ErrRollback, is, was)
+			return fmt.Errorf("%w: targets version %d, stored version %d", ErrRollback, is, was)
 		}
 		if err := checkLeap(metadata.TARGETS, was, is); err != nil {
 			return err
@@ -188,7 +188,7 @@ func (v *verifier) targets() error {
 
 func checkLeap(what string, was, is int64) error {
 	if is-was > MaxLeap {
-		return fmt.Errorf("%w: %s %d, stored is %d", ErrLeap, what, is, was)
+		return fmt.Errorf("%w: %s version %d, stored version %d", ErrLeap, what, is, was)
 	}
 	return nil
 }

@@ -361,7 +361,7 @@ func TestOneKeyUnderTwoNames(t *testing.T) {
 	require.NoError(t, err)
 	_, err = Open(pin(bad), bad, nil, day0)
 	require.ErrorIs(t, err, ErrMalformed)
-	require.ErrorContains(t, err, "2 signatures of 1 keys")
+	require.ErrorContains(t, err, "requires 2 signatures but has 1 keys")
 
 	p, err = parseBundle(b, false)
 	require.NoError(t, err)
@@ -421,7 +421,7 @@ func TestForeignTargetsArePassedOver(t *testing.T) {
 	})
 	_, err := Open(pin(b), twice, nil, day0)
 	require.ErrorIs(t, err, ErrMalformed)
-	require.ErrorContains(t, err, "one counter")
+	require.ErrorContains(t, err, "the same counter")
 }
 
 func TestDecodeBundleLimits(t *testing.T) {

@@ -71,7 +71,7 @@ func parseBundle(b *Bundle, draft bool) (*parts, error) {
 		if draft {
 			return p, nil
 		}
-		return nil, fmt.Errorf("%w: a draft without timestamp and snapshot: finish it with CoSign or Renew", ErrUnsigned)
+		return nil, fmt.Errorf("%w: the draft has no timestamp and snapshot: finish it with CoSign or Renew", ErrUnsigned)
 	}
 	if p.timestamp, err = parse[metadata.TimestampType](metadata.TIMESTAMP, b.Timestamp); err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (p *parts) bundle() (*Bundle, error) {
 		return nil, fmt.Errorf("encode metadata: %w", err)
 	}
 	if n := len(b.Encode()); n > MaxBundleBytes {
-		return nil, fmt.Errorf("%w: a bundle of %d bytes, the limit is %d", ErrInvalid, n, MaxBundleBytes)
+		return nil, fmt.Errorf("%w: the bundle has %d bytes, the limit is %d", ErrInvalid, n, MaxBundleBytes)
 	}
 	return b, nil
 }
@@ -122,7 +122,7 @@ func parse[T metadata.Roles](what string, data []byte) (*metadata.Metadata[T], e
 		}
 		again, err := m.ToBytes(false)
 		if err == nil && !bytes.Equal(again, data) {
-			err = errors.New("not the one spelling")
+			err = errors.New("the JSON encoding is not canonical")
 		}
 		return err
 	})
@@ -206,7 +206,7 @@ func stamps[T metadata.Roles](m *metadata.Metadata[T]) (map[string]any, time.Tim
 	case *metadata.TargetsType:
 		return s.UnrecognizedFields, s.Expires
 	}
-	panic("trust: a kind of metadata that TUF does not have")
+	panic("trust: unknown TUF metadata type")
 }
 
 // signedAt returns the signing time that m records, or zero if it has none. A signing time after
@@ -229,7 +229,7 @@ func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 // checkRoot checks that r is well-formed and has the given version.
 func checkRoot(r *rootMeta, version int64) error {
 	if r.Signed.Version != version {
-		return fmt.Errorf("%w: root %d stands where root %d belongs", ErrMalformed, r.Signed.Version, version)
+		return fmt.Errorf("%w: found root version %d, expected version %d", ErrMalformed, r.Signed.Version, version)
 	}
 	for id, k := range r.Signed.Keys {
 		if _, err := publicKey(k); err != nil {
@@ -246,7 +246,7 @@ func checkRoot(r *rootMeta, version int64) error {
 			return fmt.Errorf("%w: root %d: role %s: %v", ErrMalformed, version, name, err)
 		}
 		if role.Threshold < 1 || role.Threshold > len(keys) {
-			return fmt.Errorf("%w: root %d: role %s wants %d signatures of %d keys", ErrMalformed, version, name, role.Threshold, len(keys))
+			return fmt.Errorf("%w: root %d: role %s requires %d signatures but has %d keys", ErrMalformed, version, name, role.Threshold, len(keys))
 		}
 	}
 	return nil
@@ -264,7 +264,7 @@ func checkPin(what string, version int64, meta map[string]*metadata.MetaFiles, f
 
 func checkTargets(t *targetsMeta) error {
 	if t.Signed.Version < 1 {
-		return fmt.Errorf("%w: targets of version %d", ErrMalformed, t.Signed.Version)
+		return fmt.Errorf("%w: invalid targets version %d", ErrMalformed, t.Signed.Version)
 	}
 	if _, err := delegated(t); err != nil {
 		return err
@@ -286,7 +286,7 @@ func listed(t *targetsMeta) ([]Listed, error) {
 		component, version, _ := strings.Cut(path, "/")
 		if c.Component != component || c.Version != version || !manifest.ValidName(component) || !manifest.ValidVersion(version) ||
 			c.Counter == 0 || len(f.Hashes["sha256"]) != manifest.DigestBytes || f.Length < 1 || f.Length > manifest.MaxReleaseBytes {
-			return nil, fmt.Errorf("%w: target %q contradicts itself", ErrMalformed, path)
+			return nil, fmt.Errorf("%w: target %q has invalid or inconsistent fields", ErrMalformed, path)
 		}
 		ref := manifest.Ref{Version: version, Counter: c.Counter, Digest: manifest.Digest(f.Hashes["sha256"])}
 		out = append(out, Listed{Ref: ref, Component: component, Bytes: f.Length})
@@ -294,7 +294,7 @@ func listed(t *targetsMeta) ([]Listed, error) {
 	slices.SortStableFunc(out, byCounter)
 	for i := 1; i < len(out); i++ {
 		if byCounter(out[i-1], out[i]) == 0 {
-			return nil, fmt.Errorf("%w: %s %s and %s have one counter", ErrMalformed, out[i].Component, out[i-1].Ref.Version, out[i].Ref.Version)
+			return nil, fmt.Errorf("%w: %s %s and %s have the same counter", ErrMalformed, out[i].Component, out[i-1].Ref.Version, out[i].Ref.Version)
 		}
 	}
 	return out, nil

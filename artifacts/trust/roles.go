@@ -44,7 +44,7 @@ func publicKey(k *metadata.Key) (envelope.Key, error) {
 		return envelope.Key{}, errors.New("no key")
 	}
 	if k.Type != metadata.KeyTypeEd25519 || k.Scheme != metadata.KeySchemeEd25519 {
-		return envelope.Key{}, fmt.Errorf("%q with scheme %q, want ed25519", k.Type, k.Scheme)
+		return envelope.Key{}, fmt.Errorf("key type %q with scheme %q, expected ed25519", k.Type, k.Scheme)
 	}
 	raw, err := hex.DecodeString(k.Value.PublicKey)
 	if err != nil || len(raw) != ed25519.PublicKeySize {
@@ -115,7 +115,7 @@ func delegated(t *targetsMeta) (order.Roles, error) {
 			return order.Roles{}, fmt.Errorf("%w: role %s: %v", ErrMalformed, d.Name, err)
 		}
 		if d.Threshold < 1 || d.Threshold > len(held) {
-			return order.Roles{}, fmt.Errorf("%w: role %s wants %d signatures of %d keys", ErrMalformed, d.Name, d.Threshold, len(held))
+			return order.Roles{}, fmt.Errorf("%w: role %s requires %d signatures but has %d keys", ErrMalformed, d.Name, d.Threshold, len(held))
 		}
 		*dst = keysOf(held, d.Threshold)
 	}
@@ -181,15 +181,15 @@ func operatorRole(name string, keys []envelope.Key) envelope.Keys {
 // checkKeys validates the keys and threshold requested for a role.
 func checkKeys(role string, k envelope.Keys) error {
 	if len(k.Keys) == 0 || len(k.Keys) > MaxKeys {
-		return fmt.Errorf("%w: %s has %d keys, want 1 to %d", ErrInvalid, role, len(k.Keys), MaxKeys)
+		return fmt.Errorf("%w: role %s has %d keys, expected 1 to %d", ErrInvalid, role, len(k.Keys), MaxKeys)
 	}
 	if k.Threshold < 1 || k.Threshold > uint(len(k.Keys)) {
-		return fmt.Errorf("%w: %s wants %d signatures of %d keys", ErrInvalid, role, k.Threshold, len(k.Keys))
+		return fmt.Errorf("%w: role %s requires %d signatures but has %d keys", ErrInvalid, role, k.Threshold, len(k.Keys))
 	}
 	seen := map[envelope.Key]bool{}
 	for _, key := range k.Keys {
 		if key.IsZero() || seen[key] {
-			return fmt.Errorf("%w: %s: key %s is zero or stands twice", ErrInvalid, role, key.Short())
+			return fmt.Errorf("%w: role %s: key %s is zero or a duplicate", ErrInvalid, role, key.Short())
 		}
 		seen[key] = true
 	}

@@ -203,10 +203,10 @@ func (s *Set) VerifyRelease(doc []byte) (*manifest.Release, error) {
 	}
 	err = parseGuarded(r.Target(), func() error { return s.files[r.Target()].VerifyLengthHashes(doc) })
 	if err != nil || l.Bytes != int64(len(doc)) || l.Ref.Digest != manifest.Sum(doc) {
-		return nil, fmt.Errorf("%w: %s is listed with other bytes (%s, these are %s)", ErrNotListed, r.Target(), l.Ref.Digest.Short(), manifest.Sum(doc).Short())
+		return nil, fmt.Errorf("%w: %s is listed with digest %s, but this release has digest %s", ErrNotListed, r.Target(), l.Ref.Digest.Short(), manifest.Sum(doc).Short())
 	}
 	if l.Ref.Counter != r.Counter {
-		return nil, fmt.Errorf("%w: %s is listed with counter %d, it says %d", ErrNotListed, r.Target(), l.Ref.Counter, r.Counter)
+		return nil, fmt.Errorf("%w: %s is listed with counter %d, but this release has counter %d", ErrNotListed, r.Target(), l.Ref.Counter, r.Counter)
 	}
 	return r, nil
 }

@@ -41,7 +41,7 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 	n := 0
 	for _, priv := range keys {
 		if len(priv) != ed25519.PrivateKeySize {
-			return 0, fmt.Errorf("%w: a private key of %d bytes", ErrInvalid, len(priv))
+			return 0, fmt.Errorf("%w: the private key has the wrong length (%d bytes)", ErrInvalid, len(priv))
 		}
 		id, ok := held[envelope.KeyOf(priv)]
 		if !ok {
@@ -205,7 +205,7 @@ func signRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role st
 	}
 	n, err := sign(m, held, keys)
 	if err == nil && n < r.Threshold {
-		err = fmt.Errorf("%w: %s wants %d signatures of the operator's keys, here are %d", ErrSigner, role, r.Threshold, n)
+		err = fmt.Errorf("%w: %s requires %d operator signatures, but has %d", ErrSigner, role, r.Threshold, n)
 	}
 	return err
 }

@@ -50,37 +50,37 @@ var (
 	ErrMalformed = errors.New("trust: malformed metadata")
 	// ErrRoot is returned for a bundle whose trust root is not the pinned one, and which thus
 	// belongs to another owner. Check the root digest.
-	ErrRoot = errors.New("trust: not the pinned trust root")
+	ErrRoot = errors.New("trust: the trust root does not match")
 	// ErrUnsigned is returned when fewer authorised keys than the threshold have signed, as in a
 	// draft. Collect signatures with CoSign.
-	ErrUnsigned = errors.New("trust: not signed by enough of the right keys")
+	ErrUnsigned = errors.New("trust: not signed by enough authorized keys")
 	// ErrMismatch is returned for parts that do not belong together. The cause is a mix of two
 	// bundles, or a draft with all owner signatures that Renew has yet to complete.
-	ErrMismatch = errors.New("trust: the parts do not belong together")
+	ErrMismatch = errors.New("trust: inconsistent metadata")
 	// ErrRollback is returned for a bundle with a part that is older than the stored one. Keep the
 	// stored bundle, and offer it to the peer if it is the newer one.
 	ErrRollback = errors.New("trust: older than the stored metadata")
 	// ErrFork is returned for a bundle that differs from the stored one under the same version
 	// number, because two laptops published concurrently. The operator resolves it with Renew on
 	// the bundle that the swarm chose.
-	ErrFork = errors.New("trust: two different documents with one version")
+	ErrFork = errors.New("trust: two different documents have the same version")
 	// ErrLeap is returned for a version more than MaxLeap above the stored one. An operator key is
 	// compromised and must be rotated with RotateRoot.
-	ErrLeap = errors.New("trust: version numbers leap ahead")
+	ErrLeap = errors.New("trust: the version number increased too much")
 
 	// ErrNotListed is returned for a release that the targets do not list with these bytes. It must
 	// not be installed. Publish it, or fetch newer metadata.
-	ErrNotListed = errors.New("trust: release not listed by the owner")
+	ErrNotListed = errors.New("trust: the release is not signed by the owner")
 	// ErrTaken is returned by Publish for a version that is in use, or a counter that does not
 	// exceed the component's highest. Build the release again with a new version and a higher
 	// counter.
-	ErrTaken = errors.New("trust: version or counter already taken")
+	ErrTaken = errors.New("trust: version or counter already in use")
 	// ErrSigner is returned when none of the given keys may sign the document. Use another key
 	// file.
 	ErrSigner = errors.New("trust: no key for this role")
 	// ErrInvalid is wrapped by errors for invalid arguments of an authoring function, such as keys
 	// and thresholds.
-	ErrInvalid = errors.New("trust: invalid")
+	ErrInvalid = errors.New("trust: invalid argument")
 
 	// ErrPassphrase is returned for a wrong or missing passphrase.
 	ErrPassphrase = errors.New("trust: wrong passphrase")
