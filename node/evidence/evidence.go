@@ -49,7 +49,7 @@ const (
 )
 
 // ErrDamaged is wrapped by errors for a malformed stream, list or signature.
-var ErrDamaged = errors.New("not as it was signed")
+var ErrDamaged = errors.New("verification failed")
 
 // About identifies the machine that provides the files, and the member that they concern.
 type About struct {
@@ -89,7 +89,7 @@ func (d Domain) Verify(list manifest.Digest, signature []byte) (key envelope.Key
 	who, digits, _ := strings.Cut(strings.TrimSuffix(string(signature), "\n"), " ")
 	sig, err := hex.DecodeString(digits)
 	if err != nil || key.UnmarshalText([]byte(who)) != nil || !ed25519.Verify(key[:], d.signed(list), sig) {
-		return envelope.Key{}, fmt.Errorf("%w: the signature does not fit the list of digests", ErrDamaged)
+		return envelope.Key{}, fmt.Errorf("%w: the signature does not match the list of checksums", ErrDamaged)
 	}
 	return key, nil
 }

@@ -55,7 +55,7 @@ func (c contents) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		part := p[n:min(len(p), n+frameBytes)]
 		if !c.vital && c.bytes > MaxBytes-MaxStreamBytes {
-			return n, errors.New("it is longer than one machine may give")
+			return n, errors.New("the size limit for one node's evidence was reached")
 		}
 		if err := c.frame(part, c.vital); err != nil {
 			return n, err
@@ -76,7 +76,7 @@ func (w *Writer) Lacks(what, why string) {
 // and its error is recorded in GapsFile.
 func (w *Writer) File(name string, fill func(io.Writer) error) {
 	if !ValidName(name) || !w.vital && w.files >= MaxFiles-3 {
-		w.Lacks(name, "no such name, or no more files, may be given")
+		w.Lacks(name, "invalid file name, or too many files")
 		return
 	}
 	w.files, w.sum = w.files+1, sha256.New()
@@ -87,7 +87,7 @@ func (w *Writer) File(name string, fill func(io.Writer) error) {
 		err = refused
 	}
 	if err != nil {
-		w.Lacks(name, "not whole: "+err.Error())
+		w.Lacks(name, "incomplete: "+err.Error())
 	}
 	_ = w.frame(nil, true) // Close returns the error
 	w.list.WriteString(Listed(name, manifest.Digest(w.sum.Sum(nil))))
@@ -130,13 +130,13 @@ func Read(r io.Reader, create func(name string) (io.Writer, error)) error {
 		case err != nil:
 			return err
 		case total > MaxBytes:
-			return fmt.Errorf("%w: more than one machine may give", ErrDamaged)
+			return fmt.Errorf("%w: the evidence exceeds the size limit for one node", ErrDamaged)
 		case to != nil && len(data) == 0:
 			to = nil
 		case to != nil:
 			_, err = to.Write(data)
 		case !ValidName(name) || names[strings.ToLower(name)] || len(names) == MaxFiles:
-			return fmt.Errorf("%w: a file is called %+.80q", ErrDamaged, name)
+			return fmt.Errorf("%w: invalid or duplicate file name %+.80q, or too many files", ErrDamaged, name)
 		default:
 			names[strings.ToLower(name)] = true
 			to, err = create(name)
@@ -154,7 +154,7 @@ func readFrame(r io.Reader, packer *join.Packer) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if int64(n) > int64(join.MaxPackedBytes(frameBytes)) {
-		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrDamaged, n)
+		return nil, fmt.Errorf("%w: a frame is too large (%d bytes)", ErrDamaged, n)
 	}
 	packed := make([]byte, n)
 	if _, err := io.ReadFull(r, packed); err == io.EOF {

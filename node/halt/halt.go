@@ -30,9 +30,10 @@ const Format = 1
 
 var (
 	// ErrUnreadable is returned when the file is missing or damaged. The robot is halted until it
-	// receives a newer token (starling halt --clear).
-	ErrUnreadable = errors.New("halt: the file that says whether updates are frozen is missing or unreadable, so they are frozen on this robot")
-	// ErrOld is returned for a token that is not newer than the current token.
+	// receives a newer token (starling freeze --clear).
+	ErrUnreadable = errors.New("updates are frozen on this robot because its freeze state file is missing or unreadable")
+	// ErrOld is returned for a token that is not newer than the current token. Released commands
+	// match its text and the words "known is" that follow it, so neither may change.
 	ErrOld = errors.New("halt: token is not newer than the one known")
 )
 
@@ -89,7 +90,7 @@ func (s *stored) checkIntegrity() error {
 	}
 	e, err := envelope.Decode(s.Sealed, envelope.Halt)
 	if err == nil && !bytes.Equal(e.Body, canonical.Encode(&s.Token)) {
-		err = errors.New("its token is not the one that was signed")
+		err = errors.New("the stored token does not match its signed copy")
 	}
 	return err
 }

@@ -25,7 +25,7 @@ const joinWaitDivisor = 2
 // peers cannot fill the history.
 var refusals = map[join.Refusal]string{
 	join.ExpiredAt: "its invite has expired",
-	join.UsedUp:    "its invite has been used up",
+	join.UsedUp:    "its invite has no uses left",
 	join.Withdrawn: "its invite was withdrawn",
 }
 
@@ -43,7 +43,7 @@ func (ad *Service) recordRefusal(name string, why join.Refusal) {
 	if !manifest.ValidName(name) {
 		name = "robot"
 	}
-	text = fmt.Sprintf("%s asked to join and was not let in: %s", name, text)
+	text = fmt.Sprintf("%s was not allowed to join: %s", name, text)
 	last := slices.DeleteFunc(ad.History.Since(0), func(e model.Event) bool { return e.Kind != "not-let-in" || time.Since(e.Time) >= model.RecentEvents })
 	if len(last) >= maxRefusals || slices.ContainsFunc(last, func(e model.Event) bool { return e.Text == text }) {
 		return
@@ -196,10 +196,10 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 	ad.Log.Info("robot joined", "member", m.ID, "index", m.Index)
 	ad.History.Record(model.Event{Kind: "joined", Member: string(m.ID), Text: fmt.Sprintf("%s joined as member %d", m.ID, m.Index)})
 	if former != "" {
-		ad.History.Record(model.Event{Kind: "replaced", Member: string(m.ID), Text: fmt.Sprintf("%s has a new computer; the one that was %[1]s until now is called %s", m.ID, former)})
+		ad.History.Record(model.Event{Kind: "replaced", Member: string(m.ID), Text: fmt.Sprintf("the computer of %s was replaced; the old computer is now named %s", m.ID, former)})
 	}
 	if manifest.ValidName(requested) && member.ID(requested) != m.ID {
-		ad.History.Record(model.Event{Kind: "name-taken", Member: string(m.ID), Text: fmt.Sprintf("a second robot calls itself %s, and is %s in this swarm", requested, m.ID)})
+		ad.History.Record(model.Event{Kind: "name-taken", Member: string(m.ID), Text: fmt.Sprintf("the name %s was already in use, so the new robot joined as %s", requested, m.ID)})
 	}
 	return r, nil
 }

@@ -30,9 +30,9 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order != nil:
-			return fmt.Errorf("%w: the swarm has started already, so there is nothing to begin; only when too many deciding robots are gone for good it starts anew: starling recover", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is already bootstrapped; if too many voters are permanently lost, run: starling recover", model.ErrRequest)
 		case voters < 1 || voters > order.MaxVoters:
-			return fmt.Errorf("%w: %d deciding robots: want 1 to %d", model.ErrRequest, voters, order.MaxVoters)
+			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
 		seats, err := ad.chooseVoters(v, voters)
 		if err != nil {
@@ -91,11 +91,11 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order == nil:
-			return fmt.Errorf("%w: the swarm has not started yet: starling begin", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
 		case v.Order.Generation != after:
-			return fmt.Errorf("%w: the swarm's last start has the number %d, not %d", model.ErrRequest, v.Order.Generation, after)
+			return fmt.Errorf("%w: the swarm is in generation %d, not %d", model.ErrRequest, v.Order.Generation, after)
 		case voters < 1 || voters > order.MaxVoters:
-			return fmt.Errorf("%w: %d deciding robots: want 1 to %d", model.ErrRequest, voters, order.MaxVoters)
+			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
 		seats, err := ad.chooseVoters(v, voters)
 		if err != nil {
@@ -119,7 +119,7 @@ func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, er
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})
 	}
 	if len(seats) < voters {
-		return nil, fmt.Errorf("%w: %d deciding robots asked for and only %d can be found, this node among them; %s", model.ErrRequest, voters, len(seats), describeMissingVoters(v, members))
+		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, including this node; %s", model.ErrRequest, voters, len(seats), describeMissingVoters(v, members))
 	}
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil
@@ -182,7 +182,7 @@ func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis) error {
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Genesis: e.Encode()}); err != nil {
 		return err
 	}
-	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s with %d deciding robots", model.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})
+	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s; voters: %d", model.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})
 	return nil
 }
 
@@ -221,15 +221,15 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 	founding = v.Self == cluster.Founder || (founding && first.State == gossip.Alive)
 	switch {
 	case on >= electorate.InitialVoters && !founding:
-		return fmt.Sprintf("%s made the swarm and starts it: switch it on; without it: starling begin on another operator's node", v.NameOf(cluster.Founder))
+		return fmt.Sprintf("%s created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", v.NameOf(cluster.Founder))
 	case on >= electorate.InitialVoters:
-		return fmt.Sprintf("%s: waiting for %s to start the swarm; starling status there names the robots that it waits for", model.EnoughRobots, v.NameOf(cluster.Founder))
+		return fmt.Sprintf("%s: waiting for %s to bootstrap the swarm; for details, run \"starling status\" on that node", model.EnoughRobots, v.NameOf(cluster.Founder))
 	case may >= electorate.InitialVoters:
-		return fmt.Sprintf("the swarm starts when %d robots that may decide are on; %d of %d are: switch on %d of %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
+		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote are online (%d of %d online); start %d of these robots: %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
 	case len(off) > 0:
-		return fmt.Sprintf("the swarm starts when %d robots that may decide have joined and are on; %d have joined, and of them %s is off or out of reach", electorate.InitialVoters, may, strings.Join(off, ", "))
+		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined and are online (%d joined; offline: %s)", electorate.InitialVoters, may, strings.Join(off, ", "))
 	}
-	return fmt.Sprintf("the swarm starts when %d robots that may decide have joined; %d have", electorate.InitialVoters, may)
+	return fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined (%d joined so far)", electorate.InitialVoters, may)
 }
 
 // DescribeBootstrap returns a sentence that explains why the swarm has not bootstrapped yet.

@@ -66,7 +66,7 @@ func TestFoundingNeedsNoProbesOnCleanLinks(t *testing.T) {
 	voters, probe := r.choose()
 	require.Empty(t, voters, "a robot that has just joined may be switched off again")
 	require.Empty(t, probe)
-	require.Equal(t, "enough robots have joined: the swarm starts when 4 of them have been online for 18s; "+
+	require.Equal(t, "enough robots have joined: the swarm bootstraps when 4 of them have been online for 18s; "+
 		"waiting for r1 (7s left), r2 (7s left), r3 (7s left), r4 (7s left)", r.status())
 	r.pass(7)
 	voters, _ = r.choose()
@@ -130,21 +130,21 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 		names = append(names, s.Server)
 	}
 	require.Equal(t, []string{"r02", "r05", "base", "r08"}, names)
-	require.Contains(t, describeMissingVoters(v, there), "waiting for op to start the swarm")
+	require.Contains(t, describeMissingVoters(v, there), "waiting for op to bootstrap the swarm")
 	other := &verified.View{Roster: r, Self: 4}
-	require.Contains(t, describeMissingVoters(other, there), "waiting for op to start the swarm")
+	require.Contains(t, describeMissingVoters(other, there), "waiting for op to bootstrap the swarm")
 	delete(there, cluster.Founder)
-	require.Contains(t, describeMissingVoters(v, there), "waiting for op to start the swarm", "the founder itself")
-	require.Equal(t, "op made the swarm and starts it: switch it on; without it: starling begin on another operator's node", describeMissingVoters(other, there))
+	require.Contains(t, describeMissingVoters(v, there), "waiting for op to bootstrap the swarm", "the founder itself")
+	require.Equal(t, "op created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", describeMissingVoters(other, there))
 
 	delete(there, 8)
 	delete(there, 9)
 	require.Len(t, founders(v, there, electorate.InitialVoters), 3)
-	require.Equal(t, "the swarm starts when 4 robots that may decide are on; 3 of 7 are: switch on 1 of off, left, r08, r09", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote are online (3 of 7 online); start 1 of these robots: off, left, r08, r09", describeMissingVoters(v, there))
 	v.Roster = &member.Roster{Members: r.Members[:3]}
-	require.Equal(t, "the swarm starts when 4 robots that may decide have joined and are on; 2 have joined, and of them off is off or out of reach", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined and are online (2 joined; offline: off)", describeMissingVoters(v, there))
 	v.Roster = &member.Roster{Members: r.Members[:1]}
-	require.Equal(t, "the swarm starts when 4 robots that may decide have joined; 0 have", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined (0 joined so far)", describeMissingVoters(v, there))
 }
 
 // Two operators' nodes that are not connected yet must not both write a genesis.

@@ -56,7 +56,7 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 	}
 	life := cmp.Or(time.Duration(r.Seconds)*time.Second, DefaultInviteLife)
 	if r.Seconds < 0 || r.Seconds > int64(MaxInviteLife/time.Second) {
-		return nil, fmt.Errorf("%w: an invite for %.1f days: want more than none, and up to %d", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))
+		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))
 	}
 	role := member.Robot
 	switch r.Role {
@@ -64,16 +64,16 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 	case member.Base.String():
 		role = member.Base
 	default:
-		return nil, fmt.Errorf(`%w: role %q: want "robot" or "base"`, model.ErrRequest, r.Role)
+		return nil, fmt.Errorf(`%w: invalid role %q: expected "robot" or "base"`, model.ErrRequest, r.Role)
 	}
 	if len(r.Addresses) == 0 {
 		if r.Addresses = ad.Discovery.InviteAddresses(v); len(r.Addresses) == 0 {
-			return nil, fmt.Errorf("%w: this machine has no network, so no robot could reach it; connect it to the robots' network, or name an address", model.ErrRequest)
+			return nil, fmt.Errorf("%w: this machine has no network connection, so robots cannot reach it; connect it to the robots' network, or specify an address", model.ErrRequest)
 		}
 	}
 	for _, a := range r.Addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {
-			return nil, fmt.Errorf("%w: address %q: want host:port", model.ErrRequest, a)
+			return nil, fmt.Errorf("%w: invalid address %q: expected HOST:PORT", model.ErrRequest, a)
 		}
 	}
 	i, err := join.New(join.Invite{

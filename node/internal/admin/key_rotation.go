@@ -139,7 +139,7 @@ func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.Me
 	if number < last || !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
 		key := make([]byte, gossip.KeyBytes)
 		if _, err := rand.Read(key); err != nil {
-			return nil, fmt.Errorf("make the gossip key: %w", err)
+			return nil, fmt.Errorf("generate the gossip key: %w", err)
 		}
 		next.GossipKey, next.GossipProof = uint32(number), manifest.Sum(key)
 		docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), next.GossipKey
@@ -161,7 +161,7 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*
 		}
 	}
 	if len(voters) == 0 {
-		return nil, fmt.Errorf("%w: none of the deciding robots would be left; give others their place first: starling recover", model.ErrRequest)
+		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling recover", model.ErrRequest)
 	}
 	g := v.NextGenesis(voters, next.Reason)
 	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)
@@ -205,7 +205,7 @@ func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 	}
 	if (next.Genesis == nil) != (v.Order == nil) || next.Roster.Previous != v.RosterRef.Digest ||
 		next.Genesis != nil && (next.Genesis.After.Generation != v.Generation() || s.Confirm && next.Genesis.After != v.Pointer()) {
-		return fmt.Errorf("%w: the swarm has decided more since this was signed; do it again", verified.ErrOvertaken)
+		return fmt.Errorf("%w: the swarm state changed after this change was signed; run the command again", verified.ErrOvertaken)
 	}
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, docs); err != nil {
 		return err

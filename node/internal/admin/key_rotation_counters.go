@@ -28,8 +28,8 @@ const (
 )
 
 // errCounterExhausted means that a key that is still valid has signed a counter's maximum value.
-var errCounterExhausted = fmt.Errorf("%w: an operator's key has signed the highest number that there is, as only a thief would; "+
-	"who holds that key: starling key rotate operator --stolen", model.ErrRequest)
+var errCounterExhausted = fmt.Errorf("%w: an operator key has set a counter to its maximum value, so the key was probably stolen; "+
+	"the key's holder must run: starling key rotate operator --stolen", model.ErrRequest)
 
 // nextCounter returns the next value of a counter whose current value is n and whose maximum is
 // limit. The next value is normally n+1. The parameter root is the version of the trust root. The

@@ -42,7 +42,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	v := ad.Cluster.View()
 	if v.Order == nil { // there are no voters yet, so the operator's node is authoritative
 		if !ad.Cluster.OperatorNode {
-			return fmt.Errorf("%w; the swarm has not started, and its operator's node alone can change it", model.ErrNotOperator)
+			return fmt.Errorf("%w; until the swarm is bootstrapped, only the operator's node can publish changes", model.ErrNotOperator)
 		}
 		return ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: p.Trust, Roster: p.Roster})
 	}

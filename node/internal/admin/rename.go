@@ -36,7 +36,7 @@ func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request 
 // taken, it adds a numeric suffix.
 func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
 	if !manifest.ValidName(name) {
-		return "", fmt.Errorf("%w: name %q", model.ErrRequest, name)
+		return "", fmt.Errorf("%w: invalid name %q", model.ErrRequest, name)
 	}
 	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		m := v.Roster.ByKey(key)
@@ -56,7 +56,7 @@ func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (i
 			return err
 		}
 		ad.Log.Info("member renamed", "member", id, "before", m.ID)
-		ad.History.Record(model.Event{Kind: "renamed", Member: string(id), Text: fmt.Sprintf("%s is called %s now", m.ID, id)})
+		ad.History.Record(model.Event{Kind: "renamed", Member: string(id), Text: fmt.Sprintf("%s was renamed to %s", m.ID, id)})
 		return nil
 	})
 	return id, err

@@ -25,9 +25,9 @@ func RenewalReason(v *verified.View) string {
 	switch changes := len(v.Chain); {
 	case v.Order == nil || v.Roster == nil:
 	case changes >= manyChanges:
-		return fmt.Sprintf("other robots have become deciding robots %d times since the swarm's last start: after %d times none can take the place of one that is gone", changes, consensus.MaxChain)
+		return fmt.Sprintf("the voters have changed %d times since the last bootstrap; after %d changes, lost voters can no longer be replaced", changes, consensus.MaxChain)
 	case slotsLeft(v.Roster) <= fewSlots && slices.ContainsFunc(v.Roster.Members, reclaimable):
-		return fmt.Sprintf("there are places for %d more machines: those that were revoked keep theirs until the swarm is started anew", slotsLeft(v.Roster))
+		return fmt.Sprintf("the member list has space for only %d more members; revoked members keep their entries until the swarm is re-bootstrapped", slotsLeft(v.Roster))
 	}
 	return ""
 }
@@ -50,9 +50,9 @@ func (ad *Service) Renew(ctx context.Context) error {
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order == nil:
-			return fmt.Errorf("%w: the swarm has not started yet: starling begin", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
 		case v.Order.Rollout != nil && v.Order.Rollout.Status < order.Finished:
-			return fmt.Errorf("%w: rollout %d is under way; when it is over, or taken back with starling rollback, do it again", model.ErrRequest, v.Order.Rollout.ID)
+			return fmt.Errorf("%w: rollout %d is in progress; wait for it to end or run \"starling rollback\", then try again", model.ErrRequest, v.Order.Rollout.ID)
 		}
 		v, err := ad.Voter.ConfirmNewest(ctx, v, false)
 		if err != nil {
@@ -86,7 +86,7 @@ func (ad *Service) requireDecidedRoster(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return fmt.Errorf("%w: the swarm does not know the newest list of members yet; when starling status has no warning, do it again", model.ErrRequest)
+			return fmt.Errorf("%w: the voters have not accepted the latest member list yet; try again when \"starling status\" shows no warnings", model.ErrRequest)
 		}
 	}
 	return model.ErrNotReady

@@ -66,7 +66,7 @@ func (ad *Service) Replace(ctx context.Context, id member.ID, q ReplaceRequest) 
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s is revoked, and has no invite yet; do it again: %w", id, err)
+		return nil, fmt.Errorf("%s was revoked, but the invite for its replacement was not created; run the command again: %w", id, err)
 	}
 	return out, nil
 }
@@ -76,9 +76,9 @@ func replaceable(r *member.Roster, id member.ID) (member.Member, error) {
 	case m == nil:
 		return member.Member{}, fmt.Errorf("%w: %q", model.ErrNoMember, id)
 	case m.Role == member.Operator:
-		return *m, fmt.Errorf("%w: %s is an operator's node, whose place no invite gives: starling restore", model.ErrRequest, id)
+		return *m, fmt.Errorf("%w: %s is an operator's node, which cannot be replaced with an invite; use: starling restore", model.ErrRequest, id)
 	case m.Revoked && regexp.MustCompile(`\.old(-\d+)?$`).MatchString(string(id)):
-		return *m, fmt.Errorf("%w: %s is a computer that has been replaced; name the robot as it is called now", model.ErrRequest, id)
+		return *m, fmt.Errorf("%w: %s is an old computer that has been replaced; use the robot's current name", model.ErrRequest, id)
 	default:
 		return *m, nil
 	}

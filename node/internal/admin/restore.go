@@ -82,7 +82,7 @@ func Restore(path string, h *Heir) (id member.ID, err error) {
 	}
 	defer func() { err = errors.Join(err, l.Unlock()) }()
 	if _, err := d.Membership(); !errors.Is(err, statedir.ErrNotJoined) {
-		return "", errors.Join(fmt.Errorf("node: %s belongs to a swarm already; choose an empty directory", path), err)
+		return "", errors.Join(fmt.Errorf("node: %s already belongs to a swarm; choose an empty directory", path), err)
 	}
 	docs, err := join.DecodeMetaReply(h.Documents)
 	if err != nil {
@@ -142,7 +142,7 @@ func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *jo
 		return err
 	}
 	if n := len(docs.GossipKeys); n == 0 || len(docs.GossipKeys[0]) != gossip.KeyBytes {
-		return fmt.Errorf("%w: the documents hold no gossip key", model.ErrRequest)
+		return fmt.Errorf("%w: the swarm metadata contains no gossip key", model.ErrRequest)
 	}
 	m.GossipKeys, m.GossipKey = docs.GossipKeys, docs.GossipKey
 	k, err := verified.Open(d, m, envelope.KeyOf(h.Key), slog.New(slog.DiscardHandler))

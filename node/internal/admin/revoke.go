@@ -57,12 +57,12 @@ func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, e
 			return err
 		}
 		out.Epoch = ad.Cluster.View().RosterRef.Epoch
-		out.Text = fmt.Sprintf("%s is revoked; the others send with a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+		out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 		if out.WasVoter {
-			out.Text += "; it decides nothing any more, and another robot takes its place as soon as one that may is on; while none is, a laptop may stand in"
+			out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
 		}
 		if len(v.GossipKeys) == gossip.MaxKeys {
-			out.Text += fmt.Sprintf("; each further revocation puts that key off, and after pauses between so many, robots that are on may look dead until %s after the last: revoke the rest in one go", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+			out.Text += fmt.Sprintf(". Each further revocation delays the new key. After this many separate revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 		}
 		ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
 		ad.Disconnect(m.Key)
@@ -77,11 +77,11 @@ func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, e
 func (ad *Service) inviteWarning(key envelope.Key) string {
 	entries, _, err := ad.Book.List() // ignore damaged invites, which admit no robot
 	if err != nil {
-		return fmt.Sprintf("; whether its invite still counts is not known: %v", err)
+		return fmt.Sprintf(". Cannot check whether the revoked member's invite is still valid: %v", err)
 	}
 	for _, e := range entries {
 		if slices.Contains(e.Used, key) && e.Refusal(time.Now()) == join.None {
-			return fmt.Sprintf("; the invite that it came with still lets machines in, so if it is in wrong hands: starling invite rm %s", e.Invite.ID)
+			return fmt.Sprintf(". The revoked member's invite is still valid. If that invite may be stolen, run: starling invite rm %s", e.Invite.ID)
 		}
 	}
 	return ""
@@ -92,7 +92,7 @@ func (ad *Service) inviteWarning(key envelope.Key) string {
 func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index) error {
 	key := make([]byte, gossip.KeyBytes)
 	if _, err := rand.Read(key); err != nil {
-		return fmt.Errorf("make the gossip key: %w", err)
+		return fmt.Errorf("generate the gossip key: %w", err)
 	}
 	next := nextRoster(v.Roster)
 	next.Members[i].Revoked = true

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChang
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: other operators change the members all the time; do it again", verified.ErrOvertaken)
+	return fmt.Errorf("%w: other operators keep changing the member list; run the command again", verified.ErrOvertaken)
 }
 
 // awaitRoster waits up to Timing.Call until the voters have decided on the local roster, and
@@ -109,7 +110,7 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 // has just signed.
 func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
 	if ad.Cluster.View().RosterRef.Digest != e.Digest() {
-		return fmt.Errorf("%w: its roster came first; do it again", verified.ErrOvertaken)
+		return fmt.Errorf("%w: the member list was changed at the same time; run the command again", verified.ErrOvertaken)
 	}
 	return nil
 }
@@ -141,7 +142,7 @@ func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[strin
 		for k, val := range change {
 			switch {
 			case k == member.PlatformLabel:
-				return fmt.Errorf("%w: label %s is what the robot says of itself", model.ErrRequest, k)
+				return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", model.ErrRequest, k)
 			case val == "":
 				delete(labels, k)
 			default:
@@ -156,7 +157,7 @@ func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[strin
 		if err := ad.SignRoster(ctx, v, next); err != nil {
 			return err
 		}
-		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("%s is labelled %v", id, labels)})
+		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(labels), "empty"))})
 		return nil
 	})
 }

@@ -171,7 +171,8 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 		return model.ErrNotReady
 	}
 	if !ad.KeyIsValid(ad.Cluster.View()) {
-		return fmt.Errorf("%w: this node's operator's key does not count in the swarm; starling key ls says why", model.ErrRequest)
+		// Released commands match the words "key does not count".
+		return fmt.Errorf("%w: this node's operator key does not count as valid in the swarm; for details, run: starling key ls", model.ErrRequest)
 	}
 	a := job{do, make(chan error, 1)}
 	select {
@@ -196,7 +197,7 @@ func (ad *Service) SetOperatorKey(key ed25519.PrivateKey) error {
 	case !ad.Cluster.IsReady():
 		return model.ErrNotReady
 	case len(key) != ed25519.PrivateKeySize || !slices.Contains(ad.Cluster.View().Roles().Roster.Keys, envelope.KeyOf(key)):
-		return fmt.Errorf("%w: that is no operator's key of this swarm", model.ErrRequest)
+		return fmt.Errorf("%w: the key is not an operator key of this swarm", model.ErrRequest)
 	}
 	ad.key.Store(&key)
 	ad.History.NotifyChange()

@@ -187,7 +187,7 @@ func TestRenewSoon(t *testing.T) {
 	v.Chain = make([]order.Proven, manyChanges-1)
 	require.Empty(t, RenewalReason(v))
 	v.Chain = append(v.Chain, order.Proven{})
-	require.Contains(t, RenewalReason(v), "96 times since the swarm's last start")
+	require.Contains(t, RenewalReason(v), "96 times since the last bootstrap")
 	require.Greater(t, consensus.MaxChain, manyChanges)
 	v.Chain = nil
 	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
@@ -196,7 +196,7 @@ func TestRenewSoon(t *testing.T) {
 	}
 	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
 	v.Roster.Members[3].Revoked = true
-	require.Contains(t, RenewalReason(v), "places for 64 more machines")
+	require.Contains(t, RenewalReason(v), "space for only 64 more members")
 	v.Roster.Members[7] = member.Member{Revoked: true}
 	require.Empty(t, RenewalReason(v), "a free one")
 }

@@ -33,7 +33,7 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 			return nil
 		}
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
-			return fmt.Errorf("%w: %s is no member of the swarm any more (revoked?); %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
+			return fmt.Errorf("%w: %s is no longer a member of the swarm, and was probably revoked; %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
 		}
 		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
 		err := jn.pullFromAnyMember(ctx)
@@ -42,7 +42,7 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 		}
 		if err != nil {
 			jn.Log.Warn("roster not here yet, trying again", "err", err)
-			jn.setWaitReason("documents of the swarm are missing here, and nobody gives them: the operator's node " + rpc.WhyUnreachable(err))
+			jn.setWaitReason("cannot download the swarm's metadata from any member: the operator's node " + rpc.WhyUnreachable(err))
 		}
 		select {
 		case <-ctx.Done():

@@ -50,7 +50,7 @@ type Joiner struct {
 
 // errWait means that the operator's node has admitted this node, but the voters have not decided on
 // the roster yet. The request should be retried.
-var errWait = errors.New("node: let in, but not known to the swarm yet")
+var errWait = errors.New("node: admitted, waiting for the voters to confirm")
 
 // Join sends join requests to the operator's node until this robot is admitted or refused, or ctx
 // ends.
@@ -80,9 +80,9 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if !search {
 			lastResponse = time.Now()
 		}
-		next := "on the operator's laptop: starling agent; and see that this machine reaches it"
+		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop"
 		if errors.Is(err, errWait) {
-			next = "switch on a deciding robot that is off"
+			next = "bring an offline voter back online"
 		}
 		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
@@ -105,7 +105,7 @@ func retryDelay(t cluster.Timing, unreachable time.Duration) time.Duration {
 }
 
 // errOwnAddresses means that an invite has no address that leads to another node.
-var errOwnAddresses = errors.New("the invite has only addresses that lead to this machine itself")
+var errOwnAddresses = errors.New("all addresses in the invite point to this machine")
 
 // describeWait returns the reason that status shows after a join request has failed with err.
 func (jn *Joiner) describeWait(err error) string {
@@ -115,10 +115,10 @@ func (jn *Joiner) describeWait(err error) string {
 	case errors.Is(err, errOwnAddresses):
 		why = fmt.Sprintf("%v (%s), and the operator's node was not found on the local network", err, strings.Join(i.Addrs, ", "))
 	case jn.Discovery.HasNoNetwork():
-		why = "this machine has no network; " + why
+		why = "this machine has no network connection; " + why
 	}
 	if time.Now().After(i.Expires) { // the attempts continue, because this machine's clock may be wrong
-		why += "; by this machine's clock, the invite expired on " + i.Expires.Local().Format("2006-01-02 15:04")
+		why += "; according to this machine's clock, the invite expired on " + i.Expires.Local().Format("2006-01-02 15:04")
 	}
 	return why
 }

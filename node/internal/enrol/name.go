@@ -82,7 +82,7 @@ func (jn *Joiner) requestRename(ctx context.Context, v *verified.View) (member.I
 			return member.ID(response), nil
 		}
 		if errors.Is(err, p2p.ErrRefused) {
-			err = fmt.Errorf("%s renames nobody: update starling there: %w", m.ID, err)
+			err = fmt.Errorf("%s does not support renaming; update starling on that node: %w", m.ID, err)
 		}
 	}
 	return "", err

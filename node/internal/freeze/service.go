@@ -26,7 +26,7 @@ import (
 )
 
 // ErrMoved is returned by Run when the node's identity or port has changed. Open a new Service.
-var ErrMoved = errors.New("freeze: the node has another port or identity")
+var ErrMoved = errors.New("freeze: the node's port or identity has changed")
 
 const (
 	// roundInterval is how often the directory is checked and unacknowledged tokens are resent.

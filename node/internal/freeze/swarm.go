@@ -54,11 +54,11 @@ func Read(d statedir.Dir) (*Swarm, error) {
 		return nil, err
 	}
 	if s.trust, err = readTrust(d, m); err != nil {
-		return nil, fmt.Errorf("read who may freeze updates: %w", err)
+		return nil, fmt.Errorf("read the keys that may freeze updates: %w", err)
 	}
 	ports, _, err := statedir.Load[statedir.Ports](d.Path("ports"))
 	if s.port = uint16(ports.Control); s.port == 0 {
-		return nil, errors.Join(errors.New("the node has not written down its ports"), err)
+		return nil, errors.Join(errors.New("the node has not saved its port numbers yet"), err)
 	}
 	s.peersErr = s.readMembers(d)
 	return s, nil

@@ -116,7 +116,7 @@ func opensBatch(before, next *order.Rollout) bool {
 func (sy *Syncer) handlePush(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	v := sy.Cluster.View()
 	if m := v.Member(peer); m == nil || m.Role != member.Operator && !sy.RPC.HasSeat(v, m) {
-		return nil, errors.New("node: only voters and operators push orders")
+		return nil, errors.New("node: only voters and operators may push the swarm state")
 	}
 	var p OrderPush
 	if err := canonical.DecodeFormat(request, maxOrderPushBytes, "order push", PushFormat, &p); err != nil {

@@ -25,7 +25,7 @@ func (r *Recorder) ReadPage(ctx context.Context, q *audit.Request) *audit.Page {
 		}
 	}
 	if err != nil {
-		return &audit.Page{Format: audit.Format, Refusal: "its audit cannot be read: " + err.Error()}
+		return &audit.Page{Format: audit.Format, Refusal: "cannot read the audit log: " + err.Error()}
 	}
 	return p
 }

@@ -26,7 +26,7 @@ func InitSwarm(path, swarm string, name member.ID, b *trust.Bundle, operatorKey 
 	}
 	defer l.Unlock() //nolint:errcheck // the process ends with it
 	if _, err := d.Membership(); !errors.Is(err, statedir.ErrNotJoined) {
-		return errors.Join(fmt.Errorf("node: %s belongs to a swarm already; choose an empty directory", path), err)
+		return errors.Join(fmt.Errorf("node: %s already belongs to a swarm; choose an empty directory", path), err)
 	}
 	key, err := d.Key()
 	if err != nil {
@@ -34,7 +34,7 @@ func InitSwarm(path, swarm string, name member.ID, b *trust.Bundle, operatorKey 
 	}
 	gossipKey := make([]byte, gossip.KeyBytes)
 	if _, err := rand.Read(gossipKey); err != nil {
-		return fmt.Errorf("make the gossip key: %w", err)
+		return fmt.Errorf("generate the gossip key: %w", err)
 	}
 	root := manifest.Sum(b.Roots[0])
 	roster := &member.Roster{

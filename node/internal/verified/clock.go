@@ -8,7 +8,7 @@ import (
 
 // ErrClock is returned when an operator's node refuses to sign because its clock is implausible.
 // Set the clock, or confirm the date by renewing the trust metadata.
-var ErrClock = errors.New("node: this machine's clock cannot be right")
+var ErrClock = errors.New("node: this machine's clock appears to be wrong")
 
 // MaxIdleTime is the longest time that a swarm is assumed to be idle. A clock that is further ahead
 // of the last signed time needs a user's confirmation.
@@ -22,5 +22,5 @@ func (v *View) CheckClock() error {
 	if known.IsZero() || now.Sub(known) <= MaxIdleTime {
 		return nil
 	}
-	return fmt.Errorf("%w: it says %s, and the newest that this swarm has signed is of %s", ErrClock, now.Format(time.DateOnly), known.Format(time.DateOnly))
+	return fmt.Errorf("%w: the clock shows %s, but the swarm's newest signed document is dated %s", ErrClock, now.Format(time.DateOnly), known.Format(time.DateOnly))
 }

@@ -17,7 +17,7 @@ import (
 
 // ErrNoDocument is returned for a document that is not stored locally. Request it from another
 // member.
-var ErrNoDocument = errors.New("node: document not here")
+var ErrNoDocument = errors.New("node: document not found")
 
 const (
 	// evictionGrace protects a new document from eviction, until a kind has graceOverflow times its
@@ -76,14 +76,14 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 		return g, err
 	}
 	if len(data) > k.Limit() {
-		return g, fmt.Errorf("keep a %s of %d bytes: the limit is %d", k, len(data), k.Limit())
+		return g, fmt.Errorf("store a %s of %d bytes: the limit is %d", k, len(data), k.Limit())
 	}
 	path := d.file(k, g)
 	if _, err := os.Lstat(path); err == nil {
 		return g, nil
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return g, fmt.Errorf("keep a %s: %w", k, err)
+		return g, fmt.Errorf("store a %s: %w", k, err)
 	}
 	if err := durable.WriteFile(path, data, 0o600); err != nil {
 		return g, err
@@ -149,7 +149,7 @@ func (d Documents) All(k join.DocumentKind) ([]manifest.Digest, error) {
 		return nil, nil // no document of this kind was ever stored
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list each %s: %w", k, err)
+		return nil, fmt.Errorf("list %s documents: %w", k, err)
 	}
 	var out []manifest.Digest
 	for _, e := range entries {

@@ -103,13 +103,13 @@ func lostRoster(ours, swarms *member.Roster) string {
 			names = append(names, string(m.ID))
 		}
 	}
-	what := "a list of members that was signed here"
+	what := "a member list that was signed on this laptop"
 	if len(names) > 0 {
 		const more = 4 // keep the message to one line
 		if n := len(names); n > more {
 			names = append(names[:more], fmt.Sprintf("%d more", n-more))
 		}
-		what = "what was signed here of " + strings.Join(names, ", ")
+		what = "this laptop's change to " + strings.Join(names, ", ")
 	}
-	return what + " was not published: another laptop published a list of members first; do it again (robots that join ask again by themselves)"
+	return what + " was not published, because another laptop changed the member list first; run the command again (joining robots retry automatically)"
 }

@@ -266,7 +266,7 @@ func (k *Keeper) acceptHalt(r *join.MetaReply, _ bool) error {
 	}
 	t, err := halt.Open(r.Halt, k.state.Swarm, k.state.Trust.Roles())
 	if err != nil {
-		return fmt.Errorf("halt token refused: %w", err)
+		return fmt.Errorf("freeze token rejected: %w", err)
 	}
 	if !k.own && k.halt.Stale(t) {
 		return nil // the stored token was lost, so only a token issued since then may lift the freeze

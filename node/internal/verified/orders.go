@@ -26,7 +26,7 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	}
 	g, e, err := order.OpenGenesis(r.Genesis, k.state.Swarm, k.state.Trust.Roles().Genesis)
 	if err != nil {
-		return fmt.Errorf("genesis refused: %w", err)
+		return fmt.Errorf("bootstrap document rejected: %w", err)
 	}
 	if k.ledger != nil {
 		switch known := k.ledger.Genesis().Order.Generation; {
@@ -41,7 +41,7 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 		case g.Order.Generation == known && e.Digest() == k.ledger.GenesisDigest():
 			return nil
 		case g.Order.Generation == known && !planted.Is("second-genesis"):
-			return fmt.Errorf("%w: the swarm was started twice (start %d)", order.ErrFork, known)
+			return fmt.Errorf("%w: generation %d of the swarm was bootstrapped twice", order.ErrFork, known)
 		}
 	}
 	if keep {
@@ -91,7 +91,7 @@ func (k *Keeper) acceptProofs(list []join.Proof) error {
 			continue // orders of another generation need that generation's genesis
 		}
 		if err := k.ledger.Accept(proven); err != nil && !errors.Is(err, order.ErrOld) {
-			return fmt.Errorf("order refused: %w", err)
+			return fmt.Errorf("swarm state rejected: %w", err)
 		}
 	}
 	return nil

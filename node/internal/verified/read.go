@@ -21,18 +21,18 @@ func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) 
 		return nil, err
 	}
 	if v.Trust, err = trust.Open(root, b, nil, time.Time{}); err != nil {
-		return nil, fmt.Errorf("trust metadata refused: %w", err)
+		return nil, fmt.Errorf("trust metadata rejected: %w", err)
 	}
 	roster, e, err := member.OpenRoster(r.Roster, swarm, v.Roles().Roster)
 	if err != nil {
-		return nil, fmt.Errorf("roster refused: %w", err)
+		return nil, fmt.Errorf("member list rejected: %w", err)
 	}
 	v.Roster, v.RosterRef = roster, order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
 	if len(r.Genesis) == 0 {
 		return v, nil
 	}
 	if v.Genesis, e, err = order.OpenGenesis(r.Genesis, swarm, v.Roles().Genesis); err != nil {
-		return nil, fmt.Errorf("genesis refused: %w", err)
+		return nil, fmt.Errorf("bootstrap document rejected: %w", err)
 	}
 	v.SealedGenesis = r.Genesis
 	k := Keeper{ledger: order.NewLedger(v.Genesis, e)}

@@ -16,7 +16,7 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	}
 	roster, e, err := member.OpenRoster(r.Roster, k.state.Swarm, k.state.Trust.Roles().Roster)
 	if err != nil {
-		return fmt.Errorf("roster refused: %w", err)
+		return fmt.Errorf("member list rejected: %w", err)
 	}
 	ref := order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
 	if !k.wantsRoster(roster, ref) {

@@ -87,7 +87,7 @@ func (k *Keeper) resumeSuccession() error {
 		err = k.Apply(r, true)
 	}
 	if err != nil {
-		err = fmt.Errorf("finish a change of keys: %w", err)
+		err = fmt.Errorf("finish the key rotation: %w", err)
 	}
 	return errors.Join(err, statedir.Remove(path))
 }

@@ -17,6 +17,7 @@ import (
 
 // ErrOvertaken is returned when a locally signed change is based on trust metadata or a roster that
 // another laptop has replaced. Sign the change again, so that it is based on the current version.
+// Released commands match its text in an agent's responses, so the text must not change.
 var ErrOvertaken = errors.New("node: another laptop was first")
 
 // storedBase is the content of the file "trust-base". It records that the metadata with digest
@@ -49,7 +50,7 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 		case !k.own:
 			// No order refers to it yet. Store it so that a voter can check it.
 			if _, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor()); err != nil {
-				return fmt.Errorf("trust metadata refused: %w", err)
+				return fmt.Errorf("trust metadata rejected: %w", err)
 			}
 			_, err := k.docs.Put(join.TrustDocument, r.Trust)
 			return err
@@ -57,7 +58,7 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 	}
 	s, err := trust.Open(k.state.Root, b, k.bundle, k.state.TimeFloor())
 	if err != nil {
-		return fmt.Errorf("trust metadata refused: %w", err)
+		return fmt.Errorf("trust metadata rejected: %w", err)
 	}
 	if !keep { // loaded from disk; loadBase has determined whether it is decided
 		k.bundle, k.state.Trust = b, s
@@ -90,7 +91,7 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	}
 	s, err := trust.Open(k.state.Root, b, before, k.state.TimeFloor())
 	if err != nil {
-		return fmt.Errorf("trust metadata refused: %w", err)
+		return fmt.Errorf("trust metadata rejected: %w", err)
 	}
 	ours, base := k.state.Trust, k.baseSet()
 	if k.undecided && Extends(s, ours, base) {
@@ -227,7 +228,7 @@ func LostTrust(ours, swarms *trust.Set) string {
 	case n == 0 && !sameRoles(ours, swarms):
 		names = []string{"a change of roles"}
 	case n == 0:
-		names = []string{"trust metadata that was signed here"}
+		names = []string{"the trust metadata signed on this laptop"}
 	case n > more:
 		names = append(names[:more], fmt.Sprintf("%d more", n-more))
 	}
@@ -235,5 +236,5 @@ func LostTrust(ours, swarms *trust.Set) string {
 	if len(names) > 1 {
 		was = " were"
 	}
-	return strings.Join(names, ", ") + was + " not published: " + cmp.Or(swarms.Publisher(), "another laptop") + " published first; publish it again"
+	return strings.Join(names, ", ") + was + " not published: " + cmp.Or(swarms.Publisher(), "another laptop") + " published first; run the command again"
 }

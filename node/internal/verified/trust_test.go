@@ -112,13 +112,13 @@ func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
 		restart bool
 		says    string
 	}{
-		{name: "one each", ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; publish it again"},
-		{name: "after a restart", restart: true, ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; publish it again"},
+		{name: "one each", ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; run the command again"},
+		{name: "after a restart", restart: true, ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; run the command again"},
 		{name: "two here", ours: func(l *laptop) *trust.Bundle {
 			first := l.lists(l.start, "1.2", 2)
 			l.signs(metadata(first))
 			return l.lists(first, "1.3", 3)
-		}, says: "1.2 of app, 1.3 of app were not published: another laptop published first; publish it again"},
+		}, says: "1.2 of app, 1.3 of app were not published: another laptop published first; run the command again"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLaptop(t)
@@ -217,7 +217,7 @@ func TestUnpublishedRosterGivesWayToWhatTheOrderNames(t *testing.T) {
 	l.hears(&join.MetaReply{Roster: sealed.Encode()})
 	require.Equal(t, ref, l.View().RosterRef)
 	require.Len(t, l.lostHere, 1)
-	require.Contains(t, l.lostHere[0], "what was signed here of op was not published")
+	require.Contains(t, l.lostHere[0], "this laptop's change to op was not published")
 	l.hears(&join.MetaReply{Roster: e2.Encode()})
 	require.Equal(t, ref, l.View().RosterRef)
 
