@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/update"
@@ -49,7 +50,7 @@ func (w *recorderLog) report(e entry, m *member.Member) *member.Health {
 	}
 	h, _, err := member.OpenHealth(e.Data, w.swarm.name, func(member.Index) envelope.Key { return m.Key })
 	if err != nil && e.roster != nil && int(m.Index) < len(e.roster.Members) && e.roster.Members[m.Index].Key == m.Key && !e.carried {
-		w.fault("it has a report that %s has not signed", m.ID)
+		w.fault("a report attributed to %s has no valid signature", m.ID)
 	}
 	if err != nil {
 		return nil
@@ -91,7 +92,7 @@ func (w *recorderLog) accountOf(m *member.Member, at time.Time) *account {
 		if r := w.report(e, m); r != nil {
 			h.next = append(h.next, Line{Time: e.Time, Text: fmt.Sprintf("%s: %s %s", r.Component, m.ID, w.describeReport(r))})
 		} else if last := time.UnixMilli(c.Last); ok && c.Silent && !last.Before(at) {
-			h.next = append(h.next, Line{Time: last, Text: string(m.ID) + " was last heard"})
+			h.next = append(h.next, Line{Time: last, Text: string(m.ID) + " sent its last report before contact was lost"})
 		}
 	}
 	return h
@@ -100,7 +101,7 @@ func (w *recorderLog) accountOf(m *member.Member, at time.Time) *account {
 func (h *account) addReport(e entry, r *member.Health) {
 	was := h.runs[r.Component]
 	if was != nil && r.Sequence <= was.report.Sequence {
-		h.fault("it has an old report after a newer one")
+		h.fault("an old report was recorded after a newer report")
 		return
 	}
 	if was == nil || was.report.Running != r.Running || e.Kind == audit.Switch {
@@ -146,19 +147,19 @@ func (s *swarm) describeReport(r *member.Health) string {
 	}
 	switch {
 	case r.Leaving:
-		return "is being switched off; it " + text
+		return "is shutting down, and " + text
 	case isSwitching(r) && r.Phase == member.Trial:
 		text = "is switching from " + s.version(r.Running) + " to " + s.version(r.Release)
 	case r.Phase == member.Trial:
-		text += " on trial"
+		text += ", in trial"
 	case r.Phase == member.Committed:
 		text += ", which has passed its trial"
 	case r.Phase == member.Reverting:
-		text += ", and goes back from " + s.version(r.Release)
+		text += ", and is rolling back from " + s.version(r.Release)
 	case r.Phase == member.Reverted:
-		text += ", having gone back from " + s.version(r.Release)
+		text += " after rolling back from " + s.version(r.Release)
 	case r.Phase != member.Idle:
-		text += ", and gets ready for " + s.version(r.Release)
+		text += ", and is preparing to install " + s.version(r.Release)
 	}
 	if r.Result == member.Failed || r.Result == member.Deferred {
 		text += "; " + s.version(r.Release) + " " + r.Result.String()
@@ -167,10 +168,10 @@ func (s *swarm) describeReport(r *member.Health) string {
 		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
 	}
 	if r.Reason != "" {
-		text += ": " + r.Reason
+		text += ": " + rollout.Named(r.Reason, nil)
 	}
 	if len(r.Reason) >= member.MaxReason-utf8.UTFMax && strings.Contains(r.Reason, "...") {
-		text += " [shortened in the signed report; the robot's history has all of it: starling preserve ROBOT]"
+		text += " [truncated in the signed report; for the full text, run: starling preserve ROBOT]"
 	}
 	return text
 }
@@ -181,9 +182,9 @@ func unreleased(d manifest.Digest) string {
 	case manifest.Digest{}:
 		return "nothing"
 	case update.Adopted.Digest:
-		return "the program that it had before Starling"
+		return "the program from before Starling was set up"
 	case update.Packaged.Digest:
-		return "what was installed on it"
+		return "the preinstalled version"
 	}
 	return "an unknown release (" + d.Short() + ")"
 }

@@ -39,7 +39,7 @@ func (c Collector) Collect(ctx context.Context, f *File) error {
 		var round []member.Member
 		for _, m := range next {
 			if !queried[m.Key] && len(queried) == maxQueried {
-				f.Missing = append(f.Missing, fmt.Sprintf("%s was not asked, for %d others were", m.ID, maxQueried))
+				f.Missing = append(f.Missing, fmt.Sprintf("%s was not queried: the limit of %d recorders was reached", m.ID, maxQueried))
 			} else if !queried[m.Key] {
 				round, queried[m.Key] = append(round, m), true
 			}
@@ -98,7 +98,7 @@ func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
 			continue
 		}
 		if p, err := c.fetch(ctx, *m, at.UnixMilli(), have); err != nil {
-			f.Missing = append(f.Missing, "how it came about: "+err.Error())
+			f.Missing = append(f.Missing, "cannot download the earlier history: "+err.Error())
 			return
 		} else if p != nil {
 			f.Segments, have = append(f.Segments, *p), append(have, p.Head.Segment)
@@ -115,9 +115,9 @@ func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []
 	case err != nil:
 		return nil, err
 	case page.Head.Segment == 0:
-		return nil, fmt.Errorf("%s has no audit", m.ID)
+		return nil, fmt.Errorf("%s has no audit log", m.ID)
 	case page.Head.Bytes > min(audit.MaxBytes, MaxFileBytes/maxQueried):
-		return nil, fmt.Errorf("%s offers more than a segment of an audit can be", m.ID)
+		return nil, fmt.Errorf("%s sent an audit log segment that exceeds the size limit", m.ID)
 	case slices.Contains(have, page.Head.Segment):
 		return nil, nil
 	}
@@ -130,7 +130,7 @@ func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []
 	}
 	p.Data = p.Data[:min(uint64(len(p.Data)), p.Head.Bytes)] // the segment may have grown during the download
 	if key, err := p.signer(); err != nil || key != m.Key {
-		return nil, errors.New(string(m.ID) + " has sent an audit that it has not signed")
+		return nil, errors.New(string(m.ID) + " sent an audit log without a valid signature")
 	}
 	return p, nil
 }

@@ -23,7 +23,7 @@ func (f *File) recorderLogs(now *swarm, at time.Time) (all []*recorderLog, err e
 			return nil, err
 		}
 		if now.roster.ByKey(key) == nil {
-			return nil, fmt.Errorf("%w: the key %s, which has signed a segment, is no member's", ErrDamaged, key.Short())
+			return nil, fmt.Errorf("%w: a segment is signed by key %s, which does not belong to a member", ErrDamaged, key.Short())
 		}
 		if parts[key] == nil {
 			keys = append(keys, key)
@@ -67,9 +67,9 @@ func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 		}
 	}
 	if then == nil && begins.IsZero() {
-		return fmt.Errorf("%w: none could be read", ErrNotCovered)
+		return fmt.Errorf("%w: no audit log could be read", ErrNotCovered)
 	} else if then == nil {
-		return fmt.Errorf("%w: the oldest at hand begins at %s", ErrNotCovered, begins.Format(fullStamp))
+		return fmt.Errorf("%w: the oldest available log starts at %s", ErrNotCovered, begins.Format(fullStamp))
 	}
 	var named []string
 	m, today := then.ByID(member.ID(f.Robot)), now.roster.ByID(member.ID(f.Robot))
@@ -82,25 +82,25 @@ func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 	}
 	switch near := human.Nearest(f.Robot, named); {
 	case m == nil && slices.Contains(named, f.Robot):
-		return fmt.Errorf("%w: %s has joined later", ErrNoRobot, f.Robot)
+		return fmt.Errorf("%w: %s joined later", ErrNoRobot, f.Robot)
 	case m == nil && near != "":
-		return fmt.Errorf("%w: %q; there is %s", ErrNoRobot, f.Robot, near)
+		return fmt.Errorf("%w: %q; did you mean %s?", ErrNoRobot, f.Robot, near)
 	case m == nil:
 		return fmt.Errorf("%w: %q", ErrNoRobot, f.Robot)
 	case m.Role != member.Robot:
-		return fmt.Errorf("%w: %s is no robot, and runs no program", ErrNoRobot, f.Robot)
+		return fmt.Errorf("%w: %s is a base station or a laptop, and runs no program", ErrNoRobot, f.Robot)
 	}
 	s.Robot = *m
 	switch since := memberWith(now.roster, m.Key); {
 	case m.Revoked:
-		s.note("%s had been revoked by then, and was not listened to", m.ID)
+		s.note("%s was already revoked at that time, so its reports were ignored", m.ID)
 	case since == nil || since.Revoked:
-		s.note("%s has been revoked since", m.ID)
+		s.note("%s was revoked after that time", m.ID)
 	case since.ID != m.ID:
-		s.note("%s is called %s today", m.ID, since.ID)
+		s.note("%s has since been renamed to %s", m.ID, since.ID)
 	}
 	if today != nil && today.Key != m.Key {
-		s.note("today's %s is another machine, with key %s", f.Robot, today.Key.Short())
+		s.note("the name %s now belongs to a different computer (key %s); this report is about key %s", f.Robot, today.Key.Short(), m.Key.Short())
 	}
 	return nil
 }

@@ -74,17 +74,17 @@ func (s *Sheet) component(name string, all []*account) Component {
 		LastReport: Line{Time: r.at, Text: h.describeReport(r.report)}, Program: r.report.Program(), Why: []string{},
 	}
 	if isSwitching(r.report) {
-		s.note("NOT CERTAIN: %s was switching %s to another release, and may have done so before it said so", s.Robot.ID, name)
+		s.note("NOT CERTAIN: %s was switching %s to another release, and may have switched before it reported the switch", s.Robot.ID, name)
 	}
 	if rel, by := h.release(d); rel != nil {
 		c.Notes, c.OwnersNeeded = rel.Notes, by.Owner().Threshold
 		for _, k := range by.Owner().Keys {
-			c.Owners = append(c.Owners, Signer{k, nameOfKey(by, k)})
+			c.Owners = append(c.Owners, Signer{k, h.nameOfKey(by, k)})
 		}
 		c.Built = h.built(rel)
 		s.variant(&c, rel, all)
 	} else if c.Version != unreleased(d) {
-		s.note("no recorder has the document of %s %s", name, c.Version)
+		s.note("no recorder has the release document of %s %s", name, c.Version)
 	}
 	from := r.since
 	if c.Plan, from = h.planned(d, from); c.Plan != nil {
@@ -108,7 +108,7 @@ func (s *swarm) built(rel *manifest.Release) *Provenance {
 	if e.Verify(bundle.BuildScope, envelope.Only(key)) != nil || e.Open(bundle.ProvenanceFormat, &p) != nil {
 		return nil
 	}
-	return &Provenance{Signer{key, nameOfKey(s.trust, key)}, p.Tool, p.Source}
+	return &Provenance{Signer{key, s.nameOfKey(s.trust, key)}, p.Tool, p.Source}
 }
 
 // variant records in c the variant of rel that the robot ran. It selects the variant by the labels
@@ -124,7 +124,7 @@ func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 	}
 	v := rel.For(labels)
 	if v == nil {
-		s.note("%s %s has no variant for the labels of %s, which must have been others when it got it", c.Name, c.Version, s.Robot.ID)
+		s.note("%s %s has no variant for the labels of %s, so the robot had different labels when it installed the release", c.Name, c.Version, s.Robot.ID)
 		return
 	}
 	c.Variant, c.Image, c.Command, c.HasSettings = v.Name, v.Manifest, v.Run, slices.Contains(v.Requires, manifest.SettingsRequirement)
@@ -137,7 +137,7 @@ func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 			if settings, err := manifest.ParseSettings(e.Data); err == nil && read == nil {
 				read, c.Settings, c.SettingsBy = e.Data, &settings, h.name
 			} else if !bytes.Equal(read, e.Data) {
-				s.note("RECORDERS DISAGREE: %s has other settings of %s %s", h.name, c.Name, c.Version)
+				s.note("RECORDERS DISAGREE: %s recorded different settings for %s %s", h.name, c.Name, c.Version)
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (w *recorderLog) planned(release manifest.Digest, since time.Time) (out *Pl
 		}
 		p, digest, by, err := w.plan(e, e.Data)
 		if err != nil {
-			w.fault("a plan is not believed: %v", err)
+			w.fault("a plan failed verification: %v", err)
 			continue
 		}
 		// A plan that was recorded late counts only if an order referred to it by the queried time.
@@ -174,7 +174,7 @@ func (w *recorderLog) planned(release manifest.Digest, since time.Time) (out *Pl
 }
 
 func (w *recorderLog) plan(e entry, data []byte) (p *rollout.Plan, digest manifest.Digest, by []Signer, err error) {
-	sealed, by, err := signedBy(e.sets, data, envelope.Plan, envelope.SwarmScope(w.swarm.name), planRole)
+	sealed, by, err := w.signedBy(e.sets, data, envelope.Plan, envelope.SwarmScope(w.swarm.name), planRole)
 	if err == nil {
 		_, err = verifyWithHistory(e.sets, func(r order.Roles) (err error) {
 			p, _, err = rollout.OpenPlan(data, w.swarm.name, r.Plan)
@@ -190,23 +190,23 @@ func (w *recorderLog) plan(e entry, data []byte) (p *rollout.Plan, digest manife
 func (w *recorderLog) why(c *Component, m *member.Member) []string {
 	out, k := []string{}, w.stateAtTime()
 	if pin, err := member.ParsePin(m.Labels[member.PinLabel(c.Name)]); err == nil {
-		out = append(out, "it was "+pin.String())
+		out = append(out, "the robot was "+pin.String())
 	}
 	o := k.order.Order
 	if o == nil {
-		return append(out, "the swarm had not started")
+		return append(out, "the swarm was not bootstrapped yet")
 	}
 	decided := o.Component(c.Name)
 	switch {
 	case o.Quarantined(c.Release) && !c.Release.IsZero():
-		out = append(out, "the swarm had taken it back, and blocked it")
+		out = append(out, "the swarm had rolled back and blocked this release")
 	case decided == nil || decided.Active.IsZero():
 	case decided.Active.Digest != c.Release:
-		out = append(out, "the swarm's release was "+decided.Active.Version)
+		out = append(out, "the swarm's active release was "+decided.Active.Version)
 	default:
-		text := "it was the swarm's release"
+		text := "this was the swarm's active release"
 		if g := k.genesis.Order.Component(c.Name); c.Plan == nil && g != nil && g.Active == decided.Active {
-			text += ", with which the operator had started the swarm"
+			text += " since the swarm was bootstrapped"
 		}
 		out = append(out, text)
 	}

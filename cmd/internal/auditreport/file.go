@@ -27,9 +27,9 @@ const (
 
 var (
 	// ErrNotAuditFile is returned for a file that was not written by "starling audit export".
-	ErrNotAuditFile = errors.New("not a file of starling audit export")
+	ErrNotAuditFile = errors.New("not a file from \"starling audit export\"")
 	// ErrDamaged is wrapped when a file or a segment does not match its signature.
-	ErrDamaged = errors.New("not as it was signed")
+	ErrDamaged = errors.New("verification failed")
 )
 
 // A File holds an audit query (swarm, robot and time) and all evidence needed to answer it.
@@ -58,7 +58,7 @@ type Segment struct {
 func (p *Segment) signer() (envelope.Key, error) {
 	key, err := audit.Recorded.Verify(p.Head.Digest(), p.Signature)
 	if err != nil || p.Head.Bytes != uint64(len(p.Data)) || p.Head.Sum != manifest.Sum(p.Data) {
-		return key, fmt.Errorf("%w: a segment does not fit its recorder's signature", ErrDamaged)
+		return key, fmt.Errorf("%w: a segment does not match its recorder's signature", ErrDamaged)
 	}
 	return key, nil
 }
@@ -92,12 +92,12 @@ func Decode(data []byte) (*File, error) {
 	if err := canonical.DecodeFormat(data, MaxFileBytes, "audit", format, &s); errors.Is(err, canonical.ErrFuture) {
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("%w: it is cut short, or damaged", ErrDamaged)
+		return nil, fmt.Errorf("%w: the file is truncated or damaged", ErrDamaged)
 	}
 	key, err := audit.Collected.Verify(manifest.Sum(s.Body), s.Signature)
 	f := &File{}
 	if err != nil || canonical.Decode(s.Body, MaxFileBytes, f) != nil {
-		return nil, fmt.Errorf("%w: it was changed after it was exported", ErrDamaged)
+		return nil, fmt.Errorf("%w: the file was modified after it was exported", ErrDamaged)
 	}
 	f.collector = key
 	return f, nil

@@ -69,7 +69,22 @@ func (s *history) add(e entry, evidence, format string, args ...any) {
 	}
 }
 
-var stageNames = map[order.Stage]string{order.Sim: "simulation", order.HIL: "bench test", order.Soak: "its last watch time"}
+var stageNames = map[order.Stage]string{order.Sim: "simulation", order.HIL: "bench test", order.Soak: "final soak"}
+
+// statusName returns the display name of a rollout's status.
+func statusName(s order.Status) string {
+	switch s {
+	case order.RollingOff:
+		return "rolling back"
+	case order.Superseded:
+		return "replaced"
+	case order.Reverted:
+		return "rolled back"
+	case order.Finished:
+		return "completed"
+	}
+	return s.String()
+}
 
 func describeRollout(r *order.Rollout, roster *member.Roster) string {
 	stage, ok := stageNames[r.Stage]
@@ -78,7 +93,7 @@ func describeRollout(r *order.Rollout, roster *member.Roster) string {
 	} else if !ok {
 		stage = r.Stage.String()
 	}
-	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, r.Release.Version, r.Status)
+	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, r.Release.Version, statusName(r.Status))
 	if !r.Status.Final() {
 		text += " in " + stage
 	}
@@ -97,12 +112,12 @@ func (s *history) order(e entry) {
 				news, s.said = append(news, text), text
 			}
 			if r.Opened.Has(int(s.robot.Index)) && s.opened != r.ID && !e.carried {
-				news, s.opened = append(news, "it is the turn of "+string(s.robot.ID)), r.ID
+				news, s.opened = append(news, string(s.robot.ID)+" is cleared to update"), r.ID
 			}
 		}
 	}
 	if c := o.Component(s.component); c != nil && c.Active != s.active {
-		news, s.active = append(news, "the swarm's release is "+s.version(c.Active.Digest)), c.Active
+		news, s.active = append(news, "the swarm's active release is "+s.version(c.Active.Digest)), c.Active
 	}
 	if len(news) > 0 {
 		s.add(e, s.evidence(e), "%s", strings.Join(news, "; "))
@@ -115,7 +130,7 @@ func (s *history) order(e entry) {
 func (s *history) evidence(e entry) string {
 	c := e.order.Certificate
 	if c == nil || e.roster == nil {
-		return "the start of the swarm, signed by the operator"
+		return "swarm bootstrap, signed by the operator"
 	}
 	var by []string
 	for _, sig := range c.Signatures {
@@ -125,7 +140,7 @@ func (s *history) evidence(e entry) string {
 	}
 	slices.Sort(by)
 	at := e.order.Order.Pointer()
-	text := fmt.Sprintf("decision %s, agreed by %s", at, strings.Join(by, " "))
+	text := fmt.Sprintf("decision %s, signed by voters %s", at, strings.Join(by, " "))
 	last, robots := map[member.ID]string{}, map[string][]string{}
 	s.observed = slices.DeleteFunc(s.observed, func(o observed) bool {
 		if !at.Before(o.index) {
@@ -141,7 +156,7 @@ func (s *history) evidence(e entry) string {
 		parts = append(parts, human.JoinFirst(robots[result], maxNamed, " ")+" "+result)
 	}
 	if len(parts) > 0 {
-		text += "; on the signed word of: " + strings.Join(parts, ", ")
+		text += "; based on signed reports: " + strings.Join(parts, ", ")
 	}
 	return text
 }
@@ -165,7 +180,7 @@ func (s *history) decision(e entry) {
 		}
 	}
 	if err != nil {
-		s.fault("decision %s is not believed: %v", e.Name, err)
+		s.fault("decision %s failed verification: %v", e.Name, err)
 	}
 }
 
@@ -178,7 +193,7 @@ func because(reason string) string {
 
 func (s *history) started(e entry, start *rollout.Start) error {
 	if start == nil {
-		return fmt.Errorf("it is empty")
+		return fmt.Errorf("the decision is empty")
 	}
 	p, digest, by, err := s.plan(e, start.Plan)
 	if err == nil && p.Component == s.component {
@@ -189,27 +204,27 @@ func (s *history) started(e entry, start *rollout.Start) error {
 
 func (s *history) intent(e entry, data []byte) error {
 	var in rollout.Intent
-	sealed, by, err := signedBy(e.sets, data, envelope.Intent, envelope.SwarmScope(s.swarm.name), planRole)
+	sealed, by, err := s.signedBy(e.sets, data, envelope.Intent, envelope.SwarmScope(s.swarm.name), planRole)
 	if err == nil {
 		err = sealed.Open(rollout.SkipIntentFormat, &in)
 	}
 	if of, ok := s.of[in.Rollout]; err != nil || in.Verb == rollout.VerbRenew || ok && of != s.component && s.version(in.To.Digest) == unreleased(in.To.Digest) {
 		return err
 	}
-	what := fmt.Sprintf("%s, of rollout %d", in.Verb, in.Rollout)
+	what := fmt.Sprintf("\"%s\" for rollout %d", in.Verb, in.Rollout)
 	if in.Robots != nil {
-		what += ", for " + strings.Join(e.roster.Names(*in.Robots), " ")
+		what += ", robots " + strings.Join(e.roster.Names(*in.Robots), " ")
 	}
 	if !in.To.IsZero() {
-		what += ", to " + in.To.Version
+		what += ", target release " + in.To.Version
 	}
-	s.add(e, "signed command "+sealed.Digest().Short(), "%s orders %s%s", names(by), what, because(in.Reason))
+	s.add(e, "signed command "+sealed.Digest().Short(), "%s requests %s%s", names(by), what, because(in.Reason))
 	return nil
 }
 
 func (s *history) tested(e entry, data []byte) error {
 	var r rollout.Report
-	sealed, by, err := signedBy(e.sets, data, envelope.Report, envelope.TrustScope(s.trust.Root()), func(r order.Roles) envelope.Keys { return r.Report })
+	sealed, by, err := s.signedBy(e.sets, data, envelope.Report, envelope.TrustScope(s.trust.Root()), func(r order.Roles) envelope.Keys { return r.Report })
 	if err == nil {
 		err = sealed.Open(rollout.ReportFormat, &r)
 	}
@@ -236,12 +251,12 @@ func (s *history) observe(e entry, index order.Pointer, d *rollout.Decision) {
 			if h.Result == member.Unknown {
 				result = h.Phase.String()
 			} else if h.Result != member.Good && h.Reason != "" {
-				result += " (" + h.Reason + ")"
+				result += " (" + rollout.Named(h.Reason, nil) + ")"
 			}
 			s.observed = append(s.observed, observed{index, e.roster.Members[h.Robot].ID, result})
 		} else if sealed, err := envelope.Decode(data, envelope.Sample); err == nil && sealed.Open(rollout.SampleFormat, &m) == nil &&
 			int(m.Robot) < len(e.roster.Members) && sealed.Verify(envelope.SwarmScope(s.swarm.name), envelope.Only(keyOf(m.Robot))) == nil && s.of[m.Question.Rollout] == s.component {
-			s.observed = append(s.observed, observed{index, e.roster.Members[m.Robot].ID, "measured"})
+			s.observed = append(s.observed, observed{index, e.roster.Members[m.Robot].ID, "sent metrics"})
 		}
 	}
 }

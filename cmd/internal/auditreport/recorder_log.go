@@ -78,14 +78,14 @@ func (s *swarm) read(key envelope.Key, parts []*Segment, at time.Time) *recorder
 		var o audit.Opening
 		if len(all) == 0 || all[0].Kind != audit.Opened || canonical.DecodeFormat(all[0].Data, audit.MaxOpeningBytes, "audit", audit.Format, &o) != nil ||
 			o.Root != s.trust.Root() || o.Number != p.Head.Segment {
-			w.fault("segment %d is damaged, of another swarm, or of a newer Starling", p.Head.Segment)
+			w.fault("segment %d is damaged, belongs to another swarm, or was written by a newer version of Starling", p.Head.Segment)
 			continue
 		}
 		if number != 0 && o.Number == number+1 && o.Previous != last {
-			w.fault("segment %d does not go on where segment %d ends: records were removed or damaged", o.Number, number)
+			w.fault("segment %d does not continue segment %d: records were removed or damaged", o.Number, number)
 		}
 		if unreadable > 0 {
-			w.fault("%d bytes after %s cannot be read: it lost its power while writing, or they are damaged", unreadable, stamp(all[len(all)-1].Time, at))
+			w.fault("%d bytes after %s cannot be read: the recorder lost power while writing, or the data is damaged", unreadable, stamp(all[len(all)-1].Time, at))
 		}
 		if number == 0 {
 			w.begins = all[0].Time
@@ -103,12 +103,12 @@ func (s *swarm) read(key envelope.Key, parts []*Segment, at time.Time) *recorder
 			met[id] = true
 			var err error
 			if k, err = w.applyRecord(k, r, id.sum); err != nil {
-				w.fault("a record of %s is not believed: %v", stamp(r.Time, at), err)
+				w.fault("the record at %s failed verification: %v", stamp(r.Time, at), err)
 				continue
 			}
 			if !e.carried {
 				if r.Time.Before(latest.Add(-clockSlack)) {
-					w.fault("its clock was set back from %s to %s", stamp(latest, at), stamp(r.Time, at))
+					w.fault("the recorder's clock was set back from %s to %s", stamp(latest, at), stamp(r.Time, at))
 				}
 				latest = r.Time
 			}
@@ -129,7 +129,7 @@ func (w *recorderLog) fault(format string, args ...any) {
 	if len(w.faults) < maxFaults {
 		w.faults = append(w.faults, fmt.Sprintf(format, args...))
 	} else if len(w.faults) == maxFaults {
-		w.faults = append(w.faults, "it has more such faults")
+		w.faults = append(w.faults, "more problems were found, but are not listed")
 	}
 }
 
@@ -173,7 +173,7 @@ func (w *recorderLog) applyRecord(was *verifiedState, r audit.Record, sum manife
 		})
 		if err == nil {
 			k.haltAt = r.Time
-			_, k.haltBy, err = signedBy(k.sets, r.Data, envelope.Halt, envelope.SwarmScope(w.swarm.name), func(roles order.Roles) envelope.Keys {
+			_, k.haltBy, err = w.signedBy(k.sets, r.Data, envelope.Halt, envelope.SwarmScope(w.swarm.name), func(roles order.Roles) envelope.Keys {
 				if k.halt.Halted {
 					return roles.Estop
 				}
@@ -205,7 +205,7 @@ func (w *recorderLog) accept(data []byte) error {
 		return err
 	}
 	if w.ledger == nil {
-		return errors.New("a decision without the start of the swarm")
+		return errors.New("the decision has no preceding bootstrap record")
 	}
 	if err := w.ledger.Accept(order.Proven{Order: o, Certificate: c}); !errors.Is(err, order.ErrOld) {
 		return err

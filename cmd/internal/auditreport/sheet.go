@@ -18,9 +18,9 @@ const maxClockSkew = time.Minute
 
 var (
 	// ErrNotCovered is wrapped when no available audit log covers the queried time.
-	ErrNotCovered = errors.New("no audit reaches back to then")
+	ErrNotCovered = errors.New("no audit log covers that time")
 	// ErrNoRobot is wrapped when no robot had the given name at the queried time.
-	ErrNoRobot = errors.New("no such robot then")
+	ErrNoRobot = errors.New("no such robot at that time")
 )
 
 // A Sheet is the audit report of what a robot ran at a given time. Its strings come from robots and
@@ -103,7 +103,7 @@ func (f *File) Sheet() (*Sheet, error) {
 	if !f.collector.IsZero() {
 		m := now.roster.ByKey(f.collector)
 		if m == nil {
-			return nil, fmt.Errorf("%w: the key %s, which has exported it, is no member's", ErrDamaged, f.collector.Short())
+			return nil, fmt.Errorf("%w: the file was exported by key %s, which does not belong to a member", ErrDamaged, f.collector.Short())
 		}
 		s.ExportedBy = string(m.ID)
 	}
@@ -137,19 +137,19 @@ func (s *Sheet) fill(all []*account) {
 	}
 	switch {
 	case len(h.runs) == 0:
-		s.note("NOT KNOWN: no recorder had a report of %s by then", s.Robot.ID)
+		s.note("NOT KNOWN: no recorder had received a report from %s by that time", s.Robot.ID)
 	case !h.inContact:
 		s.LastHeard = h.last
-		s.note("NOT CERTAIN: no recorder heard %s then; this is what it had said by %s", s.Robot.ID, stamp(h.last, s.At))
+		s.note("NOT CERTAIN: no recorder was in contact with %s at that time. This report shows the robot's last known state, as of %s", s.Robot.ID, stamp(h.last, s.At))
 	}
 	if h.thinned {
-		s.note("%s told of so many changes that only one in five minutes was recorded", s.Robot.ID)
+		s.note("%s reported so many changes that only one change per five minutes was recorded", s.Robot.ID)
 	}
 	if !h.missed.IsZero() {
-		s.note("%s could not write down all that it heard before %s", h.name, stamp(h.missed, s.At))
+		s.note("%s failed to record some events before %s", h.name, stamp(h.missed, s.At))
 	}
 	if k.formerly && (k.order.Order == nil || k.order.Order.Roster.Digest != k.rosterRef) {
-		s.note("%s's list of members is signed by keys that no longer counted, and no decision names it", h.name)
+		s.note("the member list on %s is signed by keys that were no longer valid, and no decision refers to that list", h.name)
 	}
 	if k.halt != nil && k.halt.Halted {
 		s.Frozen = &Frozen{k.haltAt, k.haltBy, k.halt.Reason}
@@ -163,23 +163,23 @@ func (s *Sheet) addRecorder(h, followed *account) {
 	s.Recorders = append(s.Recorders, r)
 	switch {
 	case h.inContact && !r.Agrees:
-		s.note("RECORDERS DISAGREE: by %s it ran %s; near a switch, their clocks or links may be why", h.name, h.summary())
+		s.note("RECORDERS DISAGREE: according to %s, the robot ran %s. Around the time of an update, clock differences or network delays can cause this", h.name, h.summary())
 	case h.stateAtTime() == nil && !h.begins.IsZero():
-		s.note("the audit of %s begins later, at %s", h.name, stamp(h.begins, s.At))
+		s.note("the audit log of %s starts later, at %s", h.name, stamp(h.begins, s.At))
 	case h.stateAtTime() != nil && !r.Recording:
-		text := fmt.Sprintf("%s was not recording then: its audit breaks off at %s", h.name, stamp(h.lastWritten(), s.At))
+		text := fmt.Sprintf("%s was not recording at that time: its audit log stops at %s", h.name, stamp(h.lastWritten(), s.At))
 		if len(h.after) > 0 && h.after[0].Kind == audit.Started {
-			text += " and goes on at " + stamp(h.after[0].Time, s.At)
+			text += " and resumes at " + stamp(h.after[0].Time, s.At)
 		}
 		s.note("%s", text)
 	}
 	for _, fault := range h.faults {
-		s.note("the audit of %s: %s", h.name, fault)
+		s.note("audit log of %s: %s", h.name, fault)
 	}
 	// The first requests to all recorders were sent concurrently, so their timestamps are
 	// comparable.
 	if apart := h.responseTime().Sub(followed.responseTime()); apart.Abs() > maxClockSkew {
-		s.note("when they were asked, the clock of %s differed by %s from that of %s", h.name, apart.Round(time.Second), followed.name)
+		s.note("when the logs were collected, the clock of %s differed by %s from the clock of %s", h.name, apart.Round(time.Second), followed.name)
 	}
 }
 

@@ -145,11 +145,11 @@ func TestOneRecorderCannotOutweighTwo(t *testing.T) {
 	honest := []audit.Record{runs(10, "new", "r07"), beat(30)}
 	s, notes := o.sheet(20, o.part("a", beat(30)), o.part("b", honest...), o.part("c", honest...))
 	ran(t, "new", s)
-	require.Contains(t, notes, "RECORDERS DISAGREE: by a")
+	require.Contains(t, notes, "RECORDERS DISAGREE: according to a,")
 
 	s, notes = o.sheet(20, o.part("a", runs(10, "forged", "a"), beat(30)))
 	ran(t, "old", s)
-	require.Contains(t, notes, "a report that r07 has not signed")
+	require.Contains(t, notes, "a report attributed to r07 has no valid signature")
 
 	_, err := o.file(20, o.part("stranger", beat(30))).Sheet()
 	require.ErrorIs(t, err, ErrDamaged)
@@ -163,7 +163,7 @@ func TestDamageOnARecordersDiskIsSaid(t *testing.T) {
 	s, notes := o.sheet(20, signPart("a", 1, p.Data), next)
 	require.False(t, s.InContact)
 	require.Contains(t, notes, "bytes after 12:05:00 cannot be read")
-	require.Contains(t, notes, "segment 2 does not go on where segment 1 ends")
+	require.Contains(t, notes, "segment 2 does not continue segment 1")
 }
 
 func TestKeysAndNamesOfThatTimeCount(t *testing.T) {
@@ -180,11 +180,12 @@ func TestKeysAndNamesOfThatTimeCount(t *testing.T) {
 
 	s, notes := o.sheet(20, before)
 	require.Equal(t, public("r07")[0], s.Robot.Key)
-	require.Equal(t, "r07 has been revoked since\ntoday's r07 is another machine, with key "+public("another")[0].Short(), notes)
+	require.Equal(t, "r07 was revoked after that time\nthe name r07 now belongs to a different computer (key "+public("another")[0].Short()+
+		"); this report is about key "+public("r07")[0].Short(), notes)
 
 	s, notes = o.sheet(20, o.segment("b", 0, audit.Opening{}, append(late, beat(30))...))
 	ran(t, "old", s)
-	require.Contains(t, notes, "signed by keys that no longer counted")
+	require.Contains(t, notes, "signed by keys that were no longer valid")
 }
 
 func TestEarlierSegmentsAreFetchedForHowItCameAbout(t *testing.T) {
@@ -207,7 +208,7 @@ func TestEarlierSegmentsAreFetchedForHowItCameAbout(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, s.InContact)
 	require.True(t, s.Components[0].SinceExact)
-	require.Equal(t, []string{"b has sent an audit that it has not signed"}, s.Notes)
+	require.Equal(t, []string{"b sent an audit log without a valid signature"}, s.Notes)
 }
 
 func TestAChangedFileIsRefused(t *testing.T) {
@@ -242,4 +243,29 @@ func TestAProgramThatDidNotRunIsNotShownAsRunning(t *testing.T) {
 	s, _ := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/app", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
 	require.Contains(t, s.Text(), "NOT RUNNING: down")
 	require.NotContains(t, s.Components[0].LastReport.Text, "runs")
+}
+
+func TestKeysAppearByName(t *testing.T) {
+	owner, operator, successor := public("owner")[0], public("operator")[0], public("successor")[0]
+	signers := trust.Signers{Owner: []ed25519.PrivateKey{keyOf("owner")}, Operator: []ed25519.PrivateKey{keyOf("operator"), keyOf("successor")}}
+	open := func(b *trust.Bundle, err error) *trust.Set {
+		require.NoError(t, err)
+		set, err := trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+		require.NoError(t, err)
+		return set
+	}
+	first := open(trust.Init(public("owner"), 1, public("operator"), signers, noon))
+	s := &swarm{trust: first, roster: &member.Roster{Members: []member.Member{{ID: "lee", Role: member.Operator}}}}
+	require.Equal(t, "lee", s.nameOfKey(first, owner))
+	require.Equal(t, "lee", s.nameOfKey(first, operator))
+	require.Equal(t, "key "+successor.Short(), s.nameOfKey(first, successor), "an unknown key has no name")
+
+	keys := first.Keyring()
+	keys.Holders[operator] = "lee"
+	keys.Replace(operator, successor)
+	draft, err := trust.Draft(first.Bundle(), trust.Change{Keyring: keys}, noon)
+	require.NoError(t, err)
+	s.trust = open(trust.CoSign(draft, signers, noon))
+	require.Equal(t, "lee", s.nameOfKey(s.trust, successor))
+	require.Equal(t, "lee (key "+operator.Short()+", since revoked)", s.nameOfKey(first, operator))
 }

@@ -1,6 +1,7 @@
 package auditreport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -40,7 +41,7 @@ func (f *File) swarm() (*swarm, error) {
 		})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: the list of members: %s", ErrDamaged, human.Printable(err.Error()))
+		return nil, fmt.Errorf("%w: invalid member list: %s", ErrDamaged, human.Printable(err.Error()))
 	}
 	return s, nil
 }
@@ -93,7 +94,7 @@ func (s *swarm) version(d manifest.Digest) string {
 // the document.
 func verifyWithHistory(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
 	if len(sets) == 0 {
-		return false, fmt.Errorf("no trust metadata comes before it")
+		return false, fmt.Errorf("no trust metadata was recorded before the document")
 	}
 	newest := sets[len(sets)-1]
 	if err = verify(newest.Roles()); err == nil {
@@ -114,7 +115,7 @@ func verifyWithHistory(sets []*trust.Set, verify func(order.Roles) error) (forme
 }
 
 // signedBy verifies an envelope for a role and returns its signers from that role.
-func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, role func(order.Roles) envelope.Keys) (e *envelope.Envelope, by []Signer, err error) {
+func (s *swarm) signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, role func(order.Roles) envelope.Keys) (e *envelope.Envelope, by []Signer, err error) {
 	if e, err = envelope.Decode(data, kind); err != nil {
 		return nil, nil, err
 	}
@@ -122,9 +123,9 @@ func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, 
 	if _, err = verifyWithHistory(sets, func(r order.Roles) error { keys = role(r); return e.Verify(scope, keys) }); err != nil {
 		return nil, nil, err
 	}
-	for _, s := range e.Signatures {
-		if slices.Contains(keys.Keys, s.Key) {
-			by = append(by, Signer{s.Key, nameOfKey(sets[len(sets)-1], s.Key)})
+	for _, sig := range e.Signatures {
+		if slices.Contains(keys.Keys, sig.Key) {
+			by = append(by, Signer{sig.Key, s.nameOfKey(sets[len(sets)-1], sig.Key)})
 		}
 	}
 	return e, by, nil
@@ -132,12 +133,30 @@ func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, 
 
 func planRole(r order.Roles) envelope.Keys { return r.Plan }
 
-// nameOfKey returns the display name of a key's holder.
-func nameOfKey(set *trust.Set, k envelope.Key) string {
-	if name := set.Holder(k); name != "" {
-		return name + " (key " + k.Short() + ")"
+// nameOfKey returns the name of the person who held a key under the given trust metadata. A
+// swarm's initial keys have no recorded holder, and get the name of the node that created the
+// swarm. The fingerprint is shown only if there is no name, or if the key has since been revoked:
+// after a theft, readers must be able to tell a person's old key from the new one.
+func (s *swarm) nameOfKey(then *trust.Set, k envelope.Key) string {
+	name := cmp.Or(then.Holder(k), s.trust.Holder(k))
+	if founder, keys := s.roster.Members[0], then.Keyring(); name == "" && founder.Role == member.Operator &&
+		len(keys.Owner.Keys) == 1 && len(keys.Operator) == 1 && (k == keys.Owner.Keys[0] || k == keys.Operator[0]) {
+		name = string(founder.ID)
 	}
-	return "key " + k.Short()
+	switch {
+	case name == "":
+		return "key " + k.Short()
+	case !hasRole(s.trust, k):
+		return name + " (key " + k.Short() + ", since revoked)"
+	}
+	return name
+}
+
+// hasRole reports whether a key may sign anything under the given trust metadata.
+func hasRole(set *trust.Set, k envelope.Key) bool {
+	keys := set.Keyring()
+	has := func(role *envelope.Keys) bool { return slices.Contains(role.Keys, k) }
+	return has(&keys.Owner) || slices.Contains(keys.Operator, k) || slices.ContainsFunc(keys.Delegated(), has)
 }
 
 func names(all []Signer) string {

@@ -41,12 +41,14 @@ func (p *page) row(name, format string, args ...any) {
 // Text formats the sheet as text that is safe to print on a terminal.
 func (s *Sheet) Text() string {
 	p := &page{Sheet: s}
-	p.printf("%s of swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
-	labels := []string{"key " + s.Robot.Key.Short()}
+	p.printf("Audit of %s in swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
+	var labels []string
 	for _, k := range slices.Sorted(maps.Keys(s.Robot.Labels)) {
 		labels = append(labels, human.FormatLabels(map[string]string{k: s.Robot.Labels[k]}))
 	}
-	p.row("robot", "%s", strings.Join(labels, ", "))
+	if len(labels) > 0 {
+		p.row("labels", "%s", strings.Join(labels, ", "))
+	}
 	var agree []string
 	for _, r := range s.Recorders {
 		if r.Agrees {
@@ -54,42 +56,43 @@ func (s *Sheet) Text() string {
 		}
 	}
 	if s.InContact {
-		p.row("heard", "at that time by %s", strings.Join(agree, ", "))
+		p.row("contact", "in contact with %s at that time", strings.Join(agree, ", "))
 	} else {
-		p.row("heard", "BY NO RECORDER at that time")
+		p.row("contact", "NO RECORDER was in contact with the robot at that time")
 	}
 	if f := s.Frozen; f != nil {
 		p.row("updates", "frozen since %s by %s%s", stamp(f.Since, s.At), names(f.By), because(f.Reason))
 	} else {
-		p.row("updates", "not frozen, as far as %s knew", s.Recorders[0].Name)
+		p.row("updates", "not frozen, according to %s", s.Recorders[0].Name)
 	}
 	for i := range s.Components {
 		p.component(&s.Components[i])
 	}
 	if len(s.Afterwards) > 0 {
 		p.printf("")
-		p.printf("in the ten minutes after")
+		p.printf("Events in the next ten minutes:")
 		p.lines(s.Afterwards)
 	}
 	p.printf("")
 	for _, n := range s.Notes {
 		p.printf("! %s", n)
 	}
-	p.printf("What %s ran is its own signed word. Times, and that nothing is left out, are the word of %s, by its clock.", s.Robot.ID, s.Recorders[0].Name)
+	p.printf("The releases shown come from reports that %s signed.", s.Robot.ID)
+	p.printf("The times and the completeness of this report depend on the clock and audit log of %s.", s.Recorders[0].Name)
 	return p.String()
 }
 
 func (p *page) component(c *Component) {
 	since := "since " + stamp(c.Since, p.At)
 	if !c.SinceExact {
-		since += " at the latest"
+		since += " or earlier"
 	}
 	if c.Program.NotRunning() {
 		since += "; NOT RUNNING: " + string(c.Program)
 	}
 	p.printf("")
 	p.printf("%s: %s, %s", c.Name, c.Version, since)
-	p.row("said", "%s %s", stamp(c.LastReport.Time, p.At), c.LastReport.Text)
+	p.row("reported", "%s %s", stamp(c.LastReport.Time, p.At), c.LastReport.Text)
 	if c.Owners != nil {
 		p.row("release", "%s", c.Release)
 	}
@@ -99,9 +102,9 @@ func (p *page) component(c *Component) {
 			p.row("command", "%s", strings.Join(c.Command, " "))
 		}
 		if settings, err := json.Marshal(c.Settings); c.Settings != nil && err == nil {
-			p.row("settings", "%s, as %s read them from the image", settings, c.SettingsBy)
+			p.row("settings", "%s (read from the image by %s)", settings, c.SettingsBy)
 		} else if c.HasSettings {
-			p.row("settings", "in the image, which no recorder had")
+			p.row("settings", "unknown: no recorder had the image that contains them")
 		} else {
 			p.row("settings", "none in the release")
 		}
@@ -112,16 +115,16 @@ func (p *page) component(c *Component) {
 	if int(c.OwnersNeeded) < len(c.Owners) {
 		p.row("signed", "by at least %d of the owners: %s", c.OwnersNeeded, names(c.Owners))
 	} else if c.Owners != nil {
-		p.row("signed", "by the owner: %s", names(c.Owners))
+		p.row("signed", "by owner %s", names(c.Owners))
 	}
 	if c.Notes != "" {
 		p.row("notes", "%s", c.Notes)
 	}
 	if l := c.Plan; l != nil {
-		p.row("sent out", "by %s, with a plan of %s%s%s", names(l.By), stamp(l.Created, p.At), because(l.Reason), because(l.Waived))
+		p.row("deployed", "by %s, with a plan created at %s%s%s", names(l.By), stamp(l.Created, p.At), because(l.Reason), because(l.Waived))
 	}
 	for _, why := range c.Why {
-		p.row("why", "%s", why)
+		p.row("context", "%s", why)
 	}
 	p.lines(c.Decisions)
 }
@@ -136,7 +139,7 @@ func (p *page) lines(all []Line) {
 				p.row(strings.Repeat(" ", len(at)), "  %s", l.Evidence)
 			}
 		case i == maxLines/2:
-			p.row("…", "%d more; --json has all", left)
+			p.row("…", "%d more events; use --json to see all", left)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func Write(to io.Writer, c Collection) error {
 			err = a.verifyFolder(robot, c.Key, c.RequestID)
 		}
 		if signed = err == nil; !signed && len(c.Missing) == 0 {
-			about.Missing = append(about.Missing, plain.Short(fmt.Sprintf("the signature of %s: what it has sent is kept, and is %v", c.Member, err)))
+			about.Missing = append(about.Missing, plain.Short(fmt.Sprintf("a valid signature from %s (the received files are included): %v", c.Member, err)))
 		}
 	}
 	if c.Operator != nil {

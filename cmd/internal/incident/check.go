@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNotPreserved is returned for a file that was not written by "starling preserve".
-var ErrNotPreserved = errors.New("not a file of starling preserve")
+var ErrNotPreserved = errors.New("not an evidence bundle")
 
 // VerifiedArchive describes an archive that has passed verification.
 type VerifiedArchive struct {
@@ -62,7 +62,7 @@ func (c contents) swarm(name string) (*swarm, error) {
 		s.roster, _, err = member.OpenRoster(c.data(s.folder+"documents/roster"), name, s.trust.Roles().Roster)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: the list of members: %s", evidence.ErrDamaged, plain.Short(err.Error()))
+		return nil, fmt.Errorf("%w: invalid member list: %s", evidence.ErrDamaged, plain.Short(err.Error()))
 	}
 	return s, nil
 }
@@ -76,9 +76,9 @@ func (c contents) verifyFolder(folder string, key envelope.Key, request string) 
 	case err != nil:
 		return err
 	case signer != key:
-		return fmt.Errorf("%w: the key %s is another's", evidence.ErrDamaged, signer.Short())
+		return fmt.Errorf("%w: the files are signed by key %s, which is not the expected member's key", evidence.ErrDamaged, signer.Short())
 	case json.Unmarshal(c.data(folder+evidence.AboutFile), &about) != nil || request != "" && about.Request != request:
-		return fmt.Errorf("%w: it answers another request", evidence.ErrDamaged)
+		return fmt.Errorf("%w: the files were signed for a different request", evidence.ErrDamaged)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func Verify(path string) (*VerifiedArchive, error) {
 	}
 	var about collected
 	if err := json.Unmarshal(c.data(collectedFile), &about); err != nil || about.Format != format {
-		return nil, fmt.Errorf("%w that this build reads; update starling", ErrNotPreserved)
+		return nil, fmt.Errorf("%w in a supported format; update starling", ErrNotPreserved)
 	}
 	s, err := c.swarm(about.Swarm)
 	if err != nil {
@@ -106,7 +106,7 @@ func Verify(path string) (*VerifiedArchive, error) {
 	}
 	by, of := s.roster.ByKey(key), s.roster.ByID(member.ID(about.Of))
 	if by == nil || by != of && by.Role != member.Operator {
-		return nil, fmt.Errorf("%w: the key %s is neither an operator's nor that of %s", evidence.ErrDamaged, key.Short(), plain.Short(about.Of))
+		return nil, fmt.Errorf("%w: the signing key %s belongs neither to an operator nor to %s", evidence.ErrDamaged, key.Short(), plain.Short(about.Of))
 	}
 	if err := c.verifyFolder(s.folder, key, ""); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (out *VerifiedArchive) read(path string) (contents, error) {
 	}
 	z, err := zip.NewReader(f, info.Size())
 	if err != nil || len(z.File) > 4*evidence.MaxFiles {
-		return c, fmt.Errorf("%w, or one that is cut short", ErrNotPreserved)
+		return c, fmt.Errorf("%w, or the bundle is truncated", ErrNotPreserved)
 	}
 	sum := sha256.New()
 	if out.Bytes, err = io.Copy(sum, f); err != nil {
@@ -146,7 +146,7 @@ func (out *VerifiedArchive) read(path string) (contents, error) {
 			continue
 		}
 		if c.files[file.Name] != nil || !file.Mode().IsRegular() {
-			return c, fmt.Errorf("%w: %s is there twice, or is no file", evidence.ErrDamaged, plain.Short(file.Name))
+			return c, fmt.Errorf("%w: %s is a duplicate entry or not a regular file", evidence.ErrDamaged, plain.Short(file.Name))
 		}
 		r, err := file.Open()
 		if err == nil {

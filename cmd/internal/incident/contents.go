@@ -99,7 +99,7 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 	}
 	for _, line := range signed {
 		if !slices.Contains(there, line) {
-			return key, fmt.Errorf("%w: %s was taken out", evidence.ErrDamaged, name(line))
+			return key, fmt.Errorf("%w: %s was removed", evidence.ErrDamaged, name(line))
 		}
 	}
 	return key, nil
@@ -117,7 +117,7 @@ func (c contents) gaps() (out []string) {
 				continue
 			}
 			if n++; n == maxGaps {
-				out = append(out, "more, which "+folder+evidence.GapsFile+" lists")
+				out = append(out, "more items, listed in "+folder+evidence.GapsFile)
 			} else if n < maxGaps {
 				out = append(out, plain.Short(folder+strings.TrimSpace(line)))
 			}

@@ -62,13 +62,13 @@ func (f *Download) Run(ctx context.Context, file *os.File, q node.EvidenceReques
 			q.Bytes = max(q.Bytes/4, minPiece)
 		case p.Gone:
 			if begun++; begun > maxAttempts {
-				return errors.New("it was started anew again and again")
+				return errors.New("the node restarted too often during the download")
 			}
 			q.ID, q.Offset, began = rand.Text(), 0, time.Now()
 			continue
 		case p.Total == 0:
 			if time.Since(began) > gatherTime {
-				return errors.New("it does not finish gathering its files")
+				return errors.New("timed out while the node was collecting its files")
 			}
 		default:
 			if err := f.writePiece(file, &q, p); err != nil {
@@ -94,7 +94,7 @@ func (f *Download) Run(ctx context.Context, file *os.File, q node.EvidenceReques
 func (f *Download) writePiece(file *os.File, q *node.EvidenceRequest, p *node.EvidencePiece) error {
 	end := q.Offset + int64(len(p.Data))
 	if len(p.Data) == 0 || end > p.Total || p.Total > evidence.MaxStreamBytes {
-		return errors.New("it has sent something else than its files")
+		return errors.New("the node sent invalid data")
 	}
 	if _, err := file.WriteAt(p.Data, q.Offset); err != nil {
 		return err

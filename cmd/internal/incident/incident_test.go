@@ -114,15 +114,15 @@ func TestEveryChangeIsFound(t *testing.T) {
 		files[name] += " "
 		refused(name + " was changed")
 		delete(files, name)
-		refused(name + " was taken out")
+		refused(name + " was removed")
 		files[name] = was
 	}
 	files["robot/alibi\x1b"] = ""
 	refused(`robot/alibi\x1b was changed or added`)
 	files[evidence.ListFile] += evidence.Listed("robot/alibi\x1b", manifest.Sum(nil))
-	refused("the signature does not fit")
+	refused("the signature does not match")
 	files[evidence.SignatureFile] = string(evidence.Collected.Sign(key(3), manifest.Sum([]byte(files[evidence.ListFile]))))
-	refused("is neither an operator's nor that of op")
+	refused("belongs neither to an operator nor to op")
 }
 
 // stream returns the evidence stream of a robot with key 4 for the request ID "now".
@@ -145,10 +145,10 @@ func TestWhatARobotSendsIsKeptAndNotBelieved(t *testing.T) {
 	require.NoError(t, err)
 	given := stream(t, "status.json", string(status), "documents/genesis", evil, "documents/plan/x", evil, "logs/app/log", evil)
 	for says, change := range map[string]func(*Collection){
-		"r01 has signed its files":   func(*Collection) {},
-		"it answers another request": func(c *Collection) { c.RequestID = "later" },
-		"is another's":               func(c *Collection) { c.Key = envelope.KeyOf(key(5)) },
-		"HAS NOT SIGNED THEM":        func(c *Collection) { c.Robot = bytes.NewReader(given[:len(given)-50]) },
+		"r01 signed its own files":         func(*Collection) {},
+		"signed for a different request":   func(c *Collection) { c.RequestID = "later" },
+		"is not the expected member's key": func(c *Collection) { c.Key = envelope.KeyOf(key(5)) },
+		"HAS NOT SIGNED THEM":              func(c *Collection) { c.Robot = bytes.NewReader(given[:len(given)-50]) },
 		"logs/app/log was changed": func(c *Collection) {
 			i := bytes.LastIndex(given, []byte("owner"))
 			c.Robot = strings.NewReader(string(given[:i]) + "OWNER" + string(given[i+5:]))
@@ -160,7 +160,7 @@ func TestWhatARobotSendsIsKeptAndNotBelieved(t *testing.T) {
 		path, files := write(t, c)
 		summary := files[summaryFile]
 		require.Contains(t, summary, says)
-		require.Contains(t, summary, "IS NOT PROVEN")
+		require.Contains(t, summary, "FAILED VERIFICATION")
 		require.Contains(t, summary, `robot/logs/app/journal: \x1b[2J`)
 		require.NotRegexp(t, "[^\n -~]|\nsigned by the owner", summary)
 		require.True(t, strings.EqualFold(evil, files["robot/logs/app/log"]), "as it was printed")

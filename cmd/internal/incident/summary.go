@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/evidence"
 )
@@ -45,26 +46,27 @@ func (s *summary) read(name string, into any) bool {
 
 func summarize(c contents, in *swarm, about collected, signed bool) []byte {
 	s := &summary{contents: c, swarm: in}
-	s.printf("%s of swarm %s, preserved %s", about.Of, about.Swarm, about.Time.Format(stamp))
-	s.printf("trust root %s", in.trust.Root())
+	s.printf("Evidence bundle for %s in swarm %s, collected %s", about.Of, about.Swarm, about.Time.Format(stamp))
+	s.printf("Trust root: %s", in.trust.Root())
 	var own evidence.About
 	switch said := s.read(robot+evidence.AboutFile, &own); {
 	case signed:
-		s.printf("%s has signed its files with its key %s; its clock said %s.", about.Of, own.Key, own.Time.UTC().Format(stamp))
+		s.printf("%s signed its own files. Its clock showed %s.", about.Of, own.Time.UTC().Format(stamp))
 	case said:
-		s.printf("THE FILES IN robot/ ARE NOT WHOLE, AND %s HAS NOT SIGNED THEM.", about.Of)
+		s.printf("THE FILES IN robot/ ARE INCOMPLETE, AND %s HAS NOT SIGNED THEM.", about.Of)
 	default:
-		s.printf("NOTHING HERE IS FROM %s ITSELF: this is what the operator's node knows of it.", about.Of)
+		s.printf("THIS BUNDLE CONTAINS NO DATA FROM %s. It contains only the records of the operator's node about that robot.", about.Of)
 	}
-	s.printf("To see that nothing was changed: starling preserve --check FILE; or unpacked, without signatures: sha256sum -c SHA256SUMS")
+	s.printf("To verify this bundle, run: starling preserve --check FILE")
+	s.printf("To verify only the checksums of the unpacked files, run: sha256sum -c SHA256SUMS")
 	if len(about.Missing) > 0 {
-		s.head("What is missing")
+		s.head("Missing data")
 		for _, m := range about.Missing {
 			s.printf("%s", m)
 		}
 	}
 	s.writeRunning()
-	s.head("Who released it")
+	s.head("Releases and signers")
 	for _, name := range slices.Sorted(maps.Keys(s.files)) { // the release at the incident may have been rolled back since
 		_, digits, _ := strings.Cut(name, "/documents/release/")
 		if d, err := manifest.ParseDigest(digits); err == nil && !slices.Contains(s.releases, d) {
@@ -74,11 +76,11 @@ func summarize(c contents, in *swarm, about collected, signed bool) []byte {
 	for _, d := range s.releases {
 		s.release(d)
 	}
-	s.head("What the swarm had decided")
+	s.head("Swarm state")
 	s.order()
 	s.events()
 	s.head("Files")
-	s.printf("Logs are as they were printed, and may hold secrets and escape sequences: read them with less, or an editor.")
+	s.printf("Logs are unfiltered, and may contain secrets and terminal escape sequences. Read them with less or an editor.")
 	documents := 0
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
 		if strings.Contains(name, "/documents/") {
@@ -107,7 +109,7 @@ func (s *summary) program(c *node.ComponentView) string {
 
 // writeRunning describes what the robot ran, according to the robot and to the operator's node.
 func (s *summary) writeRunning() {
-	s.head("What ran")
+	s.head("Running software")
 	var status node.Status
 	if s.read(robot+"status.json", &status) {
 		var machine node.MetricsView
@@ -123,11 +125,11 @@ func (s *summary) writeRunning() {
 			s.printf("label %s", human.FormatLabels(map[string]string{k: status.Self.Labels[k]}))
 		}
 		for _, c := range status.Here {
-			s.printf("%s: %s, in phase %s; the last that proved good is %s; %d crashes, %d failed probes", c.Name, s.program(&c), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
+			s.printf("%s: %s, phase %s; last committed release: %s; crashes: %d; failed probes: %d", c.Name, s.program(&c), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
 			if c.Release != nil && (c.Running == nil || c.Release.Digest != c.Running.Digest) {
 				s.printf("    last update: %s, %s", s.name(c.Release), c.Result)
 			}
-			for _, more := range [][2]string{{"reason", c.Reason}, {"stopped", c.Stopped}, {string(c.Program), c.ProgramCause}, {"last ended", c.LastExit}} {
+			for _, more := range [][2]string{{"reason", rollout.Named(c.Reason, nil)}, {"stopped", c.Stopped}, {string(c.Program), c.ProgramCause}, {"last exit", c.LastExit}} {
 				if more[1] != "" {
 					s.printf("    %s: %s", more[0], more[1])
 				}
@@ -141,17 +143,17 @@ func (s *summary) writeRunning() {
 	if !s.read(operator+"member.json", &m) {
 		return
 	}
-	s.printf("to the operator's node it was %s, for %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
+	s.printf("state as seen by the operator's node: %s for %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
 	for _, r := range m.Reports {
-		s.printf("%s: it reported %s before that it ran %s, %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, r.Reason)
+		s.printf("%s: last report, %s before collection: release %s, phase %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, rollout.Named(r.Reason, nil))
 		if r.Program.NotRunning() {
 			s.printf("    that release was installed, but its program was %s %s", r.Program, r.ProgramCause)
 		}
 	}
 	if status = (node.Status{}); len(m.Reports) == 0 && s.read(operator+"status.json", &status) {
-		s.printf("the operator's node has had no report of it since it was started")
+		s.printf("the operator's node has received no report from the robot since the node started")
 		for _, c := range status.Components {
-			s.printf("%s: the swarm's release is %s, which the robot may or may not have run", c.Name, s.name(c.Active))
+			s.printf("%s: the swarm's active release is %s; it is unknown whether the robot ran that release", c.Name, s.name(c.Active))
 		}
 	}
 }

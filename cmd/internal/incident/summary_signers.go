@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -19,10 +20,17 @@ import (
 
 // The functions in this file report only signatures that they have verified.
 
-func keys(all []envelope.Key) string {
+// holders returns the names of the people who hold the given owner or operator keys. A swarm's
+// initial keys have no recorded holder, and get the name of the node that created the swarm. Any
+// other key without a name is shown in full.
+func (s *swarm) holders(all []envelope.Key) string {
+	keys, founder := s.trust.Keyring(), s.roster.Members[0]
+	if len(keys.Holders) == 0 && len(keys.Owner.Keys) == 1 && len(keys.Operator) == 1 && founder.Role == member.Operator {
+		keys.Holders[keys.Owner.Keys[0]], keys.Holders[keys.Operator[0]] = string(founder.ID), string(founder.ID)
+	}
 	var out []string
 	for _, k := range all {
-		out = append(out, k.String())
+		out = append(out, cmp.Or(keys.Holders[k], "key "+k.String()))
 	}
 	return strings.Join(out, ", ")
 }
@@ -31,12 +39,12 @@ func keys(all []envelope.Key) string {
 func (s *summary) release(d manifest.Digest) {
 	data := s.document("release/" + hex.EncodeToString(d[:]))
 	if manifest.Sum(data) != d {
-		s.printf("%s: no release document is here; a program from before Starling has none", d)
+		s.printf("%s: the bundle has no release document (a program from before Starling was set up has none)", d)
 		return
 	}
 	rel, err := s.trust.VerifyRelease(data)
 	if err != nil {
-		s.printf("%s: THE OWNER'S SIGNATURE IS NOT HERE: %v", d, err)
+		s.printf("%s: NO VALID OWNER SIGNATURE: %v", d, err)
 		return
 	}
 	s.printf("%s %s, release %s", rel.Component, rel.Version, d)
@@ -46,9 +54,9 @@ func (s *summary) release(d manifest.Digest) {
 	for _, v := range rel.Variants {
 		s.printf("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
 	}
-	s.printf("    signed by the owner, with at least %d of the keys %s", s.trust.Owner().Threshold, keys(s.trust.Owner().Keys))
+	s.printf("    signed by at least %d of the owners: %s", s.trust.Owner().Threshold, s.holders(s.trust.Owner().Keys))
 	if p, key, err := s.provenance(rel); err != nil {
-		s.printf("    who built it is not known: %v", err)
+		s.printf("    builder unknown: %v", err)
 	} else {
 		s.printf("    built by key %s with %s", key, p.Tool)
 		if p.Source != "" {
@@ -61,7 +69,7 @@ func (s *summary) release(d manifest.Digest) {
 func (s *summary) provenance(rel *manifest.Release) (p bundle.Provenance, key envelope.Key, err error) {
 	data := s.document("provenance/" + hex.EncodeToString(rel.Provenance[:]))
 	if manifest.Sum(data) != rel.Provenance {
-		return p, key, errors.New("no builder's statement is here")
+		return p, key, errors.New("the bundle has no provenance statement")
 	}
 	e, err := envelope.Decode(data, envelope.Builder)
 	if err != nil {
@@ -93,13 +101,13 @@ func (s *summary) plans(release manifest.Digest) {
 				by = append(by, sig.Key)
 			}
 		}
-		s.printf("    plan %s of %s, signed by the operator's key %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), keys(by))
+		s.printf("    plan %s, created %s, signed by operator %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), s.holders(by))
 		if p.Reason+p.Waived != "" {
 			s.printf("        %s", strings.TrimSpace(p.Reason+" "+p.Waived))
 		}
 	}
 	if listed == nil {
-		s.printf("    no plan for it is here that today's operator keys have signed; a swarm's first release has none")
+		s.printf("    the bundle has no plan for this release that is signed by a current operator key (a swarm's first release has no plan)")
 	}
 }
 
@@ -112,18 +120,18 @@ func (s *summary) order() {
 		folder = s.folder
 	}
 	if s.files[folder+"documents/genesis"] == nil {
-		s.printf("nothing: the swarm had not started")
+		s.printf("none: the swarm was not bootstrapped yet")
 		return
 	}
 	p, err := s.newest(folder + "documents/")
 	if err != nil {
-		s.printf("THE DECISION IN %sdocuments IS NOT PROVEN: %v", folder, err)
+		s.printf("THE SWARM STATE IN %sdocuments FAILED VERIFICATION: %v", folder, err)
 		return
 	}
 	o := p.Order
-	s.printf("decision %s of %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
+	s.printf("decision %s at %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
 	if p.Certificate == nil {
-		s.printf("    it is the start of the swarm, which the operator has signed")
+		s.printf("    swarm bootstrap, signed by the operator")
 	} else {
 		var by []string
 		for _, sig := range p.Certificate.Signatures {
@@ -132,13 +140,13 @@ func (s *summary) order() {
 				by = append(by, string(s.roster.Members[i].ID))
 			}
 		}
-		s.printf("    certified by %s", strings.Join(by, ", "))
+		s.printf("    signed by voters %s", strings.Join(by, ", "))
 	}
 	for _, c := range o.Components {
-		s.printf("    %s: active is %s, before it %s", c.Name, c.Active, c.Previous)
+		s.printf("    %s: active release %s, previous release %s", c.Name, c.Active, c.Previous)
 	}
 	if r := o.Rollout; r != nil {
-		s.printf("    rollout %d of %s %s, by plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
+		s.printf("    rollout %d (%s %s), plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
 	}
 }
 

@@ -27,20 +27,24 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-const atUsage = "the `time`: \"3 June 14:32\", \"2026-06-03 14:32 UTC\", \"yesterday 14:32\", \"2h ago\""
+const atUsage = "`time` to audit, such as \"3 June 14:32\", \"2026-06-03 14:32 UTC\", \"yesterday 14:32\" or \"2h ago\""
 
 // NewAudit returns "starling audit".
 func NewAudit(c *cli.Env) *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:   "audit NODE",
-		Short: "What a robot ran at a time, who released it and why",
-		Long: `Print on one sheet what a robot ran at a time: each release with its image and settings,
-who signed it and sent it out, and the decisions that led there, with their evidence.
+		Short: "Show what a robot ran at a given time, and who released it",
+		Long: `Print an audit report of what a robot ran at a given time. The report shows each
+release with its image and settings, the people who signed it and rolled it out,
+and the decisions that led to it, with their evidence.
 
-It comes from the audits that deciding robots, base nodes and laptops keep. The robot
-need not be there any more, and the laptop may have been off. Lines with ! say what is
-not known, and where those who recorded it disagree.`,
+The report is built from the audit logs of the recorders: voters, base stations
+and operators' laptops. It also works if the robot no longer exists, or if this
+laptop was off at the time.
+
+Lines that start with "!" mark missing information and disagreements between
+recorders.`,
 		Example: `  starling audit r07 --at "3 June 14:32"
   starling audit r07 --at "2h ago"
   starling audit r07 --at "2026-06-03 14:32 UTC" --json`,
@@ -57,10 +61,12 @@ func auditExportCommand(c *cli.Env) *cobra.Command {
 	var at, file string
 	cmd := &cobra.Command{
 		Use:   "export NODE",
-		Short: "Write that sheet's signed records into a file, for somebody else to verify",
-		Long: `Write the records that the sheet of starling audit rests on into one file, signed by
-those who recorded them and by this node. It tells of all robots in those days, and has
-the settings of releases, which may hold secrets. A file is never written over.`,
+		Short: "Export signed audit records for independent verification",
+		Long: `Write the audit records behind a "starling audit" report to one file. The
+records are signed by the members that recorded them, and by this node.
+
+The file covers all robots during that period, and includes release settings,
+which may contain secrets. An existing file is never overwritten.`,
 		Example: `  starling audit export r07 --at "3 June 14:32"
   starling audit export r07 --at "2h ago" -o /media/stick/r07.audit
   starling audit export r07 --at "2026-06-03 14:32 UTC" --json`,
@@ -71,7 +77,7 @@ the settings of releases, which may hold secrets. A file is never written over.`
 		},
 	}
 	cmd.Flags().StringVar(&at, "at", "now", atUsage)
-	cmd.Flags().StringVarP(&file, "out", "o", "", "the `file` to write, which must be new (default NODE.audit)")
+	cmd.Flags().StringVarP(&file, "out", "o", "", "write the records to `file`, which must not exist (default NODE.audit)")
 	return cmd
 }
 
@@ -79,10 +85,12 @@ func auditVerifyCommand(c *cli.Env) *cobra.Command {
 	var root string
 	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Check an exported audit and print its sheet, without a swarm or a network",
-		Long: `Check every signature in a file of starling audit export, and make its sheet anew from
-the records. Anybody can make a swarm with the same names: the file proves something
-only under a trust root that you know to be the swarm's.`,
+		Short: "Verify an exported audit file offline, and print its report",
+		Long: `Verify every signature in a file from "starling audit export", and rebuild the
+report from its records. No swarm or network is needed.
+
+Anyone can create a swarm with the same names. The file is proof only if you
+know that its trust root belongs to the real swarm.`,
 		Example: `  starling audit verify r07.audit
   starling audit verify r07.audit --json
   starling audit verify r07.audit --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08`,
@@ -90,7 +98,7 @@ only under a trust root that you know to be the swarm's.`,
 		Annotations: cli.Endless,
 		RunE:        func(_ *cobra.Command, args []string) error { return verifyAudit(c, args[0], root) },
 	}
-	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits (default that of the swarm here)")
+	cmd.Flags().StringVar(&root, "root", "", "expected trust root, as 64 hexadecimal digits (default: the local swarm's trust root)")
 	return cmd
 }
 
@@ -100,13 +108,13 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	now := time.Now()
 	at, err := human.Time(when, now)
 	if err == nil && at.After(now) {
-		err = fmt.Errorf("%q is yet to come: it is now %s", when, now.In(at.Location()).Format(time.DateTime+" MST"))
+		err = fmt.Errorf("%q is in the future (the current time is %s)", when, now.In(at.Location()).Format(time.DateTime+" MST"))
 	}
 	if err != nil {
-		return problem.New(api.Usage, `write it as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %v", err)
+		return problem.New(api.Usage, `use a time such as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %v", err)
 	}
 	if _, err := os.Lstat(file); err == nil {
-		return problem.New(api.Refused, "name a new file with -o", "%s is there already, and is never written over", file)
+		return problem.New(api.Refused, "choose a different file name with -o", "%s already exists and will not be overwritten", file)
 	}
 	v, err := c.Connect(ctx)
 	if err != nil {
@@ -125,7 +133,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	case errors.Is(err, auditreport.ErrNoRobot):
 		return problem.New(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
 	case errors.Is(err, auditreport.ErrNotCovered):
-		return problem.New(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+human.ShellQuote(robot),
+		return problem.New(api.Refused, "run the audit on the operator's laptop while the voters of that time are online. For the robot's own history, run: starling preserve "+human.ShellQuote(robot),
 			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
 	case err != nil:
 		return err
@@ -146,8 +154,8 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 		return err
 	}
 	return c.Result(sheet, func() {
-		c.Print("%s\n%s holds the records for this sheet: %s", plain.Lines(sheet.Text()), file, human.FormatBytes(int64(len(data))))
-		c.Hint("whoever gets it checks it with: starling audit verify %s --root %s", human.ShellQuote(file), sheet.Root)
+		c.Print("%s\nSaved the audit records to %s (%s).", plain.Lines(sheet.Text()), file, human.FormatBytes(int64(len(data))))
+		c.Hint("to verify the file, the recipient runs: starling audit verify %s --root %s", human.ShellQuote(file), sheet.Root)
 	})
 }
 
@@ -192,7 +200,7 @@ func verifyAudit(c *cli.Env, file, root string) error {
 		claimed, err = f.Root()
 	}
 	if err == nil && pin != nil && *pin != claimed {
-		return problem.New(api.BadSignature, "if it is of another swarm that you know, name that one's root with --root", "%s is signed under trust root %s, not under %s", file, claimed, pin)
+		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but %s was expected", file, claimed, pin)
 	}
 	var sheet *auditreport.Sheet
 	if err == nil {
@@ -200,20 +208,20 @@ func verifyAudit(c *cli.Env, file, root string) error {
 	}
 	switch {
 	case errors.Is(err, auditreport.ErrNotAuditFile):
-		return problem.New(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
+		return problem.New(api.Usage, "check the path, or use another copy of the file", "%s: %v", file, err)
 	case errors.Is(err, auditreport.ErrDamaged):
-		return problem.New(api.BadSignature, "do not rely on it; ask for another copy", "%s is %v", file, err)
+		return problem.New(api.BadSignature, "do not trust this file, and request another copy", "%s: %v", file, err)
 	case errors.Is(err, canonical.ErrFuture):
-		return problem.New(api.Usage, "update starling", "%s was written by a newer Starling, or is damaged", file)
+		return problem.New(api.Usage, "update starling", "%s was written by a newer version of Starling, or is damaged", file)
 	case err != nil:
 		return err
 	}
 	return c.Result(sheet, func() {
 		trusted := ""
 		if pin == nil {
-			trusted = ", which you must know to be the swarm's"
+			trusted = "\nThe trust root was NOT CHECKED. Confirm that it belongs to the real swarm, or pass --root."
 		}
-		c.Print("%s\nnothing was changed since %s exported it; the keys are members' under trust root %s%s", plain.Lines(sheet.Text()), sheet.ExportedBy, sheet.Root, trusted)
+		c.Print("%s\nVerified: the file is unchanged since %s exported it.\nAll signers are members under trust root %s%s", plain.Lines(sheet.Text()), sheet.ExportedBy, sheet.Root, plain.Lines(trusted))
 	})
 }
 

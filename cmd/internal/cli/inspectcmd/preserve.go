@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/incident"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -37,17 +38,20 @@ func NewPreserve(c *cli.Env) *cobra.Command {
 	p := &preservation{c: c}
 	cmd := &cobra.Command{
 		Use:   "preserve [NODE]",
-		Short: "After an accident: keep all that a robot knows, signed, in one file",
-		Long: `Write one zip file with what a robot ran and who released it, its history, its whole
-logs and its metrics of a fortnight, all signed by the robot, and with what the operator's
-node knows of it. SUMMARY.txt in it is for people. Nothing ever trims or replaces the
-file. It may hold secrets, and only you can read it.
+		Short: "Save a robot's logs and history as a signed evidence bundle",
+		Long: `Save an evidence bundle after an incident. The bundle is a zip file with the
+releases that the robot ran and their signers, the robot's history, its complete
+logs, and two weeks of metrics, all signed by the robot. It also contains the
+records of the operator's node about the robot. Read SUMMARY.txt first.
 
-It works on the operator's laptop, and without NODE on the robot itself. If the robot is
-off, or its link breaks for good, the file has what there is, says what is missing, and
-the exit code is 11.
+Starling never truncates or overwrites the bundle. The bundle may contain
+secrets, so only your user account can read it.
 
---check verifies such a file, without a swarm or a network.`,
+Run the command on the operator's laptop, or without NODE on the robot itself.
+If the robot is offline or the connection is lost, the bundle contains the
+available data and lists the missing data. The exit code is then 11.
+
+Use --check to verify a bundle without a swarm or a network.`,
 		Example: `  starling preserve r07
   starling preserve r07 -o /media/stick/r07.zip --wait 1h
   starling preserve --check r07.zip`,
@@ -56,28 +60,28 @@ the exit code is 11.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch checks := cmd.Flags().Changed("check"); {
 			case checks && (len(args) > 0 || p.file != "" || p.wait != 0):
-				return problem.Usage("--check only reads a file: it takes no NODE, -o or --wait")
+				return problem.Usage("--check cannot be combined with NODE, -o or --wait")
 			case checks:
 				return checkPreserved(c, check, root)
 			case root != "":
-				return problem.Usage("--root goes with --check")
+				return problem.Usage("--root requires --check")
 			case p.wait < 0:
-				return problem.Usage("--wait: want a time above zero")
+				return problem.Usage("invalid --wait: expected a positive duration")
 			case len(args) > 0:
 				p.name = args[0]
 			}
 			err := p.run(cmd.Context())
 			if err != nil && cmd.Context().Err() != nil {
-				return problem.Ended(cmd.Context(), "it was ended before the file was whole: nothing was written")
+				return problem.Ended(cmd.Context(), "interrupted before the evidence bundle was complete: no file was written")
 			}
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&p.file, "out", "o", "", "the `file` to write, which must be new (default NODE-TIME.zip)")
-	f.Var((*human.Flag)(&p.wait), "wait", "how long the robot may be silent: a `time` (default 3m; none for a robot that is off)")
-	f.StringVar(&check, "check", "", "verify this `file`, and write nothing")
-	f.StringVar(&root, "root", "", "with --check: the trust root, 64 hexadecimal digits (default that of the swarm here)")
+	f.StringVarP(&p.file, "out", "o", "", "write the bundle to `file`, which must not exist (default NODE-TIME.zip)")
+	f.Var((*human.Flag)(&p.wait), "wait", "retry an unresponsive robot for this `duration` (default 3m, or no retries if the robot is offline)")
+	f.StringVar(&check, "check", "", "verify the evidence bundle in `file` instead of creating a bundle")
+	f.StringVar(&root, "root", "", "expected trust root for --check, as 64 hexadecimal digits (default: the local swarm's trust root)")
 	return cmd
 }
 
@@ -97,14 +101,14 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	defer p.v.Client.Close()
 	self := p.v.Status.Self
 	if p.name == "" && self.Operator {
-		return problem.New(api.Usage, "starling node ls", "name the robot: starling preserve NODE")
+		return problem.New(api.Usage, "starling node ls", "missing robot name: use \"starling preserve NODE\"")
 	}
 	p.name = cmp.Or(p.name, string(self.ID))
 	if !slices.ContainsFunc(p.v.Roster.Members, func(m member.Member) bool { return string(m.ID) == p.name }) {
 		return fmt.Errorf("%w: %q", node.ErrNoMember, p.name)
 	}
 	if p.name != string(self.ID) && self.Role != member.Operator.String() {
-		return fmt.Errorf("%w: logs may hold secrets, and a robot preserves only itself", node.ErrNotOperator)
+		return fmt.Errorf("%w: a robot can preserve only its own data, because logs may contain secrets", node.ErrNotOperator)
 	}
 	p.file = cmp.Or(p.file, p.name+time.Now().UTC().Format("-20060102-150405.zip"))
 	if _, err := os.Lstat(p.file); err == nil {
@@ -128,18 +132,18 @@ func (p *preservation) run(ctx context.Context) (err error) {
 		return err
 	}
 	printPreserved(p.c, p.file, checked, "")
-	p.c.Hint("keep a copy elsewhere; to read it: unzip -p %s SUMMARY.txt", human.ShellQuote(p.file))
+	p.c.Hint("store a copy on another machine. To read the summary, run: unzip -p %s SUMMARY.txt", human.ShellQuote(p.file))
 	if len(checked.Missing) == 0 {
 		return nil
 	}
 	if !checked.SignedByNode {
-		p.c.Hint("when %s is back, soon, for its logs rotate: starling preserve %s", p.name, p.name)
+		p.c.Hint("as soon as %s is online, and before its logs are rotated, run: starling preserve %s", p.name, p.name)
 	}
 	return problem.Outcome{Code: api.Partly}
 }
 
 func (p *preservation) existsError() error {
-	return problem.New(api.Refused, "name a new file with -o", "%s is there already, and is never written over", p.file)
+	return problem.New(api.Refused, "choose a different file name with -o", "%s already exists and will not be overwritten", p.file)
 }
 
 // collect fetches as much of the robot's files as possible, and then this node's records about the
@@ -154,7 +158,7 @@ func (p *preservation) collect(ctx context.Context) (all incident.Collection, er
 	}}
 	here := p.name == string(p.v.Status.Self.ID)
 	if m := p.v.Roster.ByID(member.ID(p.name)); m == nil {
-		all.Missing = []string{"everything from " + p.name + " itself: it is revoked, and cannot be asked"}
+		all.Missing = []string{"all data from " + p.name + ": the robot is revoked and cannot be contacted"}
 	} else {
 		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isMemberOnline(ctx, p.v.Client, p.name))
 		var disk *fs.PathError
@@ -163,9 +167,9 @@ func (p *preservation) collect(ctx context.Context) (all incident.Collection, er
 		}
 		all.Robot, all.Key, all.RequestID = f.Stream(file), m.Key, f.RequestID
 		if err != nil && f.Bytes == 0 {
-			all.Missing = []string{"everything from " + p.name + " itself: " + api.ProblemOf(err).Reason}
+			all.Missing = []string{"all data from " + p.name + ": " + api.ProblemOf(err).Reason}
 		} else if err != nil {
-			all.Missing = []string{fmt.Sprintf("the rest of the files of %s, after %s, and its signature: %s", p.name, human.FormatBytes(f.Bytes), api.ProblemOf(err).Reason)}
+			all.Missing = []string{fmt.Sprintf("the remaining files and the signature of %s (the download stopped after %s): %s", p.name, human.FormatBytes(f.Bytes), api.ProblemOf(err).Reason)}
 		}
 	}
 	if !here {
@@ -190,7 +194,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, nil, err
 	}
-	bar, told, wait := p.c.StartProgress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultWait)
+	bar, told, wait := p.c.StartProgress("preserve "+cmp.Or(q.Node, "local records")), false, cmp.Or(p.wait, defaultWait)
 	defer bar.Done()
 	f := &incident.Download{Call: p.v.Client.Evidence, Progress: func(done, total int64) {
 		told = false
@@ -200,7 +204,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 		passing := problem.HasCode(err, api.Partly) && (heard || expected) || problem.HasCode(err, api.Refused, api.Unreachable) && (heard || p.wait > 0 && q.Node != "")
 		if passing && silent < wait && !told {
 			bar.Done()
-			p.c.Note("%s; asking again for up to %s (--wait)", api.ProblemOf(err).Reason, human.FormatDuration(wait))
+			p.c.Note("%s; retrying for up to %s (--wait)", api.ProblemOf(err).Reason, human.FormatDuration(wait))
 			told = true
 		}
 		return passing && silent < wait
@@ -262,17 +266,17 @@ func checkPreserved(c *cli.Env, file, root string) error {
 	checked, err := incident.Verify(file)
 	switch {
 	case errors.Is(err, incident.ErrNotPreserved):
-		return problem.New(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
+		return problem.New(api.Usage, "check the path, or use another copy of the file", "%s: %v", file, err)
 	case errors.Is(err, evidence.ErrDamaged):
-		return problem.New(api.BadSignature, "do not rely on it; look for another copy", "%s is %v", file, err)
+		return problem.New(api.BadSignature, "do not trust this file, and use another copy", "%s: %v", file, err)
 	case err != nil:
 		return err
 	case pin != nil && *pin != checked.Root:
-		return problem.New(api.BadSignature, "if it is of another swarm that you know, name that one's root with --root", "%s is signed under trust root %s, not under %s", file, checked.Root, pin)
+		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but %s was expected", file, checked.Root, pin)
 	}
-	trusted := "nothing was changed; the keys are members' under trust root " + checked.Root.String()
+	trusted := "Verified: the bundle is unchanged. All signers are members under trust root " + checked.Root.String()
 	if pin == nil {
-		trusted += ", which you must know to be the swarm's"
+		trusted += "\nThe trust root was NOT CHECKED. Confirm that it belongs to the real swarm, or pass --root."
 	}
 	printPreserved(c, file, checked, trusted)
 	return nil
@@ -284,18 +288,18 @@ func printPreserved(c *cli.Env, file string, p *incident.VerifiedArchive, truste
 		c.PrintJSON(PreserveResult{"starling.preserved/v1", file, *p})
 		return
 	}
-	c.Print("%s holds %s of swarm %s as of %s: %d files, %s", file, p.Node, p.Swarm, p.Time.Local().Format("2006-01-02 15:04:05 MST"), p.Files, human.FormatBytes(p.Bytes))
+	c.Print("Evidence bundle %s: %s in swarm %s, collected %s (%d files, %s)", file, p.Node, p.Swarm, p.Time.Local().Format("2006-01-02 15:04:05 MST"), p.Files, human.FormatBytes(p.Bytes))
 	switch {
 	case !p.SignedByNode:
-		c.Print("signed by %s, and NOT by %s", p.CollectedBy, p.Node)
+		c.Print("Signed by %s only, NOT by %s", p.CollectedBy, p.Node)
 	case p.CollectedBy == p.Node:
-		c.Print("signed by %s", p.Node)
+		c.Print("Signed by %s", p.Node)
 	default:
-		c.Print("signed by %s and by %s", p.Node, p.CollectedBy)
+		c.Print("Signed by %s and %s", p.Node, p.CollectedBy)
 	}
-	c.Print("sha256 %x", p.Digest[:])
+	c.Print("SHA-256: %x", p.Digest[:])
 	if trusted != "" {
-		c.Print("%s", trusted)
+		c.Print("%s", plain.Lines(trusted))
 	}
 	for _, m := range p.Missing {
 		c.Print("%s missing: %s", c.Color(cli.Yellow, "!"), m)
