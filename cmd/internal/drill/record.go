@@ -32,7 +32,7 @@ const (
 type Record struct {
 	Schema    string       `json:"schema"`
 	Swarm     string       `json:"swarm"`
-	Drill     string       `json:"drill"`
+	Drill     string       `json:"drill"` // "revert" for the rollback drill
 	Simulated bool         `json:"simulated"`
 	Time      time.Time    `json:"time"`
 	Rule      string       `json:"rule"`
@@ -78,7 +78,7 @@ type List struct {
 func Load(h swarmdir.Dir) (*List, error) {
 	sealed, err := keystore.ReadFile(h.KeyFile(trust.RoleOperator))
 	if err != nil {
-		return nil, problem.New(api.Refused, "on the operator's laptop: starling drill ls", "records are verified by the operator's key: %v", err)
+		return nil, problem.New(api.Refused, "on the operator's laptop, run: starling drill ls", "cannot verify drill records without the operator key: %v", err)
 	}
 	key, _, err := trust.PublicOf(sealed)
 	if err != nil {

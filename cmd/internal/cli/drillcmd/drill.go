@@ -38,28 +38,55 @@ type definition struct {
 
 func definitions() []definition {
 	return []definition{{
-		use: "revert ROBOT", short: "Give a parked robot a release that fails, and see it come back", example: "r07",
-		how: `It signs a release drill-TIME that ends at once, and rolls it out to this robot alone. The
-robot's program is stopped for that, its hooks run, and the older release in its other slot
-is overwritten. Afterwards starling rollback needs --to: the drill is the last rollout.`,
-		rule:     "the robot tries the release and runs what it ran before, and the swarm takes the release back, all by themselves",
-		scenario: "bad-releases", limit: 5 * time.Minute, play: (*drillRun).revert,
+		use: "rollback ROBOT", short: "Test that a parked robot rolls back a failing release", example: "r07",
+		how: `The drill signs a release named drill-TIME, whose program exits immediately, and
+rolls it out to this robot only. The robot's program is stopped, its hooks run,
+and the previous release in its other slot is overwritten.
+
+Afterwards, "starling rollback" needs --to, because the drill is the most recent
+rollout.`,
+		rule:     "the robot activates the release, and both the robot and the swarm roll it back automatically",
+		scenario: "bad-releases", limit: 5 * time.Minute, play: (*drillRun).rollback,
 	}, {
-		use: "lose-leader", short: "Switch off the robot that leads, and see the others decide without it",
-		how:      "It names the robot, and waits until you have switched it off. The time counts from when it is missed.",
-		rule:     "another robot leads, and the swarm agrees on renewed trust metadata",
+		use: "lose-leader", short: "Test that the swarm keeps working without its leader",
+		how:      "The drill shows which robot is the leader, and waits until you shut it down.\nThe time limit starts when the leader is detected as offline.",
+		rule:     "another robot becomes the leader, and the swarm accepts renewed trust metadata",
 		scenario: "kill-the-leader", limit: 2 * time.Minute, play: (*drillRun).loseLeader,
 	}, {
-		use: "lose-operator BACKUP", short: "Fetch your backup and its passphrase, as if this laptop were lost", example: "orchard.backup",
-		how:      "It opens the file that starling key backup wrote, and compares it with the swarm. Nothing is changed.",
-		rule:     "the backup opens, its operator's key and spare node count today, enough deciding robots are on, and no release in use lies on this laptop alone",
+		use: "lose-operator BACKUP", short: "Test that your backup could replace this laptop", example: "orchard.backup",
+		how:      "The drill decrypts a backup from \"starling key backup\", and compares it with the\nswarm. Nothing is changed.",
+		rule:     "the backup can be decrypted, its operator key and spare node are still valid, the swarm has quorum, and no release in use is stored only on this laptop",
 		scenario: "operator-leaves", play: (*drillRun).loseOperator,
 	}, {
-		use: "freeze", short: "Freeze all updates for a moment, and see who hears it",
-		how:      "It freezes updates, and lets them go on again. The robots' hooks for a freeze run.",
-		rule:     "every robot that is on hears the freeze",
+		use: "freeze", short: "Test that a freeze reaches every online robot",
+		how:      "The drill freezes updates, and then clears the freeze. The robots run their\nfreeze hooks.",
+		rule:     "every online robot receives the freeze",
 		scenario: "emergency-stop", limit: 5 * time.Second, play: (*drillRun).freeze,
 	}}
+}
+
+// The rollback drill keeps its former name in records and their file names, which scripts read.
+const rollbackDrill, rollbackRecord = "rollback", "revert"
+
+// commandName returns the name of the command that creates records of the given drill.
+func commandName(recorded string) string {
+	if recorded == rollbackRecord {
+		return rollbackDrill
+	}
+	return recorded
+}
+
+// wrap breaks a paragraph into lines of at most 80 columns.
+func wrap(text string) string {
+	var lines []string
+	for _, word := range strings.Fields(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= 80 {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // NewDrill returns "starling drill".
@@ -68,7 +95,7 @@ func NewDrill(c *cli.Env) *cobra.Command {
 	for _, d := range definitions() {
 		all = append(all, oneDrill(c, d))
 	}
-	return cli.Group("drill", "Practise a failure, on parked robots or in the simulator, and keep a signed record", append(all, drillList(c))...)
+	return cli.Group("drill", "Rehearse a failure on parked robots or in the simulator", append(all, drillList(c))...)
 }
 
 func oneDrill(c *cli.Env, d definition) *cobra.Command {
@@ -77,22 +104,23 @@ func oneDrill(c *cli.Env, d definition) *cobra.Command {
 	line := strings.TrimSpace("starling drill " + name + " " + d.example)
 	cmd := &cobra.Command{
 		Use: d.use, Short: d.short, Args: cobra.MaximumNArgs(len(strings.Fields(wants))), Annotations: cli.Endless,
-		Long:    d.short + ".\n" + d.how + "\n\nIt is passed if " + d.rule + ". Else the exit code is 1.",
+		Long:    d.short + ".\n\n" + d.how + "\n\n" + wrap("The drill passes if "+d.rule+". Otherwise, the exit code is 1. The result is saved as a signed record."),
 		Example: "  " + line + "\n  " + line + " --yes --json\n  starling drill " + name + " --sim",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.arg = strings.Join(args, ""); wants != "" && (r.arg != "") == r.sim {
-				return problem.Usage("want either " + wants + " or --sim")
+				return problem.Usage("specify either " + wants + " or --sim")
 			}
 			return r.run(cmd.Context(), name)
 		},
 	}
-	cmd.Flags().BoolVar(&r.sim, "sim", false, "touch no robot: netsim plays its scenario "+d.scenario)
+	cmd.Flags().BoolVar(&r.sim, "sim", false, "run the netsim scenario "+d.scenario+" instead of using real robots")
 	if d.limit > 0 {
-		cmd.Flags().Var((*human.Flag)(&r.limit), "within", "the `time` in which it must be so")
+		cmd.Flags().Var((*human.Flag)(&r.limit), "within", "fail the drill if it takes longer than this `duration`")
 	}
 	switch name {
-	case "revert":
-		cmd.Flags().StringVar(&r.component, "component", manifest.DefaultComponent, "which part of the robot's software")
+	case rollbackDrill:
+		cmd.Aliases = []string{rollbackRecord}
+		cmd.Flags().StringVar(&r.component, "component", manifest.DefaultComponent, "`name` of the component to test")
 	case "lose-operator":
 		cli.BackupPassphraseFlag(cmd, &r.secret)
 	case "freeze":
@@ -120,6 +148,9 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		return err
 	}
 	r.record = drill.Record{Schema: drill.Schema, Drill: name, Time: time.Now().UTC().Truncate(time.Second), Rule: r.rule, Simulated: r.sim, Passed: true}
+	if name == rollbackDrill {
+		r.record.Drill = rollbackRecord
+	}
 	if _, r.record.Swarm, err = c.OwnNode(); err != nil {
 		return err
 	}
@@ -141,7 +172,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		play = r.play
 	}
 	if err := play(r, ctx); err != nil && ctx.Err() != nil {
-		return problem.Ended(ctx, "the drill was given up, and leaves no record; see what is left of it: starling status")
+		return problem.Ended(ctx, "the drill was interrupted, and no record was saved. To check the state of the swarm, run: starling status")
 	} else if err != nil {
 		return err
 	}
@@ -149,7 +180,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	err = c.Result(r.record, func() { c.Print("drill %s: %s; its signed record is %s", name, r.record.Result(), file) })
+	err = c.Result(r.record, func() { c.Print("Drill %s: %s\nSigned record: %s", name, r.record.Result(), file) })
 	if err == nil && !r.record.Passed {
 		return problem.Outcome{Code: api.Failed}
 	}
@@ -176,7 +207,7 @@ func (r *drillRun) simulate(ctx context.Context) error {
 	netsim, err := exec.LookPath(filepath.Join(filepath.Dir(self), "netsim"))
 	if err != nil {
 		if netsim, err = exec.LookPath("netsim"); err != nil {
-			return problem.New(api.Refused, "install Starling's package; or in a clone: go install ./cmd/netsim", "the simulator netsim is not here")
+			return problem.New(api.Refused, "install the Starling package, or run in a source checkout: go install ./cmd/netsim", "cannot find the simulator: netsim is not installed")
 		}
 	}
 	var said strings.Builder
@@ -186,9 +217,9 @@ func (r *drillRun) simulate(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if said.Len() == 0 { // netsim printed no verdict
-		return problem.New(api.Failed, "netsim run "+r.scenario, "the simulator has not run: %v", err)
+		return problem.New(api.Failed, "netsim run "+r.scenario, "cannot run the simulator: %v", err)
 	}
-	r.record.Rule = "the scenario ends as it expects, and every promise holds"
+	r.record.Rule = "the scenario has the expected outcome, and no invariant is violated"
 	r.observe(err == nil, "netsim run %s\n%s", r.scenario, strings.TrimSpace(said.String()))
 	return nil
 }
@@ -196,7 +227,7 @@ func (r *drillRun) simulate(ctx context.Context) error {
 func drillList(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the records of drills on this laptop, and verify their signatures",
+		Short: "List drill records and verify their signatures",
 		Example: `  starling drill ls
   starling drill ls --json
   starling drill ls --dir ./orchard`,
@@ -219,15 +250,15 @@ func drillList(c *cli.Env) *cobra.Command {
 }
 
 func printDrills(c *cli.Env, all *drill.List) {
-	rows := [][]string{{"WHEN", "DRILL", "RESULT"}}
+	rows := [][]string{{"TIME", "DRILL", "RESULT"}}
 	for _, d := range all.Drills {
-		rows = append(rows, []string{d.Time.Local().Format(time.DateTime), d.Drill, d.Result()})
+		rows = append(rows, []string{d.Time.Local().Format(time.DateTime), commandName(d.Drill), d.Result()})
 	}
 	c.Table(rows)
 	for _, path := range all.Unsigned {
-		c.Print("%s is changed, or not signed by this operator's key", path)
+		c.Print("INVALID RECORD: %s was modified, or is not signed by this laptop's operator key", path)
 	}
 	if len(all.Drills) == 0 {
-		c.Hint("starling drill --help")
+		c.Hint("to see the available drills, run: starling drill --help")
 	}
 }

@@ -37,7 +37,7 @@ import (
 )
 
 func (r *drillRun) freeze(ctx context.Context) error {
-	if err := r.c.Confirm("Freeze all updates for a moment? The robots' hooks for that run."); err != nil {
+	if err := r.c.Confirm("The robots will run their freeze hooks. Freeze all updates briefly?"); err != nil {
 		return err
 	}
 	all, err := r.v.Client.Nodes(ctx)
@@ -45,7 +45,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 		return err
 	}
 	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == gossip.Alive.String() }); i >= 0 {
-		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen on %s, and the drill would end that", all.Nodes[i].ID)
+		return problem.New(api.Refused, "when the freeze is no longer needed, run: starling freeze --clear", "cannot run the drill: updates are frozen on %s, and the drill would clear that freeze", all.Nodes[i].ID)
 	}
 	// The drill uses the next two counter values instead of the time. A real freeze therefore
 	// always has a higher counter, wherever and whenever it was signed.
@@ -55,7 +55,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	}
 	known := halt.Load(filepath.Join(cfg.Dir, "halt"))
 	if frozen, why := known.Halted(); frozen {
-		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", why)
+		return problem.New(api.Refused, "when the freeze is no longer needed, run: starling freeze --clear", "cannot run the drill while updates are frozen: %s", why)
 	}
 	t := halt.Token{Format: halt.Format, Swarm: r.record.Swarm, Counter: known.Counter() + 1, Halted: true, Reason: "a drill"}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // Ctrl-C must not leave updates frozen
@@ -63,7 +63,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	began := time.Now()
 	out, err := r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode())
 	if _, newer := operator.StaleCounter(err, t.Counter); newer {
-		return problem.New(api.Refused, "starling status", "somebody has frozen updates meanwhile, or let them go on; that counts, and the drill is given up")
+		return problem.New(api.Refused, "starling status", "drill canceled: someone froze or unfroze updates in the meantime, and that command stays in effect")
 	}
 	if err != nil {
 		return err
@@ -72,16 +72,16 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	for _, n := range all.Nodes {
 		if n.Role == member.Robot.String() && !n.Revoked && n.State == gossip.Alive.String() {
 			if on++; !slices.Contains(out.Told, string(n.ID)) {
-				r.observe(false, "%s has not answered: starling node show %[1]s", n.ID)
+				r.observe(false, "%s did not confirm the freeze. For details, run: starling node show %[1]s", n.ID)
 			} else if !slices.Contains(out.Apart, string(n.ID)) {
-				r.observe(true, "%s has heard it, BUT ONLY BY ITS NODE; there: systemctl status starling-freeze, and is its UDP port open?", n.ID)
+				r.observe(true, "%s received the freeze, but ITS FREEZE SERVICE DID NOT RESPOND. On that robot, check that the service's UDP port is open, and run: systemctl status starling-freeze", n.ID)
 			}
 		}
 	}
-	r.observe(on > 0 && took <= r.limit, "%d robots are on; within %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
+	r.observe(on > 0 && took <= r.limit, "%s online; members that confirmed the freeze within %s: %s", cli.Plural(on, "robot"), took, strings.Join(out.Told, " "))
 	t.Counter, t.Halted = t.Counter+1, false
 	if _, err = r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode()); err != nil {
-		r.observe(false, "updates are still frozen; see starling status: %s", problem.Of(err).Reason)
+		r.observe(false, "UPDATES ARE STILL FROZEN: cannot clear the freeze: %s. Check with: starling status", problem.Of(err).Reason)
 	}
 	return nil
 }
@@ -89,9 +89,9 @@ func (r *drillRun) freeze(ctx context.Context) error {
 func (r *drillRun) loseLeader(ctx context.Context) error {
 	q := r.v.Status.Quorum
 	if q.Leader == "" || q.Alive <= q.Need {
-		return problem.New(api.Refused, "switch more deciding robots on; or add --sim", "the swarm has no robot to spare: %s", q.Text)
+		return problem.New(api.Refused, "bring more voters online, or add --sim", "cannot run the drill: the swarm would have no quorum without its leader: %s", q.Text)
 	}
-	plain.Fprintf(r.c.Err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
+	plain.Fprintf(r.c.Err, "%s is the leader. Park it, then cut its power or run on it: sudo systemctl stop starlingd\n", q.Leader)
 	if _, err := drill.Poll(ctx, r.v.Client, time.Time{}, func(_ *node.Status, all []node.NodeView) bool {
 		return slices.ContainsFunc(all, func(n node.NodeView) bool {
 			return n.ID == q.Leader && !n.Online()
@@ -99,7 +99,7 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	defer r.c.Note("switch %s on again", q.Leader)
+	defer r.c.Note("Remember to start %s again.", q.Leader)
 	began, now := time.Now(), q
 	led, err := drill.Poll(ctx, r.v.Client, began.Add(r.limit), func(s *node.Status, _ []node.NodeView) bool {
 		now = s.Quorum
@@ -108,40 +108,40 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.observe(led, "another leads %s after %s was missed: %s", since(began), q.Leader, now.Text); !led {
+	if r.observe(led, "new leader elected within %s after %s went offline: %s", since(began), q.Leader, now.Text); !led {
 		return nil
 	}
 	var out keycmd.RenewResult
 	if err := r.runCommand(ctx, keycmd.NewRenew, &out); err != nil {
 		return err
 	}
-	r.observe(out.Published && since(began) <= r.limit, "the swarm has decided after %s: %s", since(began), out.Text)
+	r.observe(out.Published && since(began) <= r.limit, "trust metadata renewed after %s: %s", since(began), out.Text)
 	return nil
 }
 
 func (r *drillRun) loseOperator(context.Context) error {
 	if safefile.Missing(r.arg) {
-		return problem.New(api.Usage, "check the path; to write one: starling key backup FILE", "there is no %s", r.arg)
+		return problem.New(api.Usage, "check the path. To create a backup, run: starling key backup FILE", "%s does not exist", r.arg)
 	}
 	b, err := r.c.Keys().OpenBackup(r.arg, r.secret)
 	if err != nil {
-		r.observe(false, "the backup does not open: %s", problem.Of(err).Reason)
+		r.observe(false, "cannot open the backup: %s", problem.Of(err).Reason)
 		return nil
 	}
 	s := r.v.Status
-	r.observe(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup of %s opens, and is of this swarm", cli.FormatDay(time.Unix(b.Made, 0)))
+	r.observe(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup from %s can be decrypted and belongs to this swarm", cli.FormatDay(time.Unix(b.Made, 0)))
 	operator, _, err := trust.PublicOf(b.Operator)
-	r.observe(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "its operator's key counts")
+	r.observe(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "the backup's operator key is valid")
 	spare := r.v.Roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
-	r.observe(spare != nil && spare.ID != s.Self.ID, "its spare node is a member, and not this laptop")
+	r.observe(spare != nil && spare.ID != s.Self.ID, "the backup's spare node is a member of the swarm, and is not this laptop")
 	if len(b.Owner) == 0 {
-		r.c.Note("the owner's key is not in it: see that you find its own copy")
+		r.c.Note("warning: the backup does not contain the owner key. Check that you have a separate copy")
 	}
 	r.observe(s.Quorum.OK, "%s", s.Quorum.Text)
 	for _, seed := range s.Seeds {
 		rel, open := seed.Release, r.v.Swarm().OpenRollout(seed.Release.Component)
 		if rel.Digest == r.v.Swarm().Active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
-			r.observe(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
+			r.observe(seed.SafeToLeave, "robots have a copy of %s %s (%s)", rel.Component, &rel, seed.Variant)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ var failing = map[string]string{
 	operator.SettingsFiles[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
 }
 
-func (r *drillRun) revert(ctx context.Context) error {
+func (r *drillRun) rollback(ctx context.Context) error {
 	all, err := r.v.Client.Nodes(ctx)
 	if err != nil {
 		return err
@@ -179,15 +179,15 @@ func (r *drillRun) revert(ctx context.Context) error {
 	before := drill.ReportOf(all.Nodes, r.arg, r.component).Running
 	switch {
 	case r.component == manifest.AgentComponent:
-		return problem.Usage("this drill is for the robot's own software, not for component agent")
+		return problem.Usage("the rollback drill supports only your own components, not the component \"agent\"")
 	case r.v.Roster.ByID(member.ID(r.arg)) == nil:
-		return problem.New(api.Refused, "starling node ls", "there is no robot %s", r.arg)
+		return problem.New(api.Refused, "starling node ls", "no robot named %s", r.arg)
 	case before == nil:
-		return problem.New(api.Refused, "starling node show "+r.arg, "%s is off, or has not said that it runs a release of %s", r.arg, r.component)
+		return problem.New(api.Refused, "starling node show "+r.arg, "%s is offline, or has not reported a running release of %s", r.arg, r.component)
 	case r.v.Status.Halted:
-		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.Status.Halt)
+		return problem.New(api.Refused, "when the freeze is no longer needed, run: starling freeze --clear", "cannot run the drill while updates are frozen: %s", r.v.Status.Halt)
 	}
-	if err := r.c.Confirm(fmt.Sprintf("Is %s parked? Its %s is stopped, and the release before %s is overwritten there.", r.arg, r.component, before)); err != nil {
+	if err := r.c.Confirm(fmt.Sprintf("%s must be parked: the drill stops its program (%s), and overwrites the release that was installed before %s. Continue?", r.arg, r.component, before)); err != nil {
 		return err
 	}
 	started, err := r.shipFailing(ctx)
@@ -203,14 +203,14 @@ func (r *drillRun) revert(ctx context.Context) error {
 		return now.Final && back()
 	})
 	if err == nil {
-		r.observe(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Reason))
-		r.observe(now.Status == order.Reverted.String(), "the swarm has taken it back: %s", now.Text)
+		r.observe(back(), "%s activated %s and rolled back to %s within %s (reported phase: %s, reason: %s)", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rollout.Named(rep.Reason, nil)))
+		r.observe(now.Status == order.Reverted.String(), "the swarm rolled back the release: %s", now.Text)
 	}
 	if !now.Final { // the robot must not install the failing release once it is back at work
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
 		defer cancel()
 		if left := r.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
-			plain.Fprintf(r.c.Err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problem.Of(left).Reason, r.arg, started.ID)
+			plain.Fprintf(r.c.Err, "warning: the drill's rollout may still be in progress (%s). Keep %s parked, and run: starling rollback %d\n", problem.Of(left).Reason, r.arg, started.ID)
 		}
 	}
 	return err
