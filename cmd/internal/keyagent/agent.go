@@ -40,7 +40,7 @@ type agent struct {
 // process's life.
 func Serve(ctx context.Context, folder string, in io.Reader, out io.Writer) error {
 	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}), disableTracing()); err != nil {
-		return fmt.Errorf("keep the keys out of dumps: %w", err)
+		return fmt.Errorf("disable core dumps and tracing: %w", err)
 	}
 	return hold(ctx, folder, in, out, time.Now)
 }
@@ -51,7 +51,7 @@ func hold(ctx context.Context, folder string, in io.Reader, out io.Writer, now f
 	defer clear(h.secret)
 	n, _ := io.ReadFull(in, h.secret) // a short read is expected; the length is checked below
 	if n <= timeBytes || (n-timeBytes)%ed25519.SeedSize != 0 {
-		return errors.New("no keys were handed over: this is run by starling key unlock")
+		return errors.New("no keys received: this internal command is run only by \"starling key cache\"")
 	}
 	for at := timeBytes; at < n; at += ed25519.SeedSize {
 		key := ed25519.NewKeyFromSeed(h.secret[at : at+ed25519.SeedSize])

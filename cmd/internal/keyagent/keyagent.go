@@ -73,7 +73,7 @@ func checkPrivate(dir string) error {
 		return err
 	}
 	if s, ok := info.Sys().(*syscall.Stat_t); !ok || int(s.Uid) != os.Geteuid() || !info.IsDir() || info.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%s is not a folder of this user alone: remove it", dir)
+		return fmt.Errorf("%s is not a private directory of the current user: remove it", dir)
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func checkSameUser(conn *net.UnixConn) error {
 		return errors.Join(failed, err)
 	}
 	if uid != os.Geteuid() {
-		return fmt.Errorf("user %d is at the other end", uid)
+		return fmt.Errorf("the key cache socket is connected to a different user (uid %d)", uid)
 	}
 	return nil
 }

@@ -114,5 +114,5 @@ func TestAFolderThatOthersMayEnterIsNotUsed(t *testing.T) {
 	require.NoError(t, os.Mkdir(filepath.Dir(socket), 0o700))
 	require.NoError(t, os.Chmod(filepath.Dir(socket), 0o755))
 	err := hold(t.Context(), folder, bytes.NewReader(encodeKeys(time.Now(), []ed25519.PrivateKey{key})), io.Discard, time.Now)
-	require.ErrorContains(t, err, "not a folder of this user alone")
+	require.ErrorContains(t, err, "not a private directory of the current user")
 }

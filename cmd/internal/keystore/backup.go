@@ -88,9 +88,9 @@ func (s *Store) OpenBackup(file, secret string) (*Backup, error) {
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}
 	if !trust.IsBackup(data) {
-		return nil, problem.New(api.Usage, "name the file that starling key backup wrote, or a copy of the folder keys", "%s is no backup, or damaged", file)
+		return nil, problem.New(api.Usage, "give a file from \"starling key backup\", or a copy of the \"keys\" directory", "%s is not a backup file, or is damaged", file)
 	}
-	p, err := s.BackupPassphrase(secret, func() ([]byte, error) { return s.Ask("Passphrase of " + file) })
+	p, err := s.BackupPassphrase(secret, func() ([]byte, error) { return s.Ask("Passphrase for " + file) })
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func Save(h swarmdir.Dir, role string, data []byte) error {
 		return nil
 	}
 	if err := os.MkdirAll(h.Path("keys"), 0o700); err != nil {
-		return fmt.Errorf("write the %s's key: %w", role, err)
+		return fmt.Errorf("write the %s key: %w", role, err)
 	}
 	return safefile.Write(h.KeyFile(role), data, 0o600)
 }
@@ -126,7 +126,7 @@ func Copy(h swarmdir.Dir, from swarmdir.Dir) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("read the %s's key: %w", role, err)
+			return fmt.Errorf("read the %s key: %w", role, err)
 		}
 		if err := Save(h, role, data); err != nil {
 			return err

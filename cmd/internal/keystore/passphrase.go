@@ -41,7 +41,7 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	var files, last []*sealedFile
 	for _, f := range keyFiles(h, entries) {
 		if f.path, err = filepath.EvalSymlinks(f.path); errors.Is(err, fs.ErrNotExist) {
-			s.Note("warning: %s leads to a file that is not there, which keeps its passphrase; when it is back: starling key passwd", f.name)
+			s.Note("warning: %s links to a missing file, which keeps its old passphrase. When the file is available, run: starling key passwd", f.name)
 			continue
 		}
 		if err == nil {
@@ -62,7 +62,7 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 		}
 	}
 	if files = append(files, last...); len(files) == 0 {
-		return nil, problem.New(api.Refused, "on the operator's laptop: "+s.CommandLine, "%s holds no key with a passphrase", h.Path("keys"))
+		return nil, problem.New(api.Refused, "on the operator's laptop, run: "+s.CommandLine, "%s contains no passphrase-protected keys", h.Path("keys"))
 	}
 	return files, nil
 }
@@ -100,7 +100,7 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 	case given != "":
 		p = []byte(given)
 	case !s.Interactive:
-		return nil, problem.New(api.Usage, "set STARLING_NEW_PASSPHRASE, or name a file with --new-passphrase-file", "there is no terminal to ask for the new passphrase on")
+		return nil, problem.New(api.Usage, "set STARLING_NEW_PASSPHRASE, or use --new-passphrase-file", "cannot prompt for the new passphrase: no terminal")
 	default:
 		if _, _, err := s.unseal(first.path, first.oldData); err != nil {
 			return nil, err
@@ -121,16 +121,16 @@ func (s *Store) reseal(ctx context.Context, h swarmdir.Dir, files []*sealedFile)
 	lock := flock.New(h.Path("passwd.lock"))
 	defer lock.Close() //nolint:errcheck // nothing is written to it
 	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {
-		return nil, fmt.Errorf("wait for another starling key passwd: %w", err)
+		return nil, fmt.Errorf("wait for another \"starling key passwd\" to finish: %w", err)
 	}
 	for _, f := range files {
 		if data, err := ReadFile(f.path); err != nil || !bytes.Equal(data, f.oldData) {
-			return nil, problem.New(api.Refused, "again, with the passphrase that it has now: "+s.CommandLine, "another command has changed %s meanwhile; this one has changed nothing", f.name)
+			return nil, problem.New(api.Refused, "run the command again with the current passphrase: "+s.CommandLine, "nothing was changed: another command modified %s at the same time", f.name)
 		}
 	}
 	for _, f := range files {
 		if err := safefile.Write(f.path, f.newData, 0o600); err != nil {
-			return nil, problem.New(api.Failed, "when that is mended, the same again: "+s.CommandLine, "%v; the new passphrase opens so far: %s", err, cmp.Or(strings.Join(done, ", "), "-"))
+			return nil, problem.New(api.Failed, "fix the problem, then run the command again: "+s.CommandLine, "%v (files that already use the new passphrase: %s)", err, cmp.Or(strings.Join(done, ", "), "none"))
 		}
 		s.keepPrivate(f.path)
 		done = append(done, f.name)

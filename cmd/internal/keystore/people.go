@@ -25,10 +25,10 @@ const unfreezeRole = "unfreeze"
 // Roles lists all roles. Every operator also has the freeze, unfreeze and report roles, which can
 // be granted to other people too.
 var Roles = []Role{
-	{trust.RoleOwner, "which software may run, and whose keys count", func(k *trust.Keyring) *envelope.Keys { return &k.Owner }},
+	{trust.RoleOwner, "releases and key changes", func(k *trust.Keyring) *envelope.Keys { return &k.Owner }},
 	{trust.RoleOperator, "rollouts, invites, members", func(k *trust.Keyring) *envelope.Keys { return &envelope.Keys{Keys: k.Operator, Threshold: 1} }},
 	{"freeze", "freezing updates", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Estop }},
-	{unfreezeRole, "letting them go on", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.EstopClear }},
+	{unfreezeRole, "clearing a freeze", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.EstopClear }},
 	{"report", "results of simulations and bench tests", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Report }},
 }
 
@@ -40,7 +40,7 @@ func RoleNamed(name string) (Role, error) {
 			return r, nil
 		}
 	}
-	return Role{}, problem.New(api.Usage, "starling key ls", "%q is no role: want one of %s", name, strings.Join(names, ", "))
+	return Role{}, problem.New(api.Usage, "starling key ls", "invalid role %q: expected one of %s", name, strings.Join(names, ", "))
 }
 
 // People are the keys of a swarm and their holders. Its methods validate each change.
@@ -64,6 +64,15 @@ func PeopleOf(set *trust.Set, roster *member.Roster) *People {
 // Name returns the name of a key's holder. If the holder is unknown, it returns the key's short
 // form, which commands accept in place of a name.
 func (p *People) Name(k envelope.Key) string { return cmp.Or(p.Holders[k], k.Short()) }
+
+// describeKey names a key in a list of changes. It includes the fingerprint, which signers must
+// compare before they approve the change.
+func (p *People) describeKey(k envelope.Key) string {
+	if name := p.Holders[k]; name != "" {
+		return fmt.Sprintf("%s's key (fingerprint %s)", name, k.Short())
+	}
+	return "key " + k.Short()
+}
 
 // Names returns the sorted names of the keys' holders.
 func (p *People) Names(keys []envelope.Key) (all []string) {
@@ -101,20 +110,20 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 	holder, known := p.Holders[key]
 	switch _, has := p.Find(keys, name); {
 	case has:
-		return problem.New(api.Refused, fmt.Sprintf("for another key: starling key rm %s %s, and this again", r.Name, name), "%s has a key for role %s already", name, r.Name)
+		return problem.New(api.Refused, fmt.Sprintf("to use a different key, first run: starling key rm %s %s", r.Name, name), "%s already has a key for role %s", name, r.Name)
 	case known && holder != name:
-		return problem.New(api.Refused, "ask "+name+" for the line again", "key %s is that of %s", key.Short(), holder)
+		return problem.New(api.Refused, "ask "+name+" to send the public key again", "key %s belongs to %s", key.Short(), holder)
 	case known && !p.HasRole(key):
-		return problem.New(api.Refused, "it takes a new one: starling key new "+r.Name, "key %s was taken out before, and never counts again", key.Short())
+		return problem.New(api.Refused, "generate a new key: starling key new "+r.Name, "key %s was revoked and cannot be added again", key.Short())
 	case r.Name == trust.RoleOwner && p.HasRole(key), r.Name != trust.RoleOwner && slices.Contains(p.Owner.Keys, key):
-		return problem.New(api.Refused, "on that laptop: starling key new "+r.Name, "an owner's key counts for nothing else: an operator's is open while the agent runs")
+		return problem.New(api.Refused, "generate a separate key on that person's laptop: starling key new "+r.Name, "an owner key cannot have any other role, because operator keys stay decrypted while the agent runs")
 	}
 	for _, place := range p.keySets(r) {
 		if slices.Contains(place.Keys, key) {
 			continue
 		}
 		if len(place.Keys) == envelope.MaxSignatures {
-			return problem.New(api.Refused, "starling key ls; take somebody out first", "a role has at most %d people", envelope.MaxSignatures)
+			return problem.New(api.Refused, "remove another person from the role first. To list the holders, run: starling key ls", "a role can have at most %d people", envelope.MaxSignatures)
 		}
 		place.Keys, place.Threshold = append(place.Keys, key), max(1, place.Threshold)
 	}
@@ -134,7 +143,7 @@ func (p *People) Remove(r Role, name string) error {
 	keys := r.Keys(&p.Keyring).Keys
 	key, ok := p.Find(keys, name)
 	if !ok {
-		return problem.New(api.Usage, "starling key ls", "%s has no key for role %s; these have: %s", name, r.Name, strings.Join(p.Names(keys), ", "))
+		return problem.New(api.Usage, "starling key ls", "%s has no key for role %s (current holders: %s)", name, r.Name, strings.Join(p.Names(keys), ", "))
 	}
 	is := func(k envelope.Key) bool { return k == key }
 	for _, place := range p.keySets(r) {
@@ -146,10 +155,10 @@ func (p *People) Remove(r Role, name string) error {
 	for _, r := range Roles {
 		switch left := r.Keys(&p.Keyring); {
 		case len(left.Keys) == 0:
-			return problem.New(api.Refused, "give it to somebody else first: starling help key add", "%s is the last with a key for role %s", name, r.Name)
+			return problem.New(api.Refused, "grant the role to another person first; see: starling help key add", "cannot remove %s, the only holder of role %s", name, r.Name)
 		case uint(len(left.Keys)) < left.Threshold:
-			return problem.New(api.Refused, fmt.Sprintf("give it to somebody else first, or: starling key threshold %s %d-of-%d", r.Name, len(left.Keys), len(left.Keys)+1),
-				"role %s wants %d signatures, and without %s only %d could sign", r.Name, left.Threshold, name, len(left.Keys))
+			return problem.New(api.Refused, fmt.Sprintf("grant the role to another person first, or lower the threshold: starling key threshold %s %d-of-%d", r.Name, len(left.Keys), len(left.Keys)+1),
+				"role %s requires %d signatures, but without %s only %d could sign", r.Name, left.Threshold, name, len(left.Keys))
 		}
 	}
 	return nil
@@ -158,7 +167,7 @@ func (p *People) Remove(r Role, name string) error {
 // CheckName returns an error if name is not valid for a person.
 func CheckName(name string) error {
 	if !manifest.ValidName(name) {
-		return problem.Usage(fmt.Sprintf("name %q: want 1 to 32 of a-z 0-9 . - _", name))
+		return problem.Usage(fmt.Sprintf("invalid name %q: expected 1 to 32 characters from a-z, 0-9, \".\", \"-\" and \"_\"", name))
 	}
 	return nil
 }
@@ -171,7 +180,7 @@ func ParseKey(text string) (k envelope.Key, err error) {
 	text = strings.ToLower(text)
 	bare := text[:min(len(text), 2*len(k))]
 	if k.UnmarshalText([]byte(bare)) != nil || k.IsZero() || text != bare && text != FormatKey(k) {
-		return k, problem.New(api.Usage, "copy the whole line that was printed on the other laptop", "%q is no key: a digit is wrong or missing", text)
+		return k, problem.New(api.Usage, "copy the complete command that was printed on the other laptop", "invalid key %q: a digit is wrong or missing", text)
 	}
 	return k, nil
 }
@@ -180,12 +189,12 @@ func ParseKey(text string) (k envelope.Key, err error) {
 func DescribeChange(before *People, c trust.Change) (lines []string) {
 	after := &People{c.Keyring}
 	for _, l := range c.Releases {
-		lines = append(lines, fmt.Sprintf("release %s %s (%s) may run", l.Component, l.Ref.Version, l.Ref.Digest))
+		lines = append(lines, fmt.Sprintf("authorize release %s %s (%s)", l.Component, l.Ref.Version, l.Ref.Digest))
 	}
 	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
 	was, is := before.Delegated(), after.Delegated()
-	for i, role := range []string{"plan", "members", "start", "report", "freeze", unfreezeRole} {
+	for i, role := range []string{"plan", "members", "bootstrap", "report", "freeze", unfreezeRole} {
 		// Skip changes that follow from adding or removing an operator, which are listed above.
 		lines = append(lines, keyLines(before, after, role, was[i], is[i], func(k envelope.Key) bool {
 			return slices.Contains(before.Operator, k) != slices.Contains(after.Operator, k) && slices.Contains(is[i].Keys, k) == slices.Contains(after.Operator, k)
@@ -194,7 +203,7 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	var renamed []string
 	for k, name := range before.Holders {
 		if after.Holders[k] != name {
-			renamed = append(renamed, fmt.Sprintf("key %s of %s is called that of %s", k.Short(), name, after.Name(k)))
+			renamed = append(renamed, fmt.Sprintf("rename the holder of key %s from %s to %s", k.Short(), name, after.Name(k)))
 		}
 	}
 	slices.Sort(renamed)
@@ -206,16 +215,16 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 func keyLines(before, after *People, role string, was, is *envelope.Keys, skip func(envelope.Key) bool) (lines []string) {
 	for _, k := range was.Keys {
 		if !slices.Contains(is.Keys, k) && (skip == nil || !skip(k)) {
-			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts no more", role, k.Short(), before.Name(k)))
+			lines = append(lines, fmt.Sprintf("role %s: remove %s", role, before.describeKey(k)))
 		}
 	}
 	for _, k := range is.Keys {
 		if !slices.Contains(was.Keys, k) && (skip == nil || !skip(k)) {
-			lines = append(lines, fmt.Sprintf("%s: key %s of %s counts", role, k.Short(), after.Name(k)))
+			lines = append(lines, fmt.Sprintf("role %s: add %s", role, after.describeKey(k)))
 		}
 	}
 	if was.Threshold != is.Threshold {
-		lines = append(lines, fmt.Sprintf("%s: %d of %d must sign", role, is.Threshold, len(is.Keys)))
+		lines = append(lines, fmt.Sprintf("role %s: require %d of %d signatures", role, is.Threshold, len(is.Keys)))
 	}
 	return lines
 }

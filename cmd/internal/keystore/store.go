@@ -82,12 +82,12 @@ func (s *Store) AskNew(prompt string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	again, err := s.Ask("Once more")
+	again, err := s.Ask("Repeat the passphrase")
 	if err != nil {
 		return nil, err
 	}
 	if !bytes.Equal(p, again) {
-		return nil, problem.Usage("the two passphrases differ; nothing was made")
+		return nil, problem.Usage("the passphrases do not match; nothing was changed")
 	}
 	return p, nil
 }
@@ -95,12 +95,12 @@ func (s *Store) AskNew(prompt string) ([]byte, error) {
 // CheckLength returns an error if a new passphrase is too short.
 func CheckLength(passphrase []byte) error {
 	if n := len(passphrase); n < minPassphrase {
-		return problem.Usage(fmt.Sprintf("the passphrase has %d characters, want at least %d", n, minPassphrase))
+		return problem.Usage(fmt.Sprintf("the passphrase is too short: %d characters, the minimum is %d", n, minPassphrase))
 	}
 	return nil
 }
 
-// Open returns the private key of a role. An unlocked key needs no passphrase.
+// Open returns the private key of a role. A cached key needs no passphrase.
 func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 	path, data, err := s.readKey(h, role)
 	if err != nil {
@@ -116,7 +116,7 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 }
 
 // operatorPassphrase returns the passphrase of operator.key, which is also used to encrypt new
-// keys. If no known passphrase decrypts that file, it prompts, even if the key is unlocked.
+// keys. If no known passphrase decrypts that file, it prompts, even if the key is cached.
 func (s *Store) operatorPassphrase(h swarmdir.Dir) ([]byte, error) {
 	k, err := s.Unseal(h, trust.RoleOperator)
 	return k.passphrase, err
@@ -129,7 +129,7 @@ type OpenedKey struct {
 	role             string
 }
 
-// Unseal opens a role's key with its passphrase, even if the key is unlocked.
+// Unseal opens a role's key with its passphrase, even if the key is cached.
 func (s *Store) Unseal(h swarmdir.Dir, role string) (OpenedKey, error) {
 	path, data, err := s.readKey(h, role)
 	if err != nil {
@@ -146,13 +146,13 @@ func (s *Store) readKey(h swarmdir.Dir, role string) (path string, data []byte, 
 	path = h.KeyFile(role)
 	data, err = ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && !safefile.Missing(h.Path(swarmdir.RobotFile)) {
-		return "", nil, problem.New(api.Refused, "on the operator's laptop: "+s.CommandLine, "this needs the %s's key, which belongs on no robot", role)
+		return "", nil, problem.New(api.Refused, "on the operator's laptop, run: "+s.CommandLine, "this command needs the %s key, which must not be stored on a robot", role)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil, problem.New(api.Refused, "run this where the key is, or put it back from its copy", "the %s's key is not here: %s", role, path)
+		return "", nil, problem.New(api.Refused, "run the command on the machine that has the key, or restore the key file from a copy", "%s key not found: %s", role, path)
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("read the %s's key: %w", role, err)
+		return "", nil, fmt.Errorf("read the %s key: %w", role, err)
 	}
 	s.keepPrivate(path)
 	return path, data, nil
@@ -168,16 +168,16 @@ func (s *Store) keepPrivate(path string) {
 		return
 	}
 	if err := os.Chmod(path, 0o600); err != nil || open() { // on FAT, chmod can succeed without effect
-		s.Note("warning: other users of this machine may read %s, and its mode cannot be changed there: keep it on a disk of your own, or mount that one with umask=077", path)
+		s.Note("warning: other users of this machine can read %s, and its permissions cannot be changed. Move the file to a private disk, or mount the disk with umask=077", path)
 		return
 	}
-	s.Note("other users of this machine could read %s: it has mode 0600 now", path)
+	s.Note("warning: %s was readable by other users of this machine. Changed its mode to 0600", path)
 }
 
 func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {
 	k, err := s.unsealWith(path, data, nil)
 	if err == nil && k.role != role {
-		return OpenedKey{}, problem.New(api.Usage, "put the right file there", "%s holds the key of the %s", path, k.role)
+		return OpenedKey{}, problem.New(api.Usage, "replace the file with the correct key file", "wrong key file: %s contains a key for role %s", path, k.role)
 	}
 	return k, err
 }
@@ -226,8 +226,8 @@ func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 	}
 	switch {
 	case len(s.opened) > 0 && !s.Interactive:
-		return k, problem.New(api.Usage, "at a terminal each is asked for; to give all keys one passphrase: starling key passwd",
-			"%v; it opens another key here, so the keys may have different ones", err)
+		return k, problem.New(api.Usage, "run the command in a terminal to enter each passphrase. To give all keys the same passphrase, run: starling key passwd",
+			"%v (the passphrase is correct for another key, so the keys may have different passphrases)", err)
 	case len(s.opened) == 0 && given != nil:
 		return k, err
 	}
@@ -237,14 +237,14 @@ func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
 // promptAndUnseal prompts for the passphrase of a file, up to maxPrompts times.
 func (s *Store) promptAndUnseal(path string, data []byte) (OpenedKey, error) {
 	for asked := 1; ; asked++ {
-		p, err := s.Ask("Passphrase of " + path)
+		p, err := s.Ask("Passphrase for " + path)
 		if err != nil {
 			return OpenedKey{}, err
 		}
 		if k, err := s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxPrompts {
 			return k, err
 		}
-		fmt.Fprintln(s.Err, "that is not it; type it again")
+		fmt.Fprintln(s.Err, "Wrong passphrase. Try again.")
 	}
 }
 
@@ -277,7 +277,7 @@ func BuilderKey(path string) (ed25519.PrivateKey, error) {
 		return Generate(path, trust.RoleBuilder, nil)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the builder's key: %w", err)
+		return nil, fmt.Errorf("read the builder key: %w", err)
 	}
 	key, _, err := trust.OpenKey(data, nil)
 	if err != nil {
@@ -290,14 +290,14 @@ func BuilderKey(path string) (ed25519.PrivateKey, error) {
 func Generate(path, role string, passphrase []byte) (ed25519.PrivateKey, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate a key: %w", err)
 	}
 	data, err := trust.SealKey(key, role, passphrase)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate a key: %w", err)
 	}
 	return key, safefile.Write(path, data, 0o600)
 }
@@ -307,7 +307,7 @@ func ReadFile(path string) ([]byte, error) {
 	return bounded.ReadFile(path, "a key file", trust.MaxKeyBytes)
 }
 
-// UnlockedUntil reports whether a role's key is unlocked, and until when. It never prompts.
+// UnlockedUntil reports whether a role's key is cached, and until when. It never prompts.
 func UnlockedUntil(h swarmdir.Dir, role string) (time.Time, bool) {
 	data, err := ReadFile(h.KeyFile(role))
 	if err != nil {

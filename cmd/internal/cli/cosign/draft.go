@@ -72,9 +72,9 @@ func Read(file string) (*Draft, error) {
 	var d Draft
 	switch err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), &d); {
 	case err != nil || d.Kind != draftKind || d.Format == draftFormat && !d.hasOnePayload():
-		return nil, problem.New(api.Usage, "copy it again, whole", "%s is no draft, or only a part of one", file)
+		return nil, problem.New(api.Usage, "copy the complete file again", "%s is not a draft file, or is truncated", file)
 	case d.Format != draftFormat:
-		return nil, problem.New(api.Refused, "update starling on this machine", "%s has format %d, and this build reads %d", file, d.Format, draftFormat)
+		return nil, problem.New(api.Refused, "update starling on this machine", "%s has draft format %d, but this version of starling supports only format %d", file, d.Format, draftFormat)
 	}
 	return &d, nil
 }
@@ -97,7 +97,7 @@ func (d *Draft) VerifyBase(known *trust.Set) (*trust.Set, error) {
 	}
 	set, err := trust.Open(known.Root(), b, nil, time.Time{})
 	if err != nil {
-		return nil, problem.New(api.BadSignature, "name that swarm's directory with --dir", "the draft is for swarm %q, and not of the one that is here: %v", d.Swarm, err)
+		return nil, problem.New(api.BadSignature, "select that swarm's directory with --dir", "the draft is for swarm %q and does not match the local swarm's trust metadata: %v", d.Swarm, err)
 	}
 	if set.Ref().Targets <= known.Ref().Targets {
 		return known, nil
@@ -114,7 +114,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 			return nil, err
 		}
 		need := needOf(e, envelope.SwarmScope(d.Swarm), base.Roles().EstopClear)
-		line := fmt.Sprintf("updates go on, if they were frozen before %s", time.Unix(0, int64(min(t.Counter, 1<<63-1))).Format("2006-01-02 15:04"))
+		line := fmt.Sprintf("clear the freeze, if updates were frozen before %s", time.Unix(0, int64(min(t.Counter, 1<<63-1))).Format("2006-01-02 15:04"))
 		return &Review{People: before, Lines: []string{line}, needs: []trust.Need{need}}, nil
 	}
 	if len(d.Report) > 0 {
@@ -159,7 +159,7 @@ func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
 		return nil, nil, err
 	}
 	if t.Halted || t.Swarm != d.Swarm {
-		return nil, nil, problem.New(api.Usage, "make it anew: starling freeze --clear", "the draft is damaged")
+		return nil, nil, problem.New(api.Usage, "to create a new draft, run: starling freeze --clear", "the draft is damaged")
 	}
 	return e, &t, nil
 }
@@ -181,12 +181,12 @@ func (r *Review) Missing() string {
 	var all []string
 	for _, n := range r.needs {
 		others := slices.DeleteFunc(slices.Clone(n.Keys.Keys), func(k envelope.Key) bool { return slices.Contains(n.Signed, k) })
-		text := fmt.Sprintf("%d of %d signatures; it waits for %s", len(n.Signed), n.Keys.Threshold, strings.Join(r.People.Names(others), " or "))
+		text := fmt.Sprintf("%d of %d required signatures (waiting for %s)", len(n.Signed), n.Keys.Threshold, strings.Join(r.People.Names(others), " or "))
 		if !n.Met() && !slices.Contains(all, text) {
 			all = append(all, text)
 		}
 	}
-	return strings.Join(all, "; and ")
+	return strings.Join(all, ", and ")
 }
 
 // Sign signs d with the local keys whose signatures are still missing. It reports whether it added
@@ -253,8 +253,8 @@ func HandOver(d *Draft, r *Review, file, then string) error {
 	if err := d.Write(file); err != nil {
 		return err
 	}
-	return problem.New(api.BadSignature, fmt.Sprintf("there: starling key cosign %s; with that file back here: %s", human.ShellQuote(file), then),
-		"nothing has changed yet: %s has %s", file, r.Missing())
+	return problem.New(api.BadSignature, fmt.Sprintf("send the draft to each signer, who runs \"starling key cosign %s\". When the signed draft is back, run: %s", human.ShellQuote(file), then),
+		"nothing was changed yet: the draft %s has %s", file, r.Missing())
 }
 
 // reviewResult implements Review for the result of a simulation or a bench test.
@@ -271,16 +271,16 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 	all := base.Releases()
 	i := slices.IndexFunc(all, func(l trust.Listed) bool { return l.Ref.Digest == r.Release })
 	if i < 0 || e.Scope != scope {
-		return nil, problem.New(api.Refused, "make it anew: starling report sign", "the result is about no release that the owners of this swarm have signed")
+		return nil, problem.New(api.Refused, "to create a new draft, run: starling report sign", "the test result does not refer to a release that this swarm's owners have signed")
 	}
-	verdict := "has failed"
+	verdict := "failed"
 	if r.Passed {
-		verdict = "has passed"
+		verdict = "passed"
 	}
-	lines := []string{fmt.Sprintf("release %s %s (%s) %s its %s by %q: %d of %d runs failed",
+	lines := []string{fmt.Sprintf("release %s %s (%s) %s the %s, reported by %q: %d of %d runs failed",
 		all[i].Component, all[i].Ref.Version, r.Release, verdict, viewmodel.StageName(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
 	if r.Summary != "" {
-		lines = append(lines, fmt.Sprintf("it says: %q", r.Summary))
+		lines = append(lines, fmt.Sprintf("summary: %q", r.Summary))
 	}
 	return &Review{People: keystore.PeopleOf(base, nil), Lines: lines, needs: []trust.Need{needOf(e, scope, base.Roles().Report)}}, nil
 }

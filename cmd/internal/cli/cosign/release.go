@@ -83,11 +83,11 @@ func resumeDraft(c *cli.Env, file string, fresh *Draft, set *trust.Set) (*Draft,
 	r, err := d.Review(set)
 	switch {
 	case errors.Is(err, trust.ErrDraft):
-		c.Note("%s does not fit any more, for %s has published since: it is made anew", file, cmp.Or(set.Publisher(), "an operator"))
+		c.Note("Recreating the draft %s: it is outdated, because %s has since published other changes.", file, cmp.Or(set.Publisher(), "an operator"))
 	case err != nil:
 		return nil, err
 	case !slices.Equal(r.Lines, want.Lines):
-		c.Note("%s is about something else: it is made anew", file)
+		c.Note("Recreating the draft %s: it describes a different change.", file)
 	default:
 		return d, nil
 	}

@@ -25,16 +25,20 @@ func NewFreeze(c *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "freeze",
 		Aliases: []string{"halt"},
-		Short:   "Freeze all updates within reach, at once; it stops no motor",
-		Long: `Freeze updates: no robot that hears it fetches or starts anything new. Nobody has to
-agree, and robots pass it on to all that they reach, also where their node or yours does
-not run. It is no safety function, and replaces no emergency stop button: motors and
-programs go on. To take back what runs, also while updates are frozen: starling rollback.
-It lasts until --clear.
+		Short:   "Freeze all updates immediately (does not stop motors)",
+		Long: `Freeze all updates until you run "starling freeze --clear". A robot that
+receives the freeze does not download or activate new releases.
 
---prepare writes a file for a stick, with a signed freeze for each day of a year. With
---from, whoever has it can freeze updates on any robot, without key or passphrase, and can
-do nothing else.`,
+A freeze needs no quorum. Robots forward it to every member that they can reach,
+even if their node or your node is not running.
+
+A freeze is NOT a safety function and does not replace an emergency stop button.
+Motors and programs keep running. To roll back a release, use "starling
+rollback", which also works during a freeze.
+
+--prepare writes a freeze file for a USB drive, with a signed freeze for each
+day of the next year. Anyone who has the file can freeze updates from any robot
+with --from, without a key or passphrase. The file allows nothing else.`,
 		Example: `  starling freeze --reason "smoke in hall 2"
   starling freeze --clear
   sudo starling freeze --from /media/stick/freeze.json`,
@@ -45,7 +49,7 @@ do nothing else.`,
 			case err != nil:
 				return err
 			case clear && (prepares || uses) || prepares && uses:
-				return problem.Usage("want only one of --clear, --prepare and --from")
+				return problem.Usage("--clear, --prepare and --from cannot be combined")
 			case prepares:
 				return prepareFreezes(c, prepare, reason)
 			case uses:
@@ -57,16 +61,16 @@ do nothing else.`,
 			return Freeze(cmd.Context(), c, reason)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for people; at most 100 bytes")
-	cmd.Flags().BoolVar(&clear, "clear", false, "let updates go on")
-	cmd.Flags().StringVar(&prepare, "prepare", "", "freeze nothing now: write a year of signed freezes to this `file`")
-	cmd.Flags().StringVar(&from, "from", "", "use a `file` that --prepare has written, and no key")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show with the freeze, at most 100 bytes")
+	cmd.Flags().BoolVar(&clear, "clear", false, "clear the freeze, so that updates resume")
+	cmd.Flags().StringVar(&prepare, "prepare", "", "write a year of pre-signed freezes to `file`, without freezing now")
+	cmd.Flags().StringVar(&from, "from", "", "freeze using a `file` from --prepare instead of a key")
 	return cmd
 }
 
 func checkFreezeReason(reason string) error {
 	if len(reason) > 100 {
-		return problem.Usage(fmt.Sprintf("--reason has %d bytes, the limit is 100", len(reason)))
+		return problem.Usage(fmt.Sprintf("--reason is too long: %d bytes, the limit is 100", len(reason)))
 	}
 	return nil
 }
@@ -86,7 +90,7 @@ func Freeze(ctx context.Context, c *cli.Env, reason string) error {
 		defer v.Client.Close()
 	}
 	if h, err := c.Home(); err == nil && safefile.Missing(h.KeyFile(trust.RoleOperator)) {
-		c.Note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
+		c.Note("hint: to freeze without a key, use a prepared freeze file: sudo starling freeze --from FILE")
 	}
 	if _, err := v.Keys.Signer(); err != nil { // return a key error directly, without reportFreeze's diagnosis
 		return err
@@ -103,7 +107,7 @@ func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 		return err
 	}
 	defer v.Client.Close()
-	if err := c.Confirm("Let updates go on?"); err != nil {
+	if err := c.Confirm("Clear the freeze and resume updates?"); err != nil {
 		return err
 	}
 	if v.Trust.Roles().EstopClear.Threshold > 1 {
@@ -123,7 +127,7 @@ func reportFreeze(ctx context.Context, c *cli.Env, out *node.Halting, err error)
 	if alone || err != nil && c.LastClient == nil {
 		w := c.Revocation(ctx)
 		if c.LastClient = nil; w != nil { // keep Execute from checking for revocation again
-			return problem.New(api.Refused, w.Next, "NO ROBOT HAS HEARD IT: %s", w.Text)
+			return problem.New(api.Refused, w.Next, "NO ROBOT RECEIVED THE COMMAND: %s", w.Text)
 		}
 	}
 	if err != nil {
@@ -136,14 +140,15 @@ func reportFreeze(ctx context.Context, c *cli.Env, out *node.Halting, err error)
 func PrintResult(c *cli.Env, out *node.Halting) {
 	word := "UPDATES FROZEN"
 	if !out.Halted {
-		word = "updates go on"
+		word = "Freeze cleared"
 	}
-	c.Print("%s: %d members have heard it: %s", word, len(out.Told), strings.Join(out.Told, " "))
+	c.Print("%s: confirmed by %s: %s", word, cli.Plural(len(out.Told), "member"), strings.Join(out.Told, " "))
 	if len(out.Unheard) > 0 {
-		c.Print("not heard yet, others pass it on: %s", strings.Join(out.Unheard, " "))
+		c.Print("NOT CONFIRMED by %s: %s\nOther members will forward the command when they can reach them.", cli.Plural(len(out.Unheard), "member"), strings.Join(out.Unheard, " "))
 	}
 	if out.Halted {
-		c.Print("No motor stops, and what runs goes on.")
-		c.Hint("to take a release back, which works all the same: starling rollback; to go on: starling freeze --clear")
+		c.Print("Motors and programs KEEP RUNNING. Only updates are stopped.")
+		c.Hint("to roll back a release during the freeze, run: starling rollback")
+		c.Hint("to resume updates, run: starling freeze --clear")
 	}
 }

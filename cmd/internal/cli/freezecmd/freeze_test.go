@@ -28,6 +28,6 @@ func TestAFreezeThatReachesNoRobotFailsOnARevokedLaptop(t *testing.T) {
 	for _, unreachable := range [][]string{{"r01"}, nil} {
 		c := &cli.Env{Dir: string(home), Addr: "unix:" + socket, Out: io.Discard, Err: io.Discard}
 		err := reportFreeze(t.Context(), c, &node.Halting{Halted: true, Told: []string{"laptop"}, Unheard: unreachable}, nil)
-		require.ErrorContains(t, err, "NO ROBOT HAS HEARD IT: this laptop was revoked")
+		require.ErrorContains(t, err, "NO ROBOT RECEIVED THE COMMAND: this laptop was revoked")
 	}
 }

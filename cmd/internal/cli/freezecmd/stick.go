@@ -46,10 +46,10 @@ type Stick struct {
 
 func prepareFreezes(c *cli.Env, path, reason string) error {
 	if info, err := os.Stat(path); path == "" || err == nil && info.IsDir() {
-		return problem.Usage("--prepare wants the name of a file, such as " + filepath.Join(path, "freeze.json"))
+		return problem.Usage("--prepare requires a file name, such as " + filepath.Join(path, "freeze.json"))
 	}
 	if _, err := readStick(path); err != nil && !safefile.Missing(path) {
-		return problem.New(api.Refused, "name another file, or remove it", "%s is there, and holds something else", path)
+		return problem.New(api.Refused, "choose a different file name, or remove the file", "%s already exists and is not a freeze file", path)
 	}
 	cfg, swarm, err := c.OwnNode()
 	if err != nil {
@@ -64,8 +64,8 @@ func prepareFreezes(c *cli.Env, path, reason string) error {
 		return err
 	}
 	s := Stick{Schema: StickSchema, Swarm: swarm,
-		About: "On any robot: sudo starling freeze --from FILE. It freezes updates. It is no safety function, and replaces no emergency stop button."}
-	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: true, Reason: cmp.Or(reason, "by a stick"), Counter: swarmdir.CounterAbove(halt.Load(filepath.Join(cfg.Dir, "halt")).Counter())}
+		About: "To freeze updates, run on any robot: sudo starling freeze --from FILE. A freeze is not a safety function and does not replace an emergency stop button."}
+	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: true, Reason: cmp.Or(reason, "triggered with a freeze file"), Counter: swarmdir.CounterAbove(halt.Load(filepath.Join(cfg.Dir, "halt")).Counter())}
 	for range stickDays {
 		t.Counter += uint64(24 * time.Hour)
 		s.Freezes = append(s.Freezes, t.Seal().Sign(key).Encode())
@@ -80,12 +80,12 @@ func prepareFreezes(c *cli.Env, path, reason string) error {
 	}
 	s.Freezes = nil
 	return c.Result(s, func() {
-		c.Print("%s freezes updates of %s, without a key; make a new one before %s. Nothing is frozen now.", path, swarm, s.Until.Format(time.DateOnly))
-		c.Hint("when it is needed, on any robot: sudo starling freeze --from %s", human.ShellQuote(path))
+		c.Print("Saved freeze file %s for swarm %s. Replace it before %s.\nUpdates are NOT frozen by this command. Anyone who has the file can freeze them without a key.", path, swarm, s.Until.Format(time.DateOnly))
+		c.Hint("to freeze updates, run on any robot: sudo starling freeze --from %s", human.ShellQuote(path))
 	})
 }
 
-const newStick = "on the operator's laptop: starling freeze; for a new file: starling freeze --prepare FILE"
+const newStick = "run \"starling freeze\" on the operator's laptop. To create a new freeze file, run: starling freeze --prepare FILE"
 
 func readStick(path string) (*Stick, error) {
 	var s Stick
@@ -94,7 +94,7 @@ func readStick(path string) (*Stick, error) {
 		return nil, problem.New(api.Usage, "check that the path names a freeze file", "%v", err)
 	}
 	if err := json.Unmarshal(human.Text(data), &s); err != nil || s.Schema != StickSchema {
-		return nil, problem.New(api.Usage, newStick, "%s is not what starling freeze --prepare writes, or is damaged", path)
+		return nil, problem.New(api.Usage, newStick, "%s is not a freeze file, or is damaged", path)
 	}
 	return &s, nil
 }
@@ -125,17 +125,17 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 		return err
 	}
 	if reason != "" { // warn, but still freeze
-		c.Note("--reason is left out: the file has its own, which is signed")
+		c.Note("warning: --reason is ignored, because the freeze file contains a signed reason")
 	}
 	var known uint64
 	if cfg, swarm, err := c.OwnNode(); err == nil && c.Addr == "" { // otherwise the agent checks the swarm and the counter
 		if swarm != s.Swarm {
-			return problem.New(api.Refused, newStick, "nothing is frozen: %s is for swarm %s, and this is %s", path, s.Swarm, swarm)
+			return problem.New(api.Refused, newStick, "FREEZE FAILED: %s is for swarm %s, but this machine belongs to swarm %s", path, s.Swarm, swarm)
 		}
 		known = halt.Load(filepath.Join(cfg.Dir, "halt")).Counter()
 	}
 	known = max(known, s.missedCounter(path, time.Now()))
-	why := "is used up"
+	why := "has expired or has no unused freezes left"
 	for _, sealed := range s.Freezes {
 		var t halt.Token
 		if e, err := envelope.Decode(sealed, envelope.Halt); err != nil || e.Open(halt.Format, &t) != nil || !t.Halted || t.Counter <= known {
@@ -145,19 +145,19 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 		switch higher, old := operator.StaleCounter(err, t.Counter); {
 		case err == nil:
 			if err := safefile.Write(path+usedSuffix, fmt.Appendln(nil, t.Counter), 0o644); err != nil {
-				c.Note("warning: the stick does not remember this use: %v", err)
+				c.Note("warning: cannot record this use next to the freeze file: %v", err)
 			}
 			if len(out.Unheard) > 0 {
-				c.Note("warning: a --clear that only those out of reach know of may end this freeze: look again when they are back")
+				c.Note("warning: an unreachable member may hold a newer \"freeze --clear\" that cancels this freeze. Check the status again when those members reconnect")
 			}
 			return c.Result(out, func() { PrintResult(c, out) })
 		case old:
 			known = higher
 		case strings.Contains(err.Error(), envelope.ErrUnsigned.Error()):
-			why = "is not signed by a key that counts today"
+			why = "is not signed by a currently valid key"
 		default:
 			return err
 		}
 	}
-	return problem.New(api.Refused, newStick, "nothing is frozen: %s %s", path, why)
+	return problem.New(api.Refused, newStick, "FREEZE FAILED: %s %s", path, why)
 }

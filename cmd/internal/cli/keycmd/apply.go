@@ -52,7 +52,7 @@ type ChangeResult struct {
 
 // StolenFlag defines --stolen.
 func StolenFlag(cmd *cobra.Command, stolen *bool) {
-	cmd.Flags().BoolVar(stolen, "stolen", false, "somebody else may have the old key: wait for no robot and no rollout, and revoke its other laptops and spare nodes")
+	cmd.Flags().BoolVar(stolen, "stolen", false, "treat the old key as stolen: do not wait for quorum or for rollouts, and revoke its holder's other laptops and spare nodes")
 }
 
 // BeginChange connects to the agent and prepares a change of keys. The caller closes the client.
@@ -66,7 +66,7 @@ func BeginChange(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err e
 	}
 	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // the directory may hold only keys
 		a.Operator.Client.Close()
-		return nil, problem.New(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.Operator.Status.Swarm, a.Home)
+		return nil, problem.New(api.Refused, "use --addr to connect to an agent of the swarm that the keys belong to", "the agent belongs to swarm %s, but %s holds the keys of a different swarm", a.Operator.Status.Swarm, a.Home)
 	}
 	dated := *a.Operator.Status
 	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have bootstrapped the swarm with any date
@@ -137,27 +137,27 @@ func (a *Change) removesSigner(r *cosign.Review) bool {
 func (a *Change) confirm(r *cosign.Review) error {
 	lines := slices.Clone(r.Lines)
 	if names := a.revoked(r); len(names) > 0 {
-		lines = append(lines, "revoked: "+strings.Join(names, ", "))
+		lines = append(lines, "revoke these members: "+strings.Join(names, ", "))
 	}
 	if a.removesSigner(r) && a.Operator.Status.Order != nil {
-		lines = append(lines, "the swarm starts anew with the same deciding robots; what runs goes on")
+		lines = append(lines, "re-bootstrap the swarm with the same voters (programs keep running)")
 		for _, o := range a.Operator.Status.Open() {
 			if !a.stolen {
-				return problem.New(api.Refused, fmt.Sprintf("starling rollout wait %d, and this again; if the key is in wrong hands: --stolen", o.ID),
-					"rollout %d of %s is %s, and would end", o.ID, &o.Release, o.Status)
+				return problem.New(api.Refused, fmt.Sprintf("if the key was stolen, add --stolen. Otherwise, try again after: starling rollout wait %d", o.ID),
+					"cannot change keys now: the change would end rollout %d (%s), which is still in progress", o.ID, &o.Release)
 			}
 			lines = append(lines, DescribeEnd(a.Operator, o))
 		}
 	}
-	return a.c.ConfirmChange(lines, "Do this?")
+	return a.c.ConfirmChange(lines, "Apply these changes?")
 }
 
 // DescribeEnd explains what a re-bootstrap does to an open rollout.
 func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
 	if v.Status.Order.Level < rollout.ChoiceLevel {
-		return fmt.Sprintf("rollout %d ends: robots on %s go back", r.ID, &r.Release)
+		return fmt.Sprintf("end rollout %d: robots that have installed %s roll back", r.ID, &r.Release)
 	}
-	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
+	return fmt.Sprintf("end rollout %d: robots that have installed %s keep it until the next rollout", r.ID, &r.Release)
 }
 
 // updateMembers edits the given members to reflect a change of keys. It gives the operator role to
@@ -212,7 +212,7 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return slices.Contains(of, envelope.KeyOf(k)) })
 	}
 	if among(is) < 0 {
-		return problem.New(api.Refused, "have one of them do it: "+strings.Join(r.People.Names(is), ", "), "it takes an operator whose key counts afterwards, and that here does not")
+		return problem.New(api.Refused, "ask one of these operators to run the command: "+strings.Join(r.People.Names(is), ", "), "cannot publish the change: this laptop has no operator key that stays valid after the change")
 	}
 	b, err := trust.DecodeBundle(d.Trust)
 	if err != nil {
@@ -225,14 +225,14 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 	if err != nil {
 		return err
 	}
-	out := &ChangeResult{Changes: r.Lines, Revoked: a.revoked(r), Text: "the swarm has decided it"}
+	out := &ChangeResult{Changes: r.Lines, Revoked: a.revoked(r), Text: "the swarm has accepted the change"}
 	if !a.stolen {
 		if err := a.Operator.AwaitQuorum(ctx); err != nil {
 			return err
 		}
 	}
 	if a.removesSigner(r) || among(was) < 0 {
-		out.Text = "members hear of it now, and those that are away when they come back"
+		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
 		err = Rebootstrap(ctx, a.Operator, node.Successors{
 			Trust: set, Members: func(all []member.Member) { a.updateMembers(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
 		}, !a.stolen)
@@ -296,11 +296,11 @@ func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
 		return err
 	}
-	who := "somebody"
+	who := "another operator"
 	if a.Operator.Refresh(ctx) == nil && a.Operator.Trust.Ref() != known && a.Operator.Trust.Publisher() != "" {
 		who = a.Operator.Trust.Publisher()
 	}
-	return problem.New(api.Refused, a.c.CommandLine, "nothing has changed: %s was first with another change of the swarm", who)
+	return problem.New(api.Refused, "run the command again: "+a.c.CommandLine, "nothing was changed: %s published a conflicting change first", who)
 }
 
 // finish updates the swarm directory and its agent to the new trust metadata, and prints the
@@ -327,15 +327,15 @@ func (a *Change) finish(ctx context.Context, out *ChangeResult) error {
 	}
 	out.Schema = "starling.amended/v1"
 	return a.c.Result(out, func() {
-		a.c.Print("done: %s", out.Text)
+		a.c.Print("Done: %s.", out.Text)
 		if a.stolen {
-			a.c.Print("What the old key has done stays: look at starling node ls, release ls and invite ls.")
+			a.c.Print("Changes made with the stolen key are NOT undone. Review them with:\n  starling node ls\n  starling release ls\n  starling invite ls")
 		}
 		if operator {
-			a.c.Print("A stick from starling freeze --prepare counts no more: prepare a new one.")
+			a.c.Print("Freeze files signed with the old key no longer work. To create a new file, run: starling freeze --prepare FILE")
 		}
 		if owner || operator {
-			a.c.Hint("your backup has the old key: starling key backup FILE")
+			a.c.Hint("your backup contains the old key. To create a new backup, run: starling key backup FILE")
 		}
 	})
 }
@@ -350,7 +350,7 @@ func (a *Change) updateAgentKey(ctx context.Context) error {
 		}
 	}
 	if m := a.Operator.Roster.ByID(a.Operator.Status.Self.ID); a.c.Addr != "" || m == nil || m.Key != a.OwnNodeKey() {
-		a.c.Note("if the agent of this laptop runs, start it again: it has the old key")
+		a.c.Note("warning: if \"starling agent\" is running on this laptop, restart it so that it loads the new key")
 		return nil
 	}
 	key, err := a.c.Keys().Open(a.Home, trust.RoleOperator)
@@ -358,7 +358,7 @@ func (a *Change) updateAgentKey(ctx context.Context) error {
 		return err
 	}
 	if _, err := a.Operator.Client.SetOperatorKey(ctx, key); err != nil {
-		return errors.Join(problem.New(api.Unreachable, "start it again: starling agent", "the swarm goes by the new key, and the agent here has not got it"), err)
+		return errors.Join(problem.New(api.Unreachable, "restart the agent: starling agent", "the swarm now uses the new operator key, but the key could not be sent to this laptop's agent"), err)
 	}
 	return nil
 }
@@ -366,7 +366,7 @@ func (a *Change) updateAgentKey(ctx context.Context) error {
 // CheckOperatorKey returns an error unless the key is an operator's key of the swarm.
 func CheckOperatorKey(v *operator.Operator, operator ed25519.PrivateKey) error {
 	if k := envelope.KeyOf(operator); !slices.Contains(v.Trust.Operator().Keys, k) {
-		return problem.New(api.Refused, "ask a robot of the key's own swarm: --addr", "swarm %s is run by another operator's key than %s", v.Status.Swarm, k.Short())
+		return problem.New(api.Refused, "use --addr to connect to a robot of the swarm that the key belongs to", "swarm %s does not accept this operator key (fingerprint %s)", v.Status.Swarm, k.Short())
 	}
 	return nil
 }

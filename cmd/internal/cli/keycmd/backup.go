@@ -37,15 +37,21 @@ func keyBackup(c *cli.Env) *cobra.Command {
 	var secret string
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write one file with which another laptop takes this one's place",
-		Long: `Write a file that holds all that an operator needs: both keys, a spare node that is a
-member of the swarm from now on, the swarm's documents and where its members are. When this
-laptop is lost, starling restore FILE on another one takes its place and revokes it.
+		Short: "Create a backup for restoring this laptop's role",
+		Long: `Create an encrypted backup of everything that an operator needs: the owner and
+operator keys, the swarm's metadata, the members' addresses, and a spare node.
+The spare node is added to the swarm now, and is the identity of the laptop that
+restores the backup.
 
-The file has a passphrase of its own; who finds it without that has nothing. Keep the two
-apart, and neither on this laptop. One file is enough for good: members that join later are
-found. Write another when an owner's or operator's key changes, and after starling restore:
-that laptop is the file's spare node then, and the file leads to no other.`,
+If this laptop is lost, run "starling restore FILE" on another laptop. That
+laptop replaces this laptop and revokes it.
+
+The backup has its own passphrase and is useless without it. Store the backup
+and its passphrase separately, and keep neither on this laptop.
+
+The backup stays usable when more members join. Create a new backup after an
+owner or operator key changes, and after "starling restore", which uses up the
+backup's spare node.`,
 		Example: `  starling key backup /media/stick/orchard.backup
   starling key backup orchard.backup --backup-passphrase-file backup.txt
   starling key backup orchard.backup --json`,
@@ -58,7 +64,7 @@ that laptop is the file's spare node then, and the file leads to no other.`,
 
 func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	if !safefile.Missing(file) {
-		return problem.New(api.Refused, "choose another name", "%s is there already", file)
+		return problem.New(api.Refused, "choose a different file name", "%s already exists", file)
 	}
 	h, err := c.Home()
 	if err != nil {
@@ -66,7 +72,7 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	}
 	config, err := config.ReadFile(h.Path(swarmdir.OperatorFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return problem.New(api.Refused, "on the operator's laptop: "+c.CommandLine, "%s is no operator's directory", h)
+		return problem.New(api.Refused, "on the operator's laptop, run: "+c.CommandLine, "%s is not an operator's swarm directory", h)
 	}
 	if err != nil {
 		return err
@@ -75,7 +81,9 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 	if err != nil {
 		return err
 	}
-	p, err := c.Keys().BackupPassphrase(secret, func() ([]byte, error) { return c.Keys().AskNew("Passphrase for the backup, not that of the keys") })
+	p, err := c.Keys().BackupPassphrase(secret, func() ([]byte, error) {
+		return c.Keys().AskNew("New passphrase for the backup (different from the keys' passphrase)")
+	})
 	if err != nil {
 		return err
 	}
@@ -123,7 +131,7 @@ func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, 
 	}
 	defer v.Client.Close()
 	if !v.Status.Self.Operator {
-		return nil, problem.New(api.Refused, "starling agent, and then again, without --addr", "the agent that answers is %s, and the backup is for the node of this laptop", v.Status.Self.ID)
+		return nil, problem.New(api.Refused, "start \"starling agent\" on this laptop, then run the command again without --addr", "a backup requires this laptop's own agent, but the command is connected to %s", v.Status.Self.ID)
 	}
 	if err := CheckOperatorKey(v, operator); err != nil {
 		return nil, err
@@ -144,10 +152,10 @@ func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, 
 }
 
 func printBackup(c *cli.Env, file string, b *keystore.Backup, m *member.Member) {
-	c.Print("%s holds the way back into %s: whoever restores it becomes %s", file, b.Swarm, m.ID)
+	c.Print("Saved backup %s of swarm %s. A laptop that restores it becomes member %s.", file, b.Swarm, m.ID)
 	if len(b.Owner) == 0 {
-		c.Print("The owner's key is not here, and so not in it: keep its own copy.")
+		c.Print("The backup does NOT contain the owner key, which is not on this laptop. Back up the owner key separately.")
 	}
-	c.Print("Keep it away from this laptop, and its passphrase away from both.")
-	c.Hint("on another laptop, when this one is lost: starling restore %s", human.ShellQuote(file))
+	c.Print("Store the backup and its passphrase in separate places, and keep neither on this laptop.")
+	c.Hint("if this laptop is lost, run on another laptop: starling restore %s", human.ShellQuote(file))
 }

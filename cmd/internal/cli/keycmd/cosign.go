@@ -30,9 +30,12 @@ type CosignResult struct {
 func keyCosign(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cosign FILE.draft",
-		Short: "Add your signature to what several must sign",
-		Long: `Show all that a draft changes, ask, and add the signature of the key here to the file.
-It needs neither an agent nor a network. A draft holds no secret: send it any way.`,
+		Short: "Sign a draft that needs several signatures",
+		Long: `Show every change in a draft, prompt for confirmation, and sign the draft file
+with the key on this laptop.
+
+The command needs no agent and no network. A draft contains no secrets, so you
+can send it over any channel.`,
 		Example: `  starling key cosign nav-1.5.0.star.draft
   starling key cosign keys.draft --dir /media/stick/orchard
   starling key cosign keys.draft --yes --json`,
@@ -63,13 +66,13 @@ func runCosign(c *cli.Env, file string) error {
 		return explainOutdated(err, base)
 	}
 	if r.Missing() != "" {
-		if err := c.ConfirmChange(r.Lines, "Sign this?"); err != nil {
+		if err := c.ConfirmChange(r.Lines, "Sign this draft?"); err != nil {
 			return err
 		}
 		if signed, err := cosign.Sign(c, h, d, r); err != nil {
 			return err
 		} else if !signed {
-			return problem.New(api.Refused, "send it to them; starling key ls shows the keys here", "no key here can add to %s: it has %s", file, r.Missing())
+			return problem.New(api.Refused, "send the draft to one of those people. To list the keys on this laptop, run: starling key ls", "no key on this laptop can add a missing signature: %s has %s", file, r.Missing())
 		}
 		if r, err = d.Review(base); err != nil {
 			return err
@@ -81,12 +84,12 @@ func runCosign(c *cli.Env, file string) error {
 	out := CosignResult{"starling.cosigned/v1", file, r.Lines, r.Missing()}
 	return c.Result(out, func() {
 		if out.Lacks != "" {
-			c.Print("signed: %s has %s", file, out.Lacks)
-			c.Hint("there: starling key cosign %s", human.ShellQuote(file))
+			c.Print("Signed. %s now has %s.", file, out.Lacks)
+			c.Hint("send the draft to the next signer, who runs: starling key cosign %s", human.ShellQuote(file))
 			return
 		}
-		c.Print("%s has all the signatures that it needs", file)
-		c.Hint("send it back to who made it, or on an operator's laptop: starling key publish %s", human.ShellQuote(file))
+		c.Print("%s has all required signatures.", file)
+		c.Hint("return the draft to its author, or run on an operator's laptop: starling key publish %s", human.ShellQuote(file))
 	})
 }
 
@@ -96,15 +99,15 @@ func explainOutdated(err error, now *trust.Set) error {
 	if !errors.Is(err, trust.ErrDraft) {
 		return err
 	}
-	return problem.New(api.Refused, "type the command that made it again, and collect the signatures anew",
-		"the draft does not fit the swarm's keys and releases: %s has published last, on %s; or it was altered", cmp.Or(now.Publisher(), "an operator"), now.SignedAt().Local().Format("2006-01-02 15:04"))
+	return problem.New(api.Refused, "run the command that created the draft again, and collect new signatures",
+		"the draft is outdated or was modified: it does not match the current trust metadata, which %s published on %s", cmp.Or(now.Publisher(), "an operator"), now.SignedAt().Local().Format("2006-01-02 15:04"))
 }
 
 func keyPublish(c *cli.Env) *cobra.Command {
 	var stolen bool
 	cmd := &cobra.Command{
 		Use:   "publish FILE.draft",
-		Short: "Give the swarm a draft that enough people have signed",
+		Short: "Publish a draft that has all required signatures",
 		Example: `  starling key publish keys.draft
   starling key publish unfreeze.draft
   starling key publish keys.draft --stolen --yes`,
@@ -129,14 +132,14 @@ func publishDraft(ctx context.Context, c *cli.Env, file string, stolen bool) err
 		return err
 	}
 	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.Operator.Trust.Bundle().Targets) {
-		return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm has it already"})
+		return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the draft was already published"})
 	}
 	r, err := d.Review(a.Operator.Trust)
 	if err != nil {
 		return explainOutdated(err, a.Operator.Trust)
 	}
 	if lacks := r.Missing(); lacks != "" {
-		return problem.New(api.BadSignature, "there: starling key cosign "+human.ShellQuote(file), "nothing has changed: %s has %s", file, lacks)
+		return problem.New(api.BadSignature, "send the draft to the next signer, who runs: starling key cosign "+human.ShellQuote(file), "nothing was changed: %s has only %s", file, lacks)
 	}
 	if err := a.confirm(r); err != nil {
 		return err
@@ -149,7 +152,7 @@ func publishDraft(ctx context.Context, c *cli.Env, file string, stolen bool) err
 	}
 	out, err := a.Operator.Client.Halt(ctx, d.Halt)
 	if _, old := operator.StaleCounter(err, 0); old {
-		return problem.New(api.Refused, "starling status; if they are frozen: starling freeze --clear", "somebody has frozen updates, or let them go on, since the draft was made")
+		return problem.New(api.Refused, "check \"starling status\". If updates are still frozen, run: starling freeze --clear", "the draft is outdated: updates were frozen or unfrozen after it was created")
 	} else if err != nil {
 		return err
 	}

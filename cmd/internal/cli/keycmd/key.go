@@ -8,7 +8,7 @@ import (
 
 // NewKey returns "starling key".
 func NewKey(c *cli.Env) *cobra.Command {
-	return cli.Group("key", "List, rotate, split, back up, renew and unlock keys",
+	return cli.Group("key", "List, rotate, back up, renew and cache signing keys",
 		keyLs(c), keyBackup(c), keyRotate(c), NewRenew(c), keyNew(c), keyAdd(c), keyRm(c), keyThreshold(c), keyCosign(c), keyPublish(c),
-		keyPasswd(c), keyUnlock(c), keyLock(c), keyHold(c))
+		keyPasswd(c), keyCache(c), keyForget(c), keyHold(c))
 }

@@ -54,7 +54,7 @@ type localKey struct {
 func keyLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "Show which keys count for what, who holds them, and what happens if one is lost",
+		Short: "List the roles, their key holders, and this laptop's keys",
 		Example: `  starling key ls
   starling key ls --json
   starling key ls --dir ./orchard`,
@@ -74,7 +74,7 @@ func knownKeys(ctx context.Context, c *cli.Env, h swarmdir.Dir) (*trust.Set, *me
 	if !problem.HasCode(err, api.Unreachable) || c.Addr != "" {
 		return nil, nil, err
 	}
-	c.Note("no agent answers: this is what was known here last")
+	c.Note("warning: the agent is not reachable; showing the last saved key list")
 	set, err := h.Trust()
 	return set, nil, err
 }
@@ -114,13 +114,13 @@ func ifLost(role string, keys *envelope.Keys) string {
 	spare := len(keys.Keys) - int(keys.Threshold)
 	switch {
 	case role == trust.RoleOwner && spare == 0:
-		return "without a copy nobody can ever sign a release again: starling key backup, or one more owner"
+		return "no release can ever be signed again, unless the key has a backup. Add another owner, or run: starling key backup FILE"
 	case role == trust.RoleOwner:
-		return "the others go on, and take it out: starling key rm owner NAME"
+		return "the other owners can still sign. To remove the lost key, run: starling key rm owner NAME"
 	case role == trust.RoleOperator:
-		return "the owners' keys make a new one: starling key rotate operator --of NAME"
+		return "the owners can authorize a new key: starling key rotate operator --of NAME"
 	}
-	return "the owners give it to another: starling key add " + role + " NAME"
+	return "the owners can grant the role to another person: starling key add " + role + " NAME"
 }
 
 func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path string) localKey {
@@ -129,26 +129,26 @@ func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path 
 	next := path == h.NextKeyFile(role)
 	switch {
 	case err != nil:
-		k.Text = "is damaged: put it back from its copy, or starling restore"
+		k.Text = "damaged: restore the file from a copy, or run: starling restore"
 	case k.Counts && next:
-		k.Text = "counts, and takes the place of the one before: start the agent again"
+		k.Text = "valid, replaces the previous key: restart the agent"
 	case k.Counts:
-		k.Text = "is the key of " + p.Name(key)
+		k.Text = "valid, belongs to " + p.Name(key)
 		if until, ok := keystore.UnlockedUntil(h, role); ok {
-			k.Unlocked, k.Text = until, k.Text+", unlocked until "+until.Local().Format("15:04")
+			k.Unlocked, k.Text = until, k.Text+", cached until "+until.Local().Format("15:04")
 		}
 	case p.Holders[key] != "":
-		k.Text = "was that of " + p.Name(key) + ", and counts no more"
+		k.Text = "revoked, belonged to " + p.Name(key)
 	case next:
-		k.Text = "waits to be published: starling key publish, or starling key rotate " + role + " again"
+		k.Text = `not published yet: run "starling key publish" with the draft, or repeat: starling key rotate ` + role
 	default:
-		k.Text = fmt.Sprintf("does not count in this swarm; an owner makes it count with: starling key add %s NAME %s", role, keystore.FormatKey(key))
+		k.Text = fmt.Sprintf("not valid in this swarm: ask an owner to run: starling key add %s NAME %s", role, keystore.FormatKey(key))
 	}
 	return k
 }
 
 func printKeys(c *cli.Env, out *KeyList) {
-	rows := [][]string{{"ROLE", "SIGN", "HELD BY", "RENEW BY", "COUNTS FOR"}}
+	rows := [][]string{{"ROLE", "SIGNATURES", "HOLDERS", "RENEW BY", "AUTHORIZES"}}
 	for _, r := range out.Roles {
 		var holders []string
 		for _, k := range r.Keys {
@@ -161,10 +161,16 @@ func printKeys(c *cli.Env, out *KeyList) {
 		rows = append(rows, []string{r.Role, fmt.Sprintf("%d of %d", r.Threshold, len(r.Keys)), cli.OrDash(strings.Join(holders, " ")), renew, r.CountsFor})
 	}
 	c.Table(rows)
-	for _, r := range out.Roles[:2] {
-		c.Print("If an %s's key is lost, %s", r.Role, r.IfLost)
+	if len(out.Here) > 0 {
+		rows = [][]string{{"KEY FILE", "FINGERPRINT", "STATUS"}}
+		for _, k := range out.Here {
+			rows = append(rows, []string{k.File, k.Key.Short(), k.Text})
+		}
+		c.Print("")
+		c.Table(rows)
 	}
-	for _, k := range out.Here {
-		c.Print("%s (%s) %s", k.File, k.Key.Short(), k.Text)
+	c.Print("")
+	for _, r := range out.Roles[:2] {
+		c.Print("If an %s key is lost, %s", r.Role, r.IfLost)
 	}
 }

@@ -20,19 +20,22 @@ func keyPasswd(c *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "passwd",
 		Short: "Change the passphrase of the keys on this laptop",
-		Long: `Seal all keys in the folder keys under a new passphrase, which is asked for twice. The keys
-stay the same, and no robot needs to know.
+		Long: `Encrypt all keys in the "keys" directory with a new passphrase. The keys
+themselves do not change, so robots are not affected.
 
-If it is cut short each file has the old passphrase or the new one, and the same command
-finishes the job. Backups and copies of the files keep the passphrase that they have: if
-somebody may have a copy and its passphrase, a new passphrase does not lock them out.`,
+If the command is interrupted, each file has either the old or the new
+passphrase. Run the command again to finish.
+
+Backups and copies of the key files keep their old passphrase. If someone may
+have a copy and its passphrase, changing the passphrase does not protect you.
+Use "starling key rotate --stolen" instead.`,
 		Example: `  starling key passwd
   starling key passwd --passphrase-file old.txt --new-passphrase-file new.txt
   starling key passwd --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runPasswd(cmd.Context(), c, file) },
 	}
-	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "`file` with the new passphrase (default $STARLING_NEW_PASSPHRASE, or ask twice)")
+	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "read the new passphrase from `file` (default $STARLING_NEW_PASSPHRASE, or prompt)")
 	return cmd
 }
 
@@ -46,7 +49,7 @@ func runPasswd(ctx context.Context, c *cli.Env, file string) error {
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("the new passphrase opens %s", strings.Join(out.Files, ", "))
-		c.Print("Backups, and copies of these files, keep the passphrase that they have.")
+		c.Print("Changed the passphrase of %s.", strings.Join(out.Files, ", "))
+		c.Print("Backups and copies of these files keep their old passphrase.")
 	})
 }

@@ -33,21 +33,26 @@ func NewRenew(c *cli.Env) *cobra.Command {
 	var today string
 	cmd := &cobra.Command{
 		Use:   "renew",
-		Short: "Renew the trust metadata before it expires, or after",
-		Long: `Sign the trust metadata anew: for 30 days with the operator's key, and with the owner's for a
-year when that is due in two months or less. Every release signed does the same. Rollouts do
-not wait for it; what has expired only no longer says that it is the newest.
+		Short: "Extend the expiry date of the trust metadata",
+		Long: `Sign the trust metadata again to extend its expiry date. The operator key renews
+its part for 30 days. If the owner-signed part expires within two months, the
+owner key renews that part for a year. Signing a release also renews the
+metadata.
 
-With --today it also mends what was signed by a wrong clock. Say today's date, which this
-machine's clock must know too: whatever carries a later time is signed again, with the owner's
-key, and the swarm is started anew with the right one; nothing else changes.`,
+Expired metadata does not block rollouts. Robots only lose the assurance that
+their metadata is the latest version.
+
+Use --today to repair metadata that was signed with a wrong clock. Give today's
+date, which must match this machine's clock. Metadata with a later date is
+signed again with the owner key, and the swarm is re-bootstrapped with the
+correct date. Nothing else changes.`,
 		Example: `  starling key renew
   starling key renew --today 2027-03-01
   starling key renew --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRenew(cmd.Context(), c, today) },
 	}
-	cmd.Flags().StringVar(&today, "today", "", "today's `DATE`, such as 2027-03-01, if the swarm and this machine's clock disagree")
+	cmd.Flags().StringVar(&today, "today", "", "confirm today's `DATE`, such as 2027-03-01, if the swarm's date differs from this machine's clock")
 	return cmd
 }
 
@@ -62,12 +67,12 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 			return problem.Usage("--today " + err.Error())
 		}
 		if !strings.ContainsAny(today, "0123456789") { // the word "today" would match any clock
-			return problem.Usage("--today confirms this machine's clock: write the date, such as 2027-03-01")
+			return problem.Usage("invalid --today: expected an explicit date such as 2027-03-01, to confirm this machine's clock")
 		}
 		today = date.Format(time.DateOnly)
 	}
 	if today != "" && today != cli.FormatDay(now) {
-		return problem.New(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s: this machine's clock says %s", today, cli.FormatDay(now))
+		return problem.New(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s does not match this machine's clock, which shows %s", today, cli.FormatDay(now))
 	}
 	h, err := c.Home()
 	if err != nil {
@@ -100,7 +105,7 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 	if set, err = trust.Open(set.Root(), next, nil, time.Time{}); err != nil {
 		return err
 	}
-	out := &RenewResult{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "the agent does not run, and learns of it with the next release that is signed here"}
+	out := &RenewResult{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "not published yet, because the agent is not running. The renewal is published with the next release that is signed on this laptop"}
 	if cl != nil {
 		done, err := c.NewOperator(cl).Publish(ctx, next)
 		if err != nil {
@@ -117,9 +122,9 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("renewed until %s, the owner's part until %s; %s", cli.FormatDay(out.Expires), cli.FormatDay(out.OwnerExpires), out.Text)
+		c.Print("Renewed the trust metadata until %s (owner-signed part: until %s).\nStatus: %s.", cli.FormatDay(out.Expires), cli.FormatDay(out.OwnerExpires), out.Text)
 		if out.OwnerExpires.Sub(now) < ownerRenewalWindow {
-			c.Hint("put the owner's key at %s and run it again: its part needs that key", h.KeyFile(trust.RoleOwner))
+			c.Hint("the owner-signed part expires soon. To renew it, copy the owner key to %s and run the command again", h.KeyFile(trust.RoleOwner))
 		}
 	})
 }
@@ -157,7 +162,7 @@ func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.S
 	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
 		return nil
 	}
-	c.Note("the swarm's orders are dated %s: it is started anew with today's date", cli.FormatDay(s.Order.Time))
+	c.Note("The swarm state has a future date (%s). Re-bootstrapping the swarm with today's date.", cli.FormatDay(s.Order.Time))
 	_, err := cl.Renew(ctx)
 	return err
 }

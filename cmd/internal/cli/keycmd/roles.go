@@ -22,21 +22,25 @@ import (
 // DraftHelp ends the help of the commands that need the owners' signatures.
 const DraftHelp = `
 
-It takes the owner's key. Where that is elsewhere, or several owners must sign, it writes a
-draft for starling key cosign, and changes nothing until starling key publish.`
+This command needs the owner key. If that key is not on this laptop, or if
+several owners must sign, the command only writes a draft. Sign the draft with
+"starling key cosign", and apply it with "starling key publish".`
 
 func keyRotate(c *cli.Env) *cobra.Command {
 	var stolen bool
 	var of string
 	cmd := &cobra.Command{
 		Use:   "rotate ROLE...",
-		Short: "Replace your operator's or owner's key by a new one, also after a theft",
-		Long: `Make a new key for the role operator, owner, or both, and have it take the place of yours.
-Robots that are away follow by themselves when they come back.
+		Short: "Replace your operator or owner key, for example after a theft",
+		Long: `Generate a new key for the role "operator", "owner" or both, and replace your
+current key with it. Offline robots receive the change when they reconnect.
 
-With a new operator's key the swarm starts anew, with the same deciding robots; what runs
-goes on, and so does a freeze. With --stolen nothing is waited for: a rollout under way
-ends. If the thief has revoked this laptop, do it through a robot's agent: --addr.` + DraftHelp,
+Rotating an operator key re-bootstraps the swarm with the same voters. Programs
+keep running, and a freeze stays in effect.
+
+With --stolen, the command does not wait for quorum, and ends any rollout in
+progress. If the thief has revoked this laptop, use --addr to connect to a
+robot's agent.` + DraftHelp,
 		Example: `  starling key rotate operator
   starling key rotate operator owner --stolen
   starling key rotate operator --stolen --addr unix:/tmp/r07.sock`,
@@ -44,14 +48,14 @@ ends. If the thief has revoked this laptop, do it through a robot's agent: --add
 		RunE: func(cmd *cobra.Command, args []string) error { return rotate(cmd.Context(), c, args, of, stolen) },
 	}
 	StolenFlag(cmd, &stolen)
-	cmd.Flags().StringVar(&of, "of", "", "whose key it replaces, by `name`, if the old one is not here")
+	cmd.Flags().StringVar(&of, "of", "", "`name` of the person whose key to replace, if the old key is not on this laptop")
 	return cmd
 }
 
 func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen bool) error {
 	for _, role := range roles {
 		if role != trust.RoleOwner && role != trust.RoleOperator {
-			return problem.New(api.Usage, "starling key rotate operator", "%q: want operator or owner; the operator's key is the one for every other role", role)
+			return problem.New(api.Usage, "starling key rotate operator", "invalid role %q: expected operator or owner (all other roles use the operator key)", role)
 		}
 	}
 	a, err := BeginChange(ctx, c, stolen)
@@ -63,7 +67,7 @@ func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 		if next, err := keystore.PublicKey(a.Home.NextKeyFile(name)); err != nil {
 			return err
 		} else if a.people.HasRole(next) {
-			return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm goes by the key of the last rotation, and now this laptop does"})
+			return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm had already accepted the previous key rotation, and this laptop now uses the new key too"})
 		}
 		old, err := a.ownKey(name, of)
 		if err != nil {
@@ -95,12 +99,12 @@ func (a *Change) ownKey(role, of string) (envelope.Key, error) {
 	case a.people.HasRole(here) && (of == "" || of == a.people.Name(here)):
 		return here, nil
 	case a.people.HasRole(here):
-		return here, problem.New(api.Refused, fmt.Sprintf("on that person's laptop; or here: starling key rm %s %s", role, human.ShellQuote(of)), "the key here is that of %s, not of %s", a.people.Name(here), of)
+		return here, problem.New(api.Refused, fmt.Sprintf("rotate the key on that person's laptop, or remove the key: starling key rm %s %s", role, human.ShellQuote(of)), "the key on this laptop belongs to %s, not to %s", a.people.Name(here), of)
 	case named:
 		return lost, nil
 	}
-	return here, problem.New(api.Refused, "if yours is lost, say who you are: --of "+strings.Join(a.people.Names(keys), ", or --of "),
-		"no %s's key that counts in swarm %s is at %s", role, a.Operator.Status.Swarm, a.Home.KeyFile(role))
+	return here, problem.New(api.Refused, "if your key is lost, identify yourself with --of "+strings.Join(a.people.Names(keys), ", or --of "),
+		"no valid %s key for swarm %s found at %s", role, a.Operator.Status.Swarm, a.Home.KeyFile(role))
 }
 
 // NewKeyResult is the output of "starling key new".
@@ -114,9 +118,10 @@ type NewKeyResult struct {
 func keyNew(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "new ROLE",
-		Short: "Make an owner's or operator's key here, and print the line that makes it count",
-		Long: `Make a key for the role owner or operator on this laptop, unless there is one, and print
-the line that an owner types to make it count. The line holds no secret.`,
+		Short: "Generate an owner or operator key on this laptop",
+		Long: `Generate a key for the role "owner" or "operator" on this laptop, unless the key
+already exists. Then print the command that an owner must run to authorize the
+key. The printed command contains no secrets.`,
 		Example: `  starling key new owner
   starling key new operator
   starling key new owner --json`,
@@ -127,14 +132,14 @@ the line that an owner types to make it count. The line holds no secret.`,
 
 func newRoleKey(c *cli.Env, role string) error {
 	if role != trust.RoleOwner && role != trust.RoleOperator {
-		return problem.New(api.Usage, "starling key new operator", "%q: want owner or operator; the operator's key is the one for every other role", role)
+		return problem.New(api.Usage, "starling key new operator", "invalid role %q: expected owner or operator (all other roles use the operator key)", role)
 	}
 	h, err := c.Home()
 	if err != nil {
 		return err
 	}
 	if safefile.Missing(h.Path(swarmdir.OperatorFile)) {
-		return problem.New(api.Refused, "starling help operator invite", "%s is no operator's directory, and these keys belong on no robot", h)
+		return problem.New(api.Refused, "starling help operator invite", "%s is not an operator's swarm directory: owner and operator keys must not be stored on a robot", h)
 	}
 	set, err := h.Trust()
 	if err != nil {
@@ -144,7 +149,7 @@ func newRoleKey(c *cli.Env, role string) error {
 	if old, err := keystore.PublicKey(path); err != nil {
 		return err
 	} else if p.HasRole(old) {
-		return problem.New(api.Refused, "for another one: starling key rotate "+role, "%s counts already", path)
+		return problem.New(api.Refused, "to replace the key, run: starling key rotate "+role, "%s already holds a valid key", path)
 	} else if p.Holders[old] != "" { // the key has been removed from its role
 		path = h.NextKeyFile(role)
 	}
@@ -157,7 +162,7 @@ func newRoleKey(c *cli.Env, role string) error {
 		name = p.Holders[mine]
 	}
 	return c.Result(NewKeyResult{"starling.key/v1", role, path, key}, func() {
-		c.Print("%s does not count yet. Send this line to an owner, by a way that shows it is yours:", path)
+		c.Print("The key %s is not authorized yet.\nSend this command to an owner, over a channel that proves your identity:", path)
 		c.Print("  starling key add %s %s %s", role, human.ShellQuote(name), keystore.FormatKey(key))
 	})
 }
@@ -165,11 +170,14 @@ func newRoleKey(c *cli.Env, role string) error {
 func keyAdd(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add ROLE NAME [KEY]",
-		Short: "Let somebody's key count for a role",
-		Long: `Let a key count for a role: owner, operator, freeze, unfreeze or report. KEY is what
-starling key new or starling operator join has printed on that person's laptop. For the
-last three it can be left out if NAME has a key for another of them. A role has at most
-8 people. To hand one on, add the new person, and then: starling key rm.` + DraftHelp,
+		Short: "Grant a role to a person's key",
+		Long: `Grant a role to a person's key. ROLE is owner, operator, freeze, unfreeze or
+report. KEY is the public key that "starling key new" or "starling operator
+join" printed on that person's laptop.
+
+For freeze, unfreeze and report, you can omit KEY if NAME already has one of
+these roles. A role can have at most 8 people. To transfer a role, add the new
+person, then remove the previous person with "starling key rm".` + DraftHelp,
 		Example: `  starling key add owner ana 3f9a…
   starling key add freeze marshal 77c1…
   starling key add report marshal`,
@@ -201,7 +209,7 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 			}
 		}
 		if key.IsZero() {
-			return problem.New(api.Usage, "starling help key add", "the key of %s is not known: add it to the line", name)
+			return problem.New(api.Usage, "starling help key add", "missing KEY argument: the swarm has no key for %s that can be used for this role", name)
 		}
 		return p.Add(r, name, key)
 	})
@@ -211,8 +219,9 @@ func keyRm(c *cli.Env) *cobra.Command {
 	var stolen bool
 	cmd := &cobra.Command{
 		Use:   "rm ROLE NAME",
-		Short: "Take somebody's key out of a role",
-		Long:  `Take a person's key out of a role; for operator it is starling operator rm.` + DraftHelp,
+		Short: "Remove a person's key from a role",
+		Long: `Remove a person's key from a role. For the role "operator", this is the same as
+"starling operator rm".` + DraftHelp,
 		Example: `  starling key rm owner ana
   starling key rm freeze marshal
   starling key rm operator ana --stolen`,
@@ -237,14 +246,18 @@ func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool) 
 func keyThreshold(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "threshold ROLE K-of-N",
-		Short: "Say how many people of a role must sign",
-		Long: `Say how many of the N people of a role must sign: of the owners for each release and each
-change of keys, of unfreeze to let updates go on, of report for the result of a simulation
-or a bench test. Add their keys first: starling key add.
+		Short: "Set the number of signatures that a role requires",
+		Long: `Require signatures from K of the N people who have a role. Add their keys first
+with "starling key add". These roles support a threshold:
 
-Two roles sign alone. One person must be able to freeze updates. An operator's signature
-that starts a rollout also takes one back, and lets each robot in with nobody at the laptop.
-Nothing runs that the owners have not signed.` + DraftHelp,
+  owner      signs each release and each change of keys
+  unfreeze   clears a freeze
+  report     signs the result of a simulation or a bench test
+
+The roles "freeze" and "operator" always need only one signature. One person
+must be able to freeze updates. The operator key starts rollouts, but it also
+rolls them back and admits robots while the laptop is unattended. Robots never
+run a release that the owners have not signed.` + DraftHelp,
 		Example: `  starling key threshold owner 2-of-3
   starling key threshold unfreeze 2-of-2
   starling key threshold report 2-of-3`,
@@ -260,27 +273,27 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	}
 	switch role {
 	case trust.RoleOperator:
-		return problem.New(api.Refused, "to have two people agree on each release: starling key threshold owner 2-of-3; on each result that a rollout waits for: starling key threshold report 2-of-3",
-			"role operator cannot be split: robots go by one rule for starting a rollout, taking it back and letting a robot in, and the last two cannot wait for a second person")
+		return problem.New(api.Refused, "to require two signatures on each release, use \"starling key threshold owner 2-of-3\". For test results, use \"starling key threshold report 2-of-3\"",
+			"role operator does not support a threshold: the key that starts rollouts also rolls them back and admits robots, which cannot wait for a second person")
 	case "freeze":
-		return problem.New(api.Refused, "to have two people agree that updates go on: starling key threshold unfreeze 2-of-3; to have fewer who may freeze: starling key rm freeze NAME",
-			"role freeze cannot be split: whoever sees danger must be able to freeze updates alone, and at once")
+		return problem.New(api.Refused, "to require two signatures to clear a freeze, use \"starling key threshold unfreeze 2-of-3\". To restrict freezing, use \"starling key rm freeze NAME\"",
+			"role freeze does not support a threshold: in an emergency, one person must be able to freeze updates immediately")
 	}
 	var k, n uint
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
-		return problem.Usage(fmt.Sprintf("%q: want K-of-N, such as 2-of-3, with K from 1 to N", share))
+		return problem.Usage(fmt.Sprintf("invalid threshold %q: expected K-of-N, such as 2-of-3, with K between 1 and N", share))
 	}
 	return changeKeys(ctx, c, false, func(p *keystore.People) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:
-			return problem.New(api.Refused, "for more of them: starling help key add", "role %s has %d, not %d: %s", role, has, n, strings.Join(p.Names(keys.Keys), ", "))
+			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, not %d: %s", role, cli.Plural(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
 		case keys.Threshold == k:
-			return problem.New(api.Refused, "starling key ls", "role %s is %s already", role, share)
+			return problem.New(api.Refused, "starling key ls", "the threshold of role %s is already %s", role, share)
 		case k == n && n > 1 && role == trust.RoleOwner:
-			c.Note("warning: when one of these %d keys is lost, nobody can ever sign a release again", n)
+			c.Note("warning: if any of these %d owner keys is lost, no release can ever be signed again", n)
 		case k > 1 && role == "report":
-			c.Note("a failed result needs %d signatures, too; one operator stops a rollout with starling rollout pause", k)
+			c.Note("note: a failed test result also needs %d signatures. A single operator can still stop a rollout with: starling rollout pause", k)
 		}
 		keys.Threshold = k
 		return nil

@@ -31,7 +31,7 @@ import (
 
 // NewOperator returns "starling operator".
 func NewOperator(c *cli.Env) *cobra.Command {
-	return cli.Group("operator", "Let colleagues run the swarm, each with keys and a laptop of their own",
+	return cli.Group("operator", "Add and remove operators, each with their own key and laptop",
 		operatorInvite(c), operatorLs(c), operatorRm(c), operatorJoin(c), operatorAccept(c))
 }
 
@@ -39,14 +39,16 @@ func operatorInvite(c *cli.Env) *cobra.Command {
 	o := invitecmd.Options{Role: "base", Uses: 1, NoVote: true}
 	cmd := &cobra.Command{
 		Use:   "invite NAME",
-		Short: "Invite a colleague",
-		Long: `Write an invite for a colleague. It takes three steps, and no secret key leaves a laptop:
+		Short: "Invite a colleague to become an operator",
+		Long: `Create an invite for a new operator. Adding an operator takes three steps, and
+no private key leaves a laptop:
 
-  here:    starling operator invite ana
-  there:   starling operator join ana.invite    makes her key, and prints a line
-  here:    starling operator accept ana KEY     that line; it takes the owner's key
+  1. You run:   starling operator invite ana
+  2. Ana runs:  starling operator join ana.invite
+  3. You run:   starling operator accept ana KEY
 
-Until then her laptop is a member that can look, and do nothing.`,
+Step 2 generates Ana's key and prints the command for step 3, which needs the
+owner key. Until step 3, Ana's laptop is a read-only member of the swarm.`,
 		Example: `  starling operator invite ana
   starling operator invite ana --text
   starling operator invite ana --expires 1d -o /media/stick/ana.invite`,
@@ -54,10 +56,10 @@ Until then her laptop is a member that can look, and do nothing.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return inviteOperator(cmd.Context(), c, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Expires, "expires", "7d", "how long it counts, up to 30d")
-	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which the other laptop reaches this node; may be repeated (default what it knows of itself)")
-	f.BoolVar(&o.Text, "text", false, "print it as one line of text, and write no file")
-	f.StringVarP(&o.Out, "out", "o", "", "the `file` to write (default NAME.invite)")
+	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
+	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which the other laptop can reach this node; can be repeated (default: the detected addresses)")
+	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text instead of writing a file")
+	f.StringVarP(&o.Out, "out", "o", "", "write the invite to `file` (default NAME.invite)")
 	return cmd
 }
 
@@ -83,10 +85,10 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Op
 	defer v.Client.Close()
 	p := keystore.PeopleOf(v.Trust, v.Roster)
 	if _, is := p.Find(p.Operator, name); is {
-		return problem.New(api.Refused, "for a laptop that is lost: starling restore; or: starling operator rm "+name+", and this again", "%s is an operator already", name)
+		return problem.New(api.Refused, `to replace a lost laptop, use "starling restore". To invite this person again, first run: starling operator rm `+name, "%s is already an operator", name)
 	}
 	if nodes := laptopsOf(v.Roster, name); len(nodes) > 0 {
-		return problem.New(api.Refused, "starling operator accept "+name+" KEY; or to begin again: starling node revoke "+string(nodes[0].ID), "a laptop of %s has joined already, as %s", name, nodes[0].ID)
+		return problem.New(api.Refused, `to finish, run "starling operator accept `+name+` KEY". To start over, run: starling node revoke `+string(nodes[0].ID), "a laptop of %s has already joined as member %s", name, nodes[0].ID)
 	}
 	i, err := v.Client.Invite(ctx, q)
 	if err != nil {
@@ -97,7 +99,7 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Op
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("It lets one laptop in until %s, while the agent here runs. On that of %s:", i.Expires.Local().Format("2006-01-02 15:04"), name)
+		c.Print("The invite admits one laptop and expires at %s. Keep this laptop's agent running.\nAsk %s to run:", i.Expires.Local().Format("2006-01-02 15:04"), name)
 		c.Print("  starling operator join %s", cmp.Or(out.Text, human.ShellQuote(out.File)))
 	})
 }
@@ -126,9 +128,12 @@ func operatorJoin(c *cli.Env) *cobra.Command {
 	var links setup.Network
 	cmd := &cobra.Command{
 		Use:   "join FILE | TEXT | -",
-		Short: "Follow an invite for a colleague, on your own laptop",
-		Long: `Make an operator's key on this laptop, under a passphrase of your own, join the swarm, and
-print the line with which an owner makes that key count. Typed again, it prints the line again.`,
+		Short: "Join a swarm as an operator, using an invite",
+		Long: `Generate an operator key on this laptop, protected by your own passphrase, and
+join the swarm. Then print the command that an owner must run to authorize the
+key.
+
+To print that command again, repeat this command.`,
 		Example: `  starling operator join ana.invite
   starling operator join ana.invite --dir ./orchard
   starling operator join ana.invite --passphrase-file secret.txt --json`,
@@ -138,7 +143,7 @@ print the line with which an owner makes that key count. Typed again, it prints 
 	}
 	cli.NetworkFlags(&links, cmd)
 	profile := cmd.Flags().Lookup("profile")
-	profile.Usage, profile.DefValue, links.Profile = profile.Usage+" (default what the invite names)", "", ""
+	profile.Usage, profile.DefValue, links.Profile = profile.Usage+" (default: the profile in the invite)", "", ""
 	return cmd
 }
 
@@ -149,7 +154,7 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 	}
 	name := i.Labels[operator.PersonLabel]
 	if !invitecmd.IsForOperator(i) {
-		return problem.New(api.Usage, "ask for one from: starling operator invite NAME", "this invite is for robots")
+		return problem.New(api.Usage, "ask an operator to run: starling operator invite NAME", "this invite is for robots, not for operators")
 	}
 	h, err := invitedHome(c, i, name, links)
 	if err != nil {
@@ -169,9 +174,9 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 		return err
 	}
 	return c.Result(JoinResult{"starling.operator/v1", i.Swarm, string(h), name, key}, func() {
-		c.Print("This laptop has joined %s. Send this line back, by a way that shows it is yours; it holds no secret:", i.Swarm)
+		c.Print("This laptop has joined swarm %s, but its key is not authorized yet.\nSend this command to an owner, over a channel that proves your identity. It contains no secrets:", i.Swarm)
 		c.Print("  starling operator accept %s %s", name, keystore.FormatKey(key))
-		c.Hint("starling agent%s", c.DirFlag(h))
+		c.Hint("to start this laptop's node, run: starling agent%s", c.DirFlag(h))
 	})
 }
 
@@ -208,9 +213,12 @@ func invitedHome(c *cli.Env, i *join.Invite, name string, links setup.Network) (
 func operatorAccept(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "accept NAME KEY",
-		Short: "Make the key of a colleague count who has joined",
-		Long: `Make a colleague an operator, by the line that starling operator join has printed there. From
-then on that key starts and stops rollouts, invites and revokes. It signs no release.` + keycmd.DraftHelp,
+		Short: "Authorize the key of an invited operator",
+		Long: `Make a colleague an operator. Use the command that "starling operator join"
+printed on the colleague's laptop.
+
+The key can then start and stop rollouts, and invite and revoke members. It
+cannot sign releases.` + keycmd.DraftHelp,
 		Example: `  starling operator accept ana 3f9a…
   starling operator accept ana 3f9a… --yes
   starling operator accept ana 3f9a… --yes --json`,
@@ -225,10 +233,13 @@ func operatorRm(c *cli.Env) *cobra.Command {
 	var stolen bool
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
-		Short: "Take a colleague's operator's key out, and revoke that person's laptops",
-		Long: `Take an operator's key out of every role, and revoke that person's laptops and spare nodes;
-their invites let nobody in. The swarm starts anew, with the same deciding robots. An owner's
-key of the same person stays: starling key rm owner NAME.` + keycmd.DraftHelp,
+		Short: "Remove an operator and revoke their laptops",
+		Long: `Remove an operator's key from every role, and revoke that person's laptops and
+spare nodes. Their invites stop working. The swarm is re-bootstrapped with the
+same voters.
+
+If the person also has an owner key, that key stays valid. To remove it, run
+"starling key rm owner NAME".` + keycmd.DraftHelp,
 		Example: `  starling operator rm ana
   starling operator rm ana --stolen
   starling operator rm ana --yes --json`,
@@ -256,7 +267,7 @@ type listedOperator struct {
 func operatorLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the people of the swarm, their roles and their laptops",
+		Short: "List the swarm's people with their roles and laptops",
 		Example: `  starling operator ls
   starling operator ls --json
   starling operator ls --dir ./orchard`,
@@ -271,7 +282,7 @@ func operatorLs(c *cli.Env) *cobra.Command {
 			return c.Result(out, func() {
 				rows := [][]string{{"NAME", "ROLES", "LAPTOPS"}}
 				for _, o := range out.Operators {
-					roles := cmp.Or(strings.Join(o.Roles, " "), "none: waits for starling operator accept")
+					roles := cmp.Or(strings.Join(o.Roles, " "), "none (waiting for \"starling operator accept\")")
 					rows = append(rows, []string{o.Name, roles, cli.OrDash(cli.JoinIDs(o.Laptops))})
 				}
 				c.Table(rows)

@@ -47,16 +47,19 @@ func NewRecover(c *cli.Env) *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Go on with the robots that are here: deciding robots are gone, or the fleet was split",
-		Long: `Start the swarm anew with the robots that this machine hears. It asks what has happened,
-shows what it would do, and wants the swarm's name typed. What runs goes on, and what was
-decided stays as far as this machine knows it; a rollout under way ends.
+		Short: "Recover from a permanent loss of quorum, or split the swarm",
+		Long: `Re-bootstrap the swarm with the robots that are online now. The command asks
+what has happened, shows its plan, and requires you to type the swarm's name.
 
---gone: too many deciding robots are gone for good. Others take their places. Whoever comes
-back after all follows the new ones.
+Programs keep running. The swarm state is kept as far as this node knows it. Any
+rollout in progress ends.
 
---moved: a part of the fleet moves away for good. All that are not here are revoked, so that the
-two parts never mix. The other part does the same, with an operator's laptop of its own.`,
+Use --gone if too many voters are permanently lost. Other robots become voters.
+A lost member that returns later follows the new voters.
+
+Use --moved if a part of the swarm moves away permanently. All members that are
+offline now are revoked, so that the two parts can never merge. Run the same
+command in the other part, from a different operator's laptop.`,
 		Example: `  starling recover
   starling recover --gone --dry-run
   starling recover --moved --confirm orchard`,
@@ -64,10 +67,10 @@ two parts never mix. The other part does the same, with an operator's laptop of 
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(cmd.Context(), c, o) },
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.gone, "gone", false, "too many deciding robots are gone for good")
-	f.BoolVar(&o.moved, "moved", false, "a part of the fleet moves away for good")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only show what it would do")
-	f.StringVar(&o.confirm, "confirm", "", "the swarm's `name`, in place of the question; --yes is not enough")
+	f.BoolVar(&o.gone, "gone", false, "replace voters that are permanently lost")
+	f.BoolVar(&o.moved, "moved", false, "split the swarm permanently, and revoke all offline members")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the recovery plan without changing anything")
+	f.StringVar(&o.confirm, "confirm", "", "confirm with the swarm's `name` instead of at a prompt (--yes is not sufficient)")
 	cmd.MarkFlagsMutuallyExclusive("gone", "moved")
 	return cmd
 }
@@ -97,7 +100,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 		printRecovery(c, v, r)
 	}
 	if o.dryRun {
-		return c.Result(r, func() { c.Print("nothing was done") })
+		return c.Result(r, func() { c.Print("Dry run: nothing was changed.") })
 	}
 	if err := confirmName(c, swarmdir.ShortName(v.Status.Swarm), v.Status.Swarm, o.confirm); err != nil {
 		return err
@@ -119,16 +122,19 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 		return a.ExplainConflict(ctx, err)
 	}
 	r.Done = true
-	return c.Result(r, func() { c.Print("the swarm starts anew"); c.Hint("starling status") })
+	return c.Result(r, func() {
+		c.Print("The swarm is re-bootstrapping with the new voters.")
+		c.Hint("to check the result, run: starling status")
+	})
 }
 
 func promptForScenario(c *cli.Env, v *operator.Operator, o *recoverOptions) error {
 	if o.gone || o.moved {
 		return nil
 	}
-	answer, err := c.AskOptional(v.Status.Quorum.Text + ". What has happened?\n  1  too many deciding robots are gone for good\n  2  a part of the fleet moves away for good\n1 or 2? ")
+	answer, err := c.AskOptional(v.Status.Quorum.Text + ".\nWhat has happened?\n  1  Too many voters are permanently lost\n  2  A part of the swarm is moving away permanently\nEnter 1 or 2: ")
 	if o.gone, o.moved = answer == "1", answer == "2"; err == nil && !o.gone && !o.moved {
-		return problem.New(api.Usage, "starling recover --gone, if deciding robots are gone for good; --moved, if a part of the fleet moves away", "nothing was done: say what has happened")
+		return problem.New(api.Usage, "add --gone if voters are permanently lost, or --moved if a part of the swarm is moving away", "nothing was changed: no recovery scenario was selected")
 	}
 	return err
 }
@@ -167,27 +173,28 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	}
 	switch {
 	case len(r.voters) == 0:
-		return nil, problem.New(api.Refused, "switch robots on, and wait until starling node ls shows them", "no robot that may decide is heard here")
+		return nil, problem.New(api.Refused, "power on some robots, and wait until they are online in: starling node ls", "cannot recover: no robot that is allowed to vote is online")
 	case !moved && v.Status.Quorum.OK && v.Status.Alarm == "":
-		return nil, problem.New(api.Refused, "for one that is gone for good: starling node revoke NAME", "nothing needs a new start: %s", v.Status.Quorum.Text)
+		return nil, problem.New(api.Refused, "to remove a single robot that is permanently lost, run: starling node revoke NAME", "no recovery is needed: %s", v.Status.Quorum.Text)
 	case moved && len(r.Away) == 0:
-		return nil, problem.New(api.Refused, "type it again when the others have left; or take single ones out: starling node revoke NAME", "all members are here")
+		return nil, problem.New(api.Refused, "run the command again after the other part has left. To remove single members, run: starling node revoke NAME", "cannot split the swarm: all members are still online")
 	}
 	return r, nil
 }
 
 func printRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
-	away := "they follow if they come back"
+	away := "stay members, and follow the new voters if they return"
 	if r.Revoked {
-		away = "they are REVOKED, and come back only with a new invite"
+		away = "REVOKED, and need a new invite to join again"
 	}
-	c.Print("here      %s", cli.JoinIDs(r.Here))
+	rows := [][]string{{"GROUP", "AFTER RECOVERY", "MEMBERS"}, {"online", "stay members", cli.JoinIDs(r.Here)}}
 	if len(r.Away) > 0 {
-		c.Print("not here  %s: %s", cli.JoinIDs(r.Away), away)
+		rows = append(rows, []string{"offline", away, cli.JoinIDs(r.Away)})
 	}
-	c.Print("deciding  %s: %d of them must be on", cli.JoinIDs(r.Deciding), order.Quorum(len(r.Deciding)))
+	quorum := fmt.Sprintf("quorum: %d of %s", order.Quorum(len(r.Deciding)), cli.Plural(len(r.Deciding), "voter"))
+	c.Table(append(rows, []string{"new voters", quorum, cli.JoinIDs(r.Deciding)}))
 	for _, o := range v.Status.Open() {
-		c.Print("%s", keycmd.DescribeEnd(v, o))
+		c.Print("The recovery will %s.", keycmd.DescribeEnd(v, o))
 	}
 }
 
@@ -197,14 +204,14 @@ func confirmName(c *cli.Env, name, swarm, given string) (err error) {
 	if given == "" {
 		f, ok := c.Terminal()
 		if !ok {
-			return problem.New(api.Usage, "add --confirm "+name, "nothing was done: there is no terminal to ask on")
+			return problem.New(api.Usage, "add --confirm "+name, "nothing was changed: confirmation is required, but there is no terminal")
 		}
-		if given, err = c.ReadLine(f, fmt.Sprintf("To do this, type the swarm's name (%s): ", name)); err != nil {
+		if given, err = c.ReadLine(f, fmt.Sprintf("To confirm, type the swarm's name (%s): ", name)); err != nil {
 			return err
 		}
 	}
 	if given = strings.TrimSpace(given); given != name && given != swarm {
-		return problem.New(api.Usage, "starling status says which swarm this is", "nothing was done: this swarm is %s, not %q", name, given)
+		return problem.New(api.Usage, "to check which swarm you are connected to, run: starling status", "nothing was changed: the swarm's name is %s, not %q", name, given)
 	}
 	return nil
 }

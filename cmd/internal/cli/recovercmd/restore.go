@@ -54,17 +54,22 @@ func NewRestore(c *cli.Env) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore [FILE | KEYS]",
-		Short: "Take the place of an operator's laptop that is lost",
-		Long: `Make this machine the operator's node in place of one that is lost, which it revokes as soon
-as it is among the others.
+		Short: "Replace a lost operator's laptop from a backup",
+		Long: `Make this machine the operator's node in place of a lost laptop. The lost laptop
+is revoked as soon as the new node connects to the swarm.
 
-FILE is what starling key backup wrote; it needs nothing else. KEYS is a bare copy of the
-folder keys. That needs a member of the swarm, too, which brings the new node in: name its
-agent's socket with --addr, forwarded from there:
+FILE is a backup from "starling key backup". Nothing else is needed.
+
+KEYS is a plain copy of the "keys" directory. In that case, a member of the
+swarm must add the new node. Forward that member's agent socket, and pass it
+with --addr:
+
   ssh -fNL /tmp/r07.sock:/var/lib/starling/api.sock root@r07
-Without an argument KEYS is the folder keys in the swarm's directory.
 
-Invites that the lost laptop wrote let nobody in any more: write new ones.`,
+Without an argument, the command uses the "keys" directory in the swarm
+directory.
+
+Invites that the lost laptop created stop working. Create new invites.`,
 		Example: `  starling restore /media/stick/orchard.backup
   starling restore ./keys --addr unix:/tmp/r07.sock
   starling restore orchard.backup --advertise 10.0.0.9 --json`,
@@ -72,7 +77,7 @@ Invites that the lost laptop wrote let nobody in any more: write new ones.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runRestore(cmd.Context(), c, args, &o) },
 	}
 	cli.BackupPassphraseFlag(cmd, &o.passphraseFile)
-	cmd.Flags().StringVar(&o.replaces, "replaces", "", "the `NODE` that is lost, where it cannot be told; none revokes nobody")
+	cmd.Flags().StringVar(&o.replaces, "replaces", "", "name of the lost `NODE` to revoke, or \"none\" (default: detected automatically)")
 	cli.NetworkFlags(&o.links, cmd)
 	cmd.Flags().Lookup("profile").DefValue, o.links.Profile = "", "" // default to the lost laptop's profile
 	return cmd
@@ -120,7 +125,7 @@ func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
 	warnUnknownLost(c, h, out)
 	return c.Result(out, func() {
 		printRestored(c, out, h)
-		c.Print("The keys here have the backup's passphrase.")
+		c.Print("The restored keys use the backup's passphrase.")
 	})
 }
 
@@ -199,27 +204,27 @@ func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	if out.Replaces == "" {
 		return
 	}
-	const check = "the lost laptop stays a member: when the agent runs, see starling node ls, then starling node revoke NAME"
+	const check = "the lost laptop is NOT revoked. Start the agent, find the name with \"starling node ls\", and run: starling node revoke NAME"
 	r, err := node.RosterOf(h.Path("node"))
 	if err != nil {
-		c.Note("warning: %v; if %s is mistyped, %s", err, out.Replaces, check)
+		c.Note("warning: cannot check the member list: %v. If the name %s is mistyped, %s", err, out.Replaces, check)
 	} else if !slices.ContainsFunc(r.Members, func(m member.Member) bool { return string(m.ID) == out.Replaces }) {
-		c.Note("warning: no member known here is called %s; if that is mistyped, %s", out.Replaces, check)
+		c.Note("warning: the restored member list has no member named %s. If the name is mistyped, %s", out.Replaces, check)
 	}
 }
 
 func printRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
-	c.Print("this machine is %s of swarm %s now: %s", out.Operator, out.Swarm, out.Dir)
+	c.Print("Restored this machine as member %s of swarm %s, in %s.", out.Operator, out.Swarm, out.Dir)
 	if out.Replaces != "" {
-		c.Print("%s, which is lost, is revoked as soon as the node here is among the others; invites that it wrote let nobody in", out.Replaces)
+		c.Print("The lost laptop (%s) will be revoked as soon as this node connects to the swarm. Its invites stop working.", out.Replaces)
 	} else {
-		c.Print("Nobody is revoked. A laptop that is lost is a stranger's: starling node revoke NAME")
+		c.Print("No member was revoked. If a laptop is lost, revoke it: starling node revoke NAME")
 	}
 	if !out.OwnerKey {
-		c.Print("The owner's key is not here. To sign releases, put its copy at %s", h.KeyFile(trust.RoleOwner))
+		c.Print("The owner key was not restored. To sign releases, copy it to %s", h.KeyFile(trust.RoleOwner))
 	}
-	c.Print("For the day this laptop is lost, too, write a new file when the agent runs: starling key backup%s FILE", c.DirFlag(h))
-	c.Hint("starling agent%s", c.DirFlag(h))
+	c.Print("After you start the agent, create a new backup: starling key backup%s FILE", c.DirFlag(h))
+	c.Hint("to connect to the swarm, run: starling agent%s", c.DirFlag(h))
 }
 
 // restoreKeys adds a new operator node to the swarm when only a copy of the keys is available. It
@@ -227,8 +232,8 @@ func printRestored(c *cli.Env, out *RestoreResult, h swarmdir.Dir) {
 // again.
 func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptions) error {
 	if c.Addr == "" {
-		return problem.New(api.Usage, "name the socket of a robot's agent, forwarded with ssh -L: --addr unix:SOCKET; starling restore --help shows how",
-			"with keys alone, a member of the swarm must bring this machine in")
+		return problem.New(api.Usage, "forward a robot's agent socket with ssh -L, and add --addr unix:SOCKET. For an example, run: starling restore --help",
+			"restoring from keys without a backup file requires a connection to a member of the swarm")
 	}
 	keys, h, err := keysAndHome(c, args)
 	if err != nil {
@@ -302,7 +307,7 @@ func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	if _, other := node.SwarmOf(h.Path("node")); err == nil && errors.Is(other, node.ErrNotJoined) {
 		return key, nil
 	} else if err == nil && other == nil {
-		return nil, problem.New(api.Refused, "starling agent"+c.DirFlag(h), "the node in %s is a member already", h)
+		return nil, problem.New(api.Refused, "starling agent"+c.DirFlag(h), "nothing to restore: the node in %s is already a member of a swarm", h)
 	} else if err = errors.Join(err, other); !errors.Is(err, node.ErrDamaged) {
 		return nil, err
 	}
@@ -310,7 +315,7 @@ func memberKey(c *cli.Env, h swarmdir.Dir) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Note("what is left of the node's state is kept in %s", kept)
+	c.Note("Moved the node's damaged state to %s", kept)
 	return node.MemberKey(h.Path("node"))
 }
 
@@ -324,7 +329,7 @@ func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 		}
 		if keys = swarmdir.Dir(dir); !safefile.Missing(keys.Path("operator.key")) {
 			if filepath.Base(dir) != "keys" {
-				return "", "", problem.New(api.Usage, "mv "+human.ShellQuote(dir)+" "+human.ShellQuote(filepath.Join(filepath.Dir(dir), "keys")), "a copy of the keys must lie in a folder named keys")
+				return "", "", problem.New(api.Usage, "mv "+human.ShellQuote(dir)+" "+human.ShellQuote(filepath.Join(filepath.Dir(dir), "keys")), "the copied keys must be in a directory named \"keys\"")
 			}
 			keys = swarmdir.Dir(filepath.Dir(dir))
 		}
@@ -332,7 +337,7 @@ func keysAndHome(c *cli.Env, args []string) (keys, h swarmdir.Dir, err error) {
 		return "", "", err
 	}
 	if safefile.Missing(keys.KeyFile(trust.RoleOperator)) {
-		return "", "", problem.New(api.Usage, "name the copy of the folder keys: starling restore KEYS --addr …", "no operator's key in %s", keys.Path("keys"))
+		return "", "", problem.New(api.Usage, "give the path of the copied \"keys\" directory: starling restore KEYS --addr unix:SOCKET", "no operator key found in %s", keys.Path("keys"))
 	}
 	if own := c.GivenHome(); own != "" {
 		return keys, own, nil
@@ -376,5 +381,5 @@ func lostOperator(v *operator.Operator, own envelope.Key, person string) (string
 	case 1:
 		return names[0], nil
 	}
-	return "", problem.New(api.Usage, "add --replaces "+names[0]+", or --replaces none", "the swarm has %d operator's nodes: %s. Which one is lost?", len(names), strings.Join(names, ", "))
+	return "", problem.New(api.Usage, "add --replaces "+names[0]+", or --replaces none", "cannot determine which laptop is lost: there are %d candidates (%s)", len(names), strings.Join(names, ", "))
 }

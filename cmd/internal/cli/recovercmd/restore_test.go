@@ -35,10 +35,10 @@ func TestARestoreThatWasKilledGoesOn(t *testing.T) {
 	require.NoError(t, err, "as the message of newHome advises")
 	require.Equal(t, h, again)
 	_, err = homeOf(c, others, "orchard")
-	require.ErrorContains(t, err, "is there already")
+	require.ErrorContains(t, err, "already exists")
 	require.NoError(t, os.WriteFile(h.Path(swarmdir.OperatorFile), nil, 0o600))
 	_, err = homeOf(c, given, "orchard")
-	require.ErrorContains(t, err, "is there already", "that one is whole")
+	require.ErrorContains(t, err, "already exists", "that one is whole")
 }
 
 func TestEditsKeepTheOtherSettings(t *testing.T) {
