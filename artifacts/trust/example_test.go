@@ -43,6 +43,6 @@ func ExampleOpen() {
 	_, err = trust.Open(pin, first, second, now)
 	fmt.Println(err)
 	// Output:
-	// nav 1.5.0: 1 variants (any) <nil>
+	// nav 1.5.0 <nil>
 	// trust: older than the stored metadata: timestamp 1, stored is 2: trust: wrong version: timestamp: bad version number error: new timestamp version 1 must be >= 2
 }
