@@ -104,7 +104,7 @@ func (s *Server) postAlertTest(r *http.Request) (any, error) {
 }
 
 func noAlerts() error {
-	return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "this node is part of a program that raises no alerts", Next: "ask the operator's node, or a base", status: http.StatusConflict}
+	return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "this node is embedded in another program and raises no alerts", Next: "run the command on the operator's laptop or on a base station", status: http.StatusConflict}
 }
 
 // Alerts returns the node's active alerts.
@@ -124,7 +124,7 @@ func (c *Client) TestAlerts(ctx context.Context) (*AlertTest, error) {
 func explainAlertsUnsupported(err error) error {
 	var p *Problem
 	if errors.As(err, &p) && p.status == http.StatusNotFound {
-		return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "the node runs an older Starling, which has no alerts", Next: "update it, and start it again"}
+		return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "the node runs an older Starling version that does not support alerts", Next: "update Starling and restart the node"}
 	}
 	return err
 }

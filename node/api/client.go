@@ -280,7 +280,7 @@ func parse[T any](data []byte, err error) (*T, error) {
 	}
 	var v T
 	if err := json.Unmarshal(data, &v); err != nil {
-		return nil, ProblemOf(fmt.Errorf("the agent's answer is not readable: %w", err))
+		return nil, ProblemOf(fmt.Errorf("cannot decode the agent's response: %w", err))
 	}
 	return &v, nil
 }
@@ -337,7 +337,7 @@ func readProblem(resp *http.Response) error {
 		err = json.Unmarshal(data, p)
 	}
 	if err != nil || p.Schema != ProblemSchema {
-		return &Problem{Schema: ProblemSchema, Code: Failed, Reason: "the agent answered " + resp.Status}
+		return &Problem{Schema: ProblemSchema, Code: Failed, Reason: "the agent responded with " + resp.Status}
 	}
 	p.status = resp.StatusCode
 	return p
@@ -349,12 +349,12 @@ func (c *Client) connectionProblem(ctx context.Context, err error) error {
 		return ProblemOf(ctx.Err())
 	}
 	var op *net.OpError
-	reason := "the agent's connection broke: " + err.Error()
+	reason := "lost the connection to the agent: " + err.Error()
 	if errors.As(err, &op) && op.Op == "dial" {
-		reason = "no agent answers on " + c.path + ": " + op.Err.Error()
+		reason = "cannot connect to the agent at " + c.path + ": " + op.Err.Error()
 	}
 	return &Problem{
 		Schema: ProblemSchema, Code: Unreachable, Reason: reason, cause: err,
-		Next: "start it (systemctl start starlingd, or starling agent), or name its socket with --addr",
+		Next: "start the agent (starling agent, or on a robot: systemctl start starlingd), or pass its socket with --addr",
 	}
 }

@@ -43,7 +43,7 @@ func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, 
 				into = h.Event
 			}
 			if err := json.Unmarshal(data, into); err != nil {
-				return fmt.Errorf("the agent's event is not readable: %w", err)
+				return fmt.Errorf("cannot decode an event from the agent: %w", err)
 			}
 			if !yield(h, nil) {
 				return errIterationStopped
@@ -61,7 +61,7 @@ func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 		c.stream(ctx, "/v1/watch", func(_ string, data []byte) error {
 			var s node.Status
 			if err := json.Unmarshal(data, &s); err != nil {
-				return fmt.Errorf("the agent's status is not readable: %w", err)
+				return fmt.Errorf("cannot decode the agent's status: %w", err)
 			}
 			if !yield(&s, nil) {
 				return errIterationStopped
@@ -72,7 +72,7 @@ func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 }
 
 // errIterationStopped ends a stream after the caller has left its loop.
-var errIterationStopped = fmt.Errorf("api: the reader has left")
+var errIterationStopped = fmt.Errorf("api: the caller stopped reading")
 
 // stream reads server-sent events and passes each event to the callback take, until that callback
 // returns an error. It reports a failure by calling the callback broke, at most once. It reports no
@@ -110,7 +110,7 @@ func (c *Client) stream(ctx context.Context, path string, take func(name string,
 		return
 	}
 	if err = lines.Err(); err == nil {
-		err = fmt.Errorf("the agent ended the stream")
+		err = fmt.Errorf("the agent closed the stream")
 	}
 	broke(c.connectionProblem(ctx, err))
 }

@@ -38,7 +38,7 @@ func (s *Server) getLinks(r *http.Request) (any, error) {
 func (s *Server) getCourse(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
-		return nil, fmt.Errorf("%w: rollout %q: want a number", node.ErrRequest, r.PathValue("id"))
+		return nil, fmt.Errorf("%w: invalid rollout %q: expected a number", node.ErrRequest, r.PathValue("id"))
 	}
 	return s.n.Course(r.Context(), id)
 }

@@ -103,7 +103,7 @@ func decodeJSON(r *http.Request, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
-		return fmt.Errorf("%w: the body is not the JSON that is wanted: %w", node.ErrRequest, err)
+		return fmt.Errorf("%w: invalid JSON body: %w", node.ErrRequest, err)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (s *Server) getNode(r *http.Request) (any, error) {
 func (s *Server) getRollout(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
-		return nil, fmt.Errorf("%w: rollout %q: want a number", node.ErrRequest, r.PathValue("id"))
+		return nil, fmt.Errorf("%w: invalid rollout %q: expected a number", node.ErrRequest, r.PathValue("id"))
 	}
 	return s.n.Rollout(id)
 }
@@ -171,7 +171,7 @@ func (s *Server) getDocument(r *http.Request) (any, error) {
 func (s *Server) getHealth(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pingTimeout)
 	defer cancel()
-	h := &Health{Schema: "starling.health/v1", OK: true, Joined: s.n.View() != nil, Text: "the node answers"}
+	h := &Health{Schema: "starling.health/v1", OK: true, Joined: s.n.View() != nil, Text: "the node is responding"}
 	if err := s.n.Ping(ctx); err != nil {
 		h.OK, h.Text = false, err.Error()
 	}
@@ -189,7 +189,7 @@ func (s *Server) postDecision(r *http.Request, data []byte) (any, error) {
 	if err := s.n.Propose(ctx, d); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: d.Kind.String() + " is decided"}, nil
+	return &Outcome{Schema: DoneSchema, Text: "the voters have applied the decision: " + d.Kind.String()}, nil
 }
 
 // postLevel proposes raising the swarm's feature level. Unlike the requests of postDecision, this
@@ -205,7 +205,7 @@ func (s *Server) postLevel(r *http.Request, q levelRequest) (any, error) {
 		}
 		return nil, p
 	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("feature level %d is decided", q.Level)}, nil
+	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the voters have accepted feature level %d", q.Level)}, nil
 }
 
 func (s *Server) postTrust(r *http.Request, data []byte) (any, error) {
@@ -215,7 +215,7 @@ func (s *Server) postTrust(r *http.Request, data []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Outcome{Schema: DoneSchema, Published: published, Text: "the trust metadata is kept here and will be published when enough deciding robots are within reach"}
+	out := &Outcome{Schema: DoneSchema, Published: published, Text: "the trust metadata is stored on this node and will be published when a quorum of voters is reachable"}
 	if published {
 		out.Text = "the trust metadata is published"
 	}
@@ -259,10 +259,10 @@ func (s *Server) postLabels(r *http.Request, q labelsRequest) (any, error) {
 	if err := s.n.SetLabels(r.Context(), id, q.Labels); err != nil {
 		return nil, err
 	}
-	text := fmt.Sprintf("%s is labelled %s", id, cmp.Or(human.FormatLabels(s.labelsOf(id)), "with nothing"))
+	text := fmt.Sprintf("labels of %s: %s", id, cmp.Or(human.FormatLabels(s.labelsOf(id)), "none"))
 	for _, k := range slices.Sorted(maps.Keys(q.Labels)) {
 		if q.Labels[k] == "" && was[k] == "" {
-			text += fmt.Sprintf("; it had no label %s to take away", k)
+			text += fmt.Sprintf(" (label %s was not set)", k)
 		}
 	}
 	return &Outcome{Schema: DoneSchema, Text: text}, nil
@@ -288,18 +288,25 @@ func (s *Server) postBegin(r *http.Request, q beginRequest) (any, error) {
 			return nil, err
 		}
 		o := s.n.View().Order
-		return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the swarm starts anew with the same %d deciding robots", len(o.Electorate.Voters))}, nil
+		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with the same " + countVoters(len(o.Electorate.Voters))}, nil
 	}
 	if q.After > 0 {
 		if err := s.n.BeginAnew(r.Context(), q.After, q.Voters); err != nil {
 			return nil, err
 		}
-		return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the swarm starts anew with %d deciding robots", q.Voters)}, nil
+		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with " + countVoters(q.Voters)}, nil
 	}
 	if err := s.n.Begin(r.Context(), q.Voters); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the swarm starts with %d deciding robots", q.Voters)}, nil
+	return &Outcome{Schema: DoneSchema, Text: "bootstrapping the swarm with " + countVoters(q.Voters)}, nil
+}
+
+func countVoters(n int) string {
+	if n == 1 {
+		return "1 voter"
+	}
+	return fmt.Sprintf("%d voters", n)
 }
 
 func (s *Server) postReach(r *http.Request, q reachRequest) (any, error) {
@@ -344,7 +351,7 @@ func (s *Server) postPublish(r *http.Request, data []byte) (any, error) {
 	if err := s.n.Publish(ctx, data); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Published: true, Text: "it is published"}, nil
+	return &Outcome{Schema: DoneSchema, Published: true, Text: "the documents are published"}, nil
 }
 
 // boolParameter parses an optional query parameter.
@@ -355,7 +362,7 @@ func boolParameter(r *http.Request, name string) (bool, error) {
 	}
 	is, err := strconv.ParseBool(text) // also accept 1 and 0
 	if err != nil {
-		return false, fmt.Errorf("%w: %s=%s: want true or false", node.ErrRequest, name, text)
+		return false, fmt.Errorf("%w: %s=%s: expected true or false", node.ErrRequest, name, text)
 	}
 	return is, nil
 }

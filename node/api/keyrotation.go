@@ -15,14 +15,14 @@ func (s *Server) postSuccession(r *http.Request, data []byte) (any, error) {
 	if err := s.n.Succeed(ctx, data); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: "this node goes by it, and passes it on"}, nil
+	return &Outcome{Schema: DoneSchema, Text: "this node has applied the key rotation and forwards it to the other members"}, nil
 }
 
 func (s *Server) postOperatorKey(r *http.Request, key []byte) (any, error) {
 	if err := s.n.SetOperatorKey(key); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: "the node signs with this key"}, nil
+	return &Outcome{Schema: DoneSchema, Text: "the node now signs with this key"}, nil
 }
 
 // Succeed sends a key rotation (a "succession") to the node; see node.Node.Succeed.

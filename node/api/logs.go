@@ -41,7 +41,7 @@ func (c *Client) postReadOnly(ctx context.Context, path string, q any) ([]byte, 
 	data, err = c.roundTrip(ctx, http.MethodPost, path, "application/json", data)
 	var p *Problem
 	if errors.As(err, &p) && p.status == http.StatusNotFound && strings.HasSuffix(p.Reason, path) {
-		p.Reason, p.Next = "the agent here runs an older Starling, which does not know this command", "update it, and start it anew"
+		p.Reason, p.Next = "the agent runs an older Starling version that does not support this command", "update Starling and restart the agent"
 	}
 	return data, err
 }

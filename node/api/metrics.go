@@ -30,7 +30,7 @@ func (s *Server) getMetrics(r *http.Request) (any, error) {
 }
 
 func (s *Server) postMetrics(r *http.Request) (any, error) {
-	const want = `want {"values": {"NAME": NUMBER}}`
+	const want = `expected {"values": {"NAME": NUMBER}}`
 	body, err := bodyBytes(r, maxJSON)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, want)
@@ -49,7 +49,7 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 			values[name], kept = *value, kept+1
 		}
 	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", kept)}, s.n.Record(values)
+	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values recorded: %d", kept)}, s.n.Record(values)
 }
 
 // Metrics returns a member's current metrics. An empty id selects the machine that the Starling
@@ -57,7 +57,7 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error) {
 	v, err := get[node.MetricsView](ctx, c, "/v1/metrics?"+url.Values{"node": {string(id)}, "day": {strconv.FormatBool(day)}}.Encode())
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Reason == "no GET /v1/metrics" {
-		return nil, ProblemOf(fmt.Errorf("ask the agent for metrics: %w", node.ErrNoMetrics))
+		return nil, ProblemOf(fmt.Errorf("request metrics from the agent: %w", node.ErrNoMetrics))
 	}
 	return v, err
 }

@@ -52,21 +52,21 @@ type CodeInfo struct {
 
 // codes is the single source of exit codes, HTTP statuses and their documentation.
 var codes = []CodeInfo{
-	{Done, 0, http.StatusOK, "done, or the condition is reached"},
-	{Failed, 1, http.StatusInternalServerError, "failed for a reason that has no code of its own"},
-	{Usage, 2, http.StatusBadRequest, "usage or configuration error, or no such thing"},
-	{Halted, 3, http.StatusConflict, "the rollout was given up, or taken back"},
-	{Waiting, 4, http.StatusConflict, "waiting for a person (paused, or ready to go on)"},
-	{TimedOut, 5, http.StatusGatewayTimeout, "the wait timed out; the rollout goes on"},
-	{NoQuorum, 6, http.StatusServiceUnavailable, "too few deciding robots are within reach"},
-	{Unreachable, 7, http.StatusServiceUnavailable, "the agent is not reachable, or has not joined yet"},
-	{BadSignature, 8, http.StatusUnprocessableEntity, "a signature or hash is wrong"},
-	{Refused, 9, http.StatusConflict, "refused: not permitted, revoked, blocked, or somebody else was first"},
-	{Threshold, 10, http.StatusConflict, "a simulation or rehearsal crossed a threshold"},
-	{Partly, 11, http.StatusConflict, "partly done: some robots were not reachable"},
-	{Locked, 12, http.StatusLocked, "another instance holds the directory or the socket"},
-	{Missing, 13, http.StatusConflict, "decided and finished, but for robots that are off, held or failed"},
-	{Interrupted, 130, 499, "interrupted; what the swarm does is not affected"},
+	{Done, 0, http.StatusOK, "success, or the awaited condition was reached"},
+	{Failed, 1, http.StatusInternalServerError, "general failure"},
+	{Usage, 2, http.StatusBadRequest, "invalid usage or configuration, or not found"},
+	{Halted, 3, http.StatusConflict, "the rollout was aborted or rolled back"},
+	{Waiting, 4, http.StatusConflict, "the rollout is paused or held, and needs an operator"},
+	{TimedOut, 5, http.StatusGatewayTimeout, "the command timed out; a rollout in progress continues"},
+	{NoQuorum, 6, http.StatusServiceUnavailable, "no quorum: too few voters are reachable"},
+	{Unreachable, 7, http.StatusServiceUnavailable, "the agent is unreachable, or has not joined a swarm yet"},
+	{BadSignature, 8, http.StatusUnprocessableEntity, "a signature or hash is invalid"},
+	{Refused, 9, http.StatusConflict, "not permitted, revoked, blocked, or a conflicting change"},
+	{Threshold, 10, http.StatusConflict, "a simulation or rehearsal exceeded a threshold"},
+	{Partly, 11, http.StatusConflict, "partial success: some robots were unreachable"},
+	{Locked, 12, http.StatusLocked, "another process is using the directory or the socket"},
+	{Missing, 13, http.StatusConflict, "completed with robots pending (offline, waiting or failed)"},
+	{Interrupted, 130, 499, "the command was interrupted; the swarm is not affected"},
 }
 
 // Codes returns the table of codes, sorted by exit code.
@@ -113,51 +113,51 @@ var causes = []struct {
 	code Code
 	next string
 }{
-	{node.ErrDamaged, Usage, "restore the file from a copy of the disk, or join as a new member: sudo starling join INVITE --service --anew"},
+	{node.ErrDamaged, Usage, "restore the file from a backup, or join as a new member: sudo starling join INVITE --service --rejoin"},
 	{node.ErrNotReady, Unreachable, "starling status"},
-	{node.ErrNotOperator, Refused, "run it on the operator's laptop, while its agent runs: starling agent; if that is lost: starling restore --help"},
-	{node.ErrClock, Refused, "set the clock: sudo timedatectl set-ntp true; if it is right, with today's date: starling key renew --today DATE"},
+	{node.ErrNotOperator, Refused, "run the command on the operator's laptop while starling agent is running; if the laptop is lost, see: starling restore --help"},
+	{node.ErrClock, Refused, "set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today DATE"},
 	{node.ErrNoMember, Usage, "starling node ls"},
-	{node.ErrNobodyThere, Unreachable, "name another machine that runs starling: its address stands in its own starling status"},
-	{node.ErrNoAnswer, Partly, "see whether it is on and within reach: starling node ls"},
-	{node.ErrNotSpoken, Refused, "try again in a minute; else update Starling there, or log in to it"},
-	{node.ErrNoMetrics, Refused, "update starling there"},
-	{node.ErrMetricsUnheard, Partly, "see whether it is on and within reach: starling node ls"},
+	{node.ErrNobodyThere, Unreachable, "try the address of another member, which starling status shows on that member"},
+	{node.ErrNoAnswer, Partly, "check that the member is online: starling node ls"},
+	{node.ErrNotSpoken, Refused, "try again in a minute; if that fails, update Starling on that member, or log in to it"},
+	{node.ErrNoMetrics, Refused, "update Starling on that member"},
+	{node.ErrMetricsUnheard, Partly, "check that the member is online: starling node ls"},
 	{node.ErrNoRollout, Usage, "starling rollout ls"},
-	{node.ErrNoImage, Usage, "give the agent the image: starling release import FILE.star"},
+	{node.ErrNoImage, Usage, "import the release: starling release import FILE.star"},
 	{node.ErrNoRelease, Usage, "starling release ls"},
-	{node.ErrNeeded, Refused, "it can go when another release has taken its place"},
-	{node.ErrBlocked, Refused, "ask the operator for another release; to keep this robot still until then: starling program stop"},
+	{node.ErrNeeded, Refused, "remove the release after another release has replaced it"},
+	{node.ErrBlocked, Refused, "ask the operator for another release; to stop the program until then, run: starling program stop"},
 	{node.ErrNoDocument, Usage, "try again when more members are reachable"},
 	{node.ErrNotJoined, Usage, "starling join FILE"},
-	{node.ErrLocked, Locked, "ask that node: starling status; to end it, if it is the service: sudo systemctl stop starlingd"},
-	{ErrInUse, Locked, "stop the other process, or set another socket under api:"},
-	{node.ErrPortTaken, Usage, "stop the other process, or choose another port under listen: (who has it: sudo ss -tulpn)"},
-	{node.ErrNoQuorum, NoQuorum, "starling status: it says which robots must be on"},
-	{node.ErrOvertaken, Refused, "do it again, upon what is published now: starling ship, or starling release sign FILE"},
+	{node.ErrLocked, Locked, "check the running node with starling status; to stop the service, run: sudo systemctl stop starlingd"},
+	{ErrInUse, Locked, "stop the other process, or set another socket path with api: in the configuration"},
+	{node.ErrPortTaken, Usage, "stop the other process, or set another port with listen: in the configuration; to find the process, run: sudo ss -tulpn"},
+	{node.ErrNoQuorum, NoQuorum, "to see which voters are unreachable, run: starling status"},
+	{node.ErrOvertaken, Refused, "repeat the command to build on the latest published state: starling ship, or starling release sign FILE"},
 	{node.ErrProposal, Refused, "starling rollout explain"},
 	{node.ErrRefused, Refused, "ask the operator for a new invite: starling invite"},
-	{bundle.ErrNotBundle, Usage, "name a .star file; make one: starling release build"},
-	{envelope.ErrUnsigned, BadSignature, "sign it with the right key"},
-	{trust.ErrUnsigned, BadSignature, "sign it with the owner keys that are missing"},
-	{trust.ErrRoot, BadSignature, "this is another owner's; look for the right file"},
-	{trust.ErrNotListed, BadSignature, "publish it first, or fetch newer trust metadata"},
-	{manifest.ErrDigest, BadSignature, "fetch or build the file again"},
-	{trust.ErrRollback, Refused, "fetch the current trust metadata and try again"},
-	{trust.ErrFork, Refused, "somebody else published first: fetch the current trust metadata and publish again"},
-	{trust.ErrLeap, Refused, "an operator's key may be in wrong hands: rotate it"},
+	{bundle.ErrNotBundle, Usage, "pass a .star file; to create one, run: starling release build"},
+	{envelope.ErrUnsigned, BadSignature, "sign the document with an authorized key"},
+	{trust.ErrUnsigned, BadSignature, "sign the document with the missing owner keys"},
+	{trust.ErrRoot, BadSignature, "the file belongs to another owner: check that it is the right file for this swarm"},
+	{trust.ErrNotListed, BadSignature, "sign and publish the release first, or get newer trust metadata"},
+	{manifest.ErrDigest, BadSignature, "download or build the file again"},
+	{trust.ErrRollback, Refused, "get the current trust metadata and try again"},
+	{trust.ErrFork, Refused, "another operator published first: get the current trust metadata and publish again"},
+	{trust.ErrLeap, Refused, "an operator key may be compromised; to replace it, run: starling key rotate operator"},
 	{halt.ErrOld, Refused, "sign a token with a higher counter"},
 	{install.ErrGateMode, Usage, "starling lock show"},
-	{install.ErrLease, Usage, "give an owner's name and a time of at most a day"},
-	{store.ErrFull, Failed, "make room on the disk"},
+	{install.ErrLease, Usage, "specify an owner name and a duration of at most 24h"},
+	{store.ErrFull, Failed, "free some disk space"},
 	{config.ErrConfig, Usage, "correct the configuration"},
 	{node.ErrConfig, Usage, "correct the configuration"},
 	{join.ErrInvite, Usage, "ask the operator for a new invite: starling invite"},
 	{node.ErrRequest, Usage, ""},
-	{canonical.ErrFuture, Usage, "update starling"},
-	{canonical.ErrMalformed, Usage, "look for the right file"},
-	{trust.ErrMalformed, Usage, "look for the right file"},
-	{context.DeadlineExceeded, TimedOut, "try again, or give it more time"},
+	{canonical.ErrFuture, Usage, "update Starling"},
+	{canonical.ErrMalformed, Usage, "check that this is the right file"},
+	{trust.ErrMalformed, Usage, "check that this is the right file"},
+	{context.DeadlineExceeded, TimedOut, "try again, or increase the timeout"},
 	{context.Canceled, Interrupted, ""},
 }
 
@@ -176,7 +176,7 @@ func ProblemOf(err error) *Problem {
 	p = &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), cause: err}
 	var damaged *bundle.DamagedError // takes precedence over the wrapped error, because the user can replace the file
 	if errors.As(err, &damaged) {
-		p.Code, p.Next = BadSignature, "copy the file again from where it was built"
+		p.Code, p.Next = BadSignature, "copy the file again from the machine that built it"
 		p.status = p.Code.Info().HTTP
 		return p
 	}
@@ -187,7 +187,7 @@ func ProblemOf(err error) *Problem {
 		}
 	}
 	if errors.Is(err, syscall.EROFS) { // the same advice applies to every failed write
-		p.Next = "sudo mount -o remount,rw / (or the disk that findmnt -O ro names), and on a robot: sudo systemctl restart starlingd"
+		p.Next = "remount the file system: sudo mount -o remount,rw / (findmnt -O ro lists the read-only mounts); then, on a robot: sudo systemctl restart starlingd"
 	}
 	p.status = p.Code.Info().HTTP
 	for _, e := range notFound {

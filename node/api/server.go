@@ -115,7 +115,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 func (s *Server) Handler() http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		s.fail(w, &Problem{Schema: ProblemSchema, Code: Refused, Reason: "a web page of another origin asked for this", status: http.StatusForbidden})
+		s.fail(w, &Problem{Schema: ProblemSchema, Code: Refused, Reason: "cross-origin requests are not allowed", status: http.StatusForbidden})
 	}))
 	return s.checkHost(cross.Handler(s.authorize(s.mux)))
 }
@@ -130,7 +130,7 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 		host = strings.Trim(host, "[]")
 		if ip := net.ParseIP(host); host != "localhost" && !slices.Contains(s.opts.Hosts, host) && (ip == nil || !ip.IsLoopback()) {
 			s.fail(w, &Problem{
-				Schema: ProblemSchema, Code: Refused, Reason: "Host " + r.Host + " is not let in", Next: "use http://localhost/ over the socket",
+				Schema: ProblemSchema, Code: Refused, Reason: "Host " + r.Host + " is not allowed", Next: "use http://localhost/ over the socket",
 				status: http.StatusMisdirectedRequest,
 			})
 			return

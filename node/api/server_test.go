@@ -59,7 +59,7 @@ func TestASwarmThroughTheAPI(t *testing.T) {
 	t.Run("labels reach the robot", func(t *testing.T) {
 		out, err := l.SetLabels(l.ctx, "r01", map[string]string{"site": "north", "model": "", "stie": ""})
 		require.NoError(t, err)
-		require.Regexp(t, `^r01 is labelled platform=\S+ site=north; it had no label stie to take away$`, out.Text)
+		require.Regexp(t, `^labels of r01: platform=\S+ site=north \(label stie was not set\)$`, out.Text)
 		v := r.View()
 		for v.Roster.Epoch < 3 || v.Order == nil || v.Order.Roster != v.RosterRef {
 			require.NoError(t, l.ctx.Err())

@@ -27,11 +27,11 @@ var ErrGroup = errors.New("api: the group may not use the socket")
 func Share(path, group string) error {
 	path = strings.TrimPrefix(path, "unix:")
 	if runtime.GOOS != "linux" {
-		return fmt.Errorf("%w: this system does not say who calls", ErrGroup)
+		return fmt.Errorf("%w: this operating system cannot identify the user of a socket connection", ErrGroup)
 	}
 	g, err := user.LookupGroup(group)
 	if err != nil {
-		return fmt.Errorf("%w: %w; make it with: sudo groupadd %s", ErrGroup, err, human.ShellQuote(group))
+		return fmt.Errorf("%w: %w; to create the group, run: sudo groupadd %s", ErrGroup, err, human.ShellQuote(group))
 	}
 	gid, err := strconv.Atoi(g.Gid)
 	if err != nil {
@@ -55,7 +55,7 @@ func allowTraversal(dir string, gid int) error {
 	}
 	for up := filepath.Dir(dir); err == nil && up != "/"; up = filepath.Dir(up) {
 		if info, err = os.Stat(up); err == nil && info.Mode().Perm()&0o001 == 0 {
-			err = fmt.Errorf("%s lets nobody through: set a path for the socket that all can reach, such as api: /run/starling.sock", up)
+			err = fmt.Errorf("other users may not enter %s: set a socket path that all users can access, such as api: /run/starling.sock", up)
 		}
 	}
 	if err != nil {
@@ -93,8 +93,8 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, owner := callerOf(r); !owner && r.Method != http.MethodGet && !slices.Contains(groupRoutes, r.URL.Path) {
 			s.fail(w, &Problem{
-				Schema: ProblemSchema, Code: Refused, Reason: "only this machine's owner may do this; others may look, and use the update lock and the conditions",
-				Next: "the same command with sudo", status: http.StatusForbidden,
+				Schema: ProblemSchema, Code: Refused, Reason: "permission denied: this request requires root or the user that runs the node; other users may only read the status and use the update lock and conditions",
+				Next: "run the command again with sudo", status: http.StatusForbidden,
 			})
 			return
 		}

@@ -99,5 +99,5 @@ func TestAGroupReachesTheSocket(t *testing.T) {
 
 	require.ErrorIs(t, Share(filepath.Join(dir, "api.sock"), "no-such-group"), ErrGroup)
 	require.NoError(t, os.Chmod(base, 0o700))
-	require.ErrorContains(t, Share(filepath.Join(dir, "api.sock"), g.Name), base+" lets nobody through")
+	require.ErrorContains(t, Share(filepath.Join(dir, "api.sock"), g.Name), "other users may not enter "+base+":")
 }

@@ -14,7 +14,7 @@ import (
 
 // ErrInUse is returned by Listen when another process is listening on the socket. Stop that
 // process, or use another path.
-var ErrInUse = errors.New("api: another process answers on this socket")
+var ErrInUse = errors.New("api: another process is listening on this socket")
 
 // SocketMode is the socket's file mode. Its owner and group may use the API.
 const SocketMode = 0o660
@@ -36,13 +36,13 @@ func Spare(path string) string {
 func Listen(ctx context.Context, path string) (net.Listener, error) {
 	path = strings.TrimPrefix(path, "unix:")
 	if len(path) > maxSocketPath {
-		return nil, fmt.Errorf("api: the path of the socket has %d bytes and systems allow %d: set a shorter one under api: (%s)", len(path), maxSocketPath, path)
+		return nil, fmt.Errorf("api: the socket path is too long (%d bytes, the limit is %d): set a shorter path with api: in the configuration (%s)", len(path), maxSocketPath, path)
 	}
 	if err := removeStaleSocket(ctx, path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("api: make the socket's folder: %w", err)
+		return nil, fmt.Errorf("api: create the socket's directory: %w", err)
 	}
 	var c net.ListenConfig
 	l, err := c.Listen(ctx, "unix", path)
@@ -64,7 +64,7 @@ func removeStaleSocket(ctx context.Context, path string) error {
 	case err != nil:
 		return fmt.Errorf("api: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("api: %s is there and is no socket: move it away, or set another path for the api", path)
+		return fmt.Errorf("api: %s exists and is not a socket: move it, or set another path with api: in the configuration", path)
 	}
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "unix", path)
@@ -72,7 +72,7 @@ func removeStaleSocket(ctx context.Context, path string) error {
 		return errors.Join(fmt.Errorf("%w (%s)", ErrInUse, path), conn.Close())
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("api: remove the leftover socket: %w", err)
+		return fmt.Errorf("api: remove the stale socket: %w", err)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestWhatIsNoSocketIsLeftAlone(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "api.sock")
 	require.NoError(t, os.WriteFile(path, []byte("letters"), 0o600))
 	_, err := api.Listen(t.Context(), path)
-	require.ErrorContains(t, err, "no socket")
+	require.ErrorContains(t, err, "is not a socket")
 	require.FileExists(t, path)
 
 	_, err = api.Listen(t.Context(), filepath.Join(t.TempDir(), strings.Repeat("x", 100)))

@@ -98,7 +98,7 @@ func resumePosition(r *http.Request) (last uint64, asked bool, err error) {
 	}
 	last, err = strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, true, fmt.Errorf("%w: since %q: want the number of an event", node.ErrRequest, text)
+		return 0, true, fmt.Errorf("%w: invalid since %q: expected an event number", node.ErrRequest, text)
 	}
 	return last, true, nil
 }

@@ -64,7 +64,7 @@ func (e *Entry) Refusal(now time.Time) Refusal {
 // OpenBook opens the book in dir, creating the directory if necessary.
 func OpenBook(dir string) (*Book, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("open the book of invites: %w", err)
+		return nil, fmt.Errorf("open the invite store: %w", err)
 	}
 	return &Book{dir: dir}, nil
 }
@@ -83,7 +83,7 @@ func (b *Book) Add(i *Invite) error {
 func (b *Book) ids() (ids []string, files int, err error) {
 	all, err := os.ReadDir(b.dir)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read the book of invites: %w", err)
+		return nil, 0, fmt.Errorf("read the invite store: %w", err)
 	}
 	for _, f := range all {
 		if id, ok := strings.CutSuffix(f.Name(), ".json"); ok {

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrBookBusy means that another process is writing to the book. The caller should retry.
-var ErrBookBusy = errors.New("join: the book of invites is being written")
+var ErrBookBusy = errors.New("join: another process is writing to the invite store")
 
 // lock prevents other processes from changing entries, so that a use and a withdrawal cannot
 // overwrite each other. It does not block.

@@ -76,7 +76,7 @@ func New(i Invite) (*Invite, error) {
 	i.Token = make([]byte, TokenBytes)
 	for _, b := range [][]byte{id[:], i.Token} {
 		if _, err := rand.Read(b); err != nil {
-			return nil, fmt.Errorf("make an invite: %w", err)
+			return nil, fmt.Errorf("create an invite: %w", err)
 		}
 	}
 	i.ID = fmt.Sprintf("%x", id)
@@ -111,18 +111,18 @@ func Parse(data []byte) (*Invite, error) {
 	if err := json.NewDecoder(bytes.NewReader(file)).Decode(&head); err != nil {
 		wrong, ok := errors.AsType[*json.SyntaxError](err)
 		if errors.Is(err, io.ErrUnexpectedEOF) || ok && wrong.Offset >= int64(len(file)) {
-			return nil, fmt.Errorf("%w file ends in the middle, after %d bytes: %w", ErrInvite, len(file), io.ErrUnexpectedEOF)
+			return nil, fmt.Errorf("%w file is truncated after %d bytes: %w", ErrInvite, len(file), io.ErrUnexpectedEOF)
 		}
-		return nil, fmt.Errorf("%w is not readable: %v", ErrInvite, err)
+		return nil, fmt.Errorf("%w cannot be parsed: %v", ErrInvite, err)
 	}
 	if head.Format > InviteFormat {
-		return nil, fmt.Errorf("%w: %w: format %d, this build reads up to %d; update starling", ErrInvite, canonical.ErrFuture, head.Format, InviteFormat)
+		return nil, fmt.Errorf("%w: %w: format %d, this version supports up to %d; update Starling", ErrInvite, canonical.ErrFuture, head.Format, InviteFormat)
 	}
 	var i Invite
 	dec := json.NewDecoder(bytes.NewReader(file))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&i); err != nil {
-		return nil, fmt.Errorf("%w is not readable: %v", ErrInvite, err)
+		return nil, fmt.Errorf("%w cannot be parsed: %v", ErrInvite, err)
 	}
 	return &i, i.check()
 }
@@ -156,15 +156,15 @@ func (i *Invite) check() error {
 	case i.Swarm == "" || len(i.Swarm) > member.MaxSwarmBytes || i.Root.IsZero() || i.Operator.IsZero():
 		return fmt.Errorf("%w names no swarm, trust root or operator", ErrInvite)
 	case len(i.Token) != TokenBytes || i.Role > member.Base || len(i.Addrs) > 16 || len(i.Labels) >= member.MaxLabels:
-		return fmt.Errorf("%w has a bad token, role, or too many addresses or labels", ErrInvite)
+		return fmt.Errorf("%w has an invalid token or role, or too many addresses or labels", ErrInvite)
 	case i.Profile != "" && !manifest.ValidName(i.Profile):
-		return fmt.Errorf("%w: profile %q", ErrInvite, i.Profile)
+		return fmt.Errorf("%w has an invalid profile %q", ErrInvite, i.Profile)
 	case i.Uses < 1:
-		return fmt.Errorf("%w for %d uses", ErrInvite, i.Uses)
+		return fmt.Errorf("%w has an invalid number of uses: %d", ErrInvite, i.Uses)
 	}
 	for k, v := range i.Labels {
 		if !manifest.ValidName(k) || v == "" || len(v) > 64 || k == member.PlatformLabel {
-			return fmt.Errorf("%w: label %s=%q", ErrInvite, k, v)
+			return fmt.Errorf("%w has an invalid label %s=%q", ErrInvite, k, v)
 		}
 	}
 	return nil

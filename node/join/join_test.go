@@ -47,7 +47,7 @@ func TestInviteFileRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, i, back)
 	_, err = Parse([]byte(`{"format": 9}`))
-	require.ErrorContains(t, err, "update starling")
+	require.ErrorContains(t, err, "update Starling")
 	_, err = Parse([]byte(`{"format": 1, "id": "x", "surprise": 1}`))
 	require.ErrorIs(t, err, ErrInvite)
 }

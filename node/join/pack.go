@@ -91,7 +91,7 @@ func (p *Packer) Unpack(answer []byte, limit int) ([]byte, error) {
 	case zstdDocument:
 		return p.unzip(body, limit)
 	}
-	return nil, fmt.Errorf("%w: it begins with %d", ErrPacking, answer[0])
+	return nil, fmt.Errorf("%w: unknown first byte %d", ErrPacking, answer[0])
 }
 
 func (p *Packer) unzip(frame []byte, limit int) ([]byte, error) {
@@ -111,7 +111,7 @@ func (p *Packer) unzip(frame []byte, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrPacking, err)
 	}
 	if uint64(len(data)) != size {
-		return nil, fmt.Errorf("%w: %d bytes where %d were announced", ErrPacking, len(data), size)
+		return nil, fmt.Errorf("%w: got %d bytes, expected %d", ErrPacking, len(data), size)
 	}
 	return data, nil
 }

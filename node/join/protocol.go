@@ -61,19 +61,19 @@ func (r Refusal) Text() string {
 	case None:
 		return "accepted"
 	case Unknown:
-		return "the operator's node knows no such invite; ask for a new one with: starling invite"
+		return "the operator's node does not recognize the invite; create a new invite with: starling invite"
 	case ExpiredAt, Withdrawn:
-		return "the invite has expired, or was withdrawn; ask for a new one with: starling invite"
+		return "the invite has expired or was withdrawn; create a new invite with: starling invite"
 	case UsedUp:
-		return "the invite has been used up; ask for a new one with: starling invite"
+		return "the invite has been used up; create a new invite with: starling invite"
 	case KeyInUse:
-		return "this robot's key is revoked or in use by another robot (a cloned card?); join as a new member, by the same command with --anew"
+		return "this robot's key is revoked or in use by another robot (a cloned SD card?); to join as a new member, run the command again with --rejoin"
 	case Full:
-		return "the swarm has no place left: on the operator's laptop, starling begin --renew frees those of revoked machines"
+		return "the member list is full; to remove revoked members from it, run on the operator's laptop: starling bootstrap --renew"
 	case Wait:
-		return "the operator's node has let this robot in, and waits until the deciding robots know it: too few of them are within reach"
+		return "the operator's node has admitted this robot, but too few voters are reachable to confirm the new member"
 	}
-	return fmt.Sprintf("refused with code %d; update starling", uint8(r))
+	return fmt.Sprintf("refused with code %d; update Starling", uint8(r))
 }
 
 // A Reply is the response to a Request. The robot then fetches the roster, trust metadata and

@@ -91,28 +91,28 @@ func parseLetters(text string) (*Invite, error) {
 	text = strings.NewReplacer("o", "0", "i", "1", "l", "1").Replace(text)
 	head, err := letters.DecodeString(text[:min(len(text), letters.EncodedLen(textHead))])
 	if err != nil || len(head) < textHead {
-		return nil, fmt.Errorf("%w is cut off after %d letters", ErrInvite, len(text))
+		return nil, fmt.Errorf("%w is truncated after %d characters", ErrInvite, len(text))
 	}
 	size := textHead + int(binary.BigEndian.Uint16(head))
 	if want := letters.EncodedLen(size); len(text) < want {
-		return nil, fmt.Errorf("%w is cut off: it has %d of %d letters after %s", ErrInvite, len(text), want, textMark)
+		return nil, fmt.Errorf("%w is truncated: it has %d of %d characters after the prefix %q", ErrInvite, len(text), want, textMark)
 	} else {
 		text = text[:want]
 	}
 	all, err := letters.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w has a letter that cannot be: %w", ErrInvite, err)
+		return nil, fmt.Errorf("%w contains an invalid character: %w", ErrInvite, err)
 	}
 	body := all[textHead:]
 	if sum := manifest.Sum(body); !bytes.Equal(sum[:4], all[2:textHead]) {
-		return nil, fmt.Errorf("%w is mistyped: a letter is wrong, or two are swapped", ErrInvite)
+		return nil, fmt.Errorf("%w is mistyped: a character is wrong, or two are swapped", ErrInvite)
 	}
 	var t textInvite
 	if err := canonical.DecodeFormat(body, MaxInviteBytes, "invite", InviteFormat, &t); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvite, err)
 	}
 	if t.Expires < 0 || t.Expires > maxExpires {
-		return nil, fmt.Errorf("%w expires at an impossible time", ErrInvite)
+		return nil, fmt.Errorf("%w has an invalid expiry time", ErrInvite)
 	}
 	i := &Invite{
 		t.Format, hex.EncodeToString(t.ID), t.Swarm, t.Root, t.Operator, t.Addrs, t.Token, t.Labels, t.Role, t.NoVote, time.Unix(t.Expires, 0).UTC(), t.Uses, t.Profile,

@@ -44,13 +44,13 @@ func TestAnInviteIsALineOfText(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ text, want string }{
 		"cut off":                    {line[:100], "it has 92 of"},
-		"hardly there":               {line[:12], "cut off after 4 letters"},
-		"mistyped":                   {line[:100] + swap(line[100]) + line[101:], "a letter is wrong"},
+		"hardly there":               {line[:12], "truncated after 4 characters"},
+		"mistyped":                   {line[:100] + swap(line[100]) + line[101:], "a character is wrong"},
 		"swapped":                    {line[:60] + swapped(line[60:]), "mistyped"},
-		"no letter":                  {line[:100] + "u" + line[101:], "a letter that cannot be"},
-		"half a file":                {string(i.Encode()[:200]), "ends in the middle, after 200 bytes"},
-		"half a file and a line end": {string(i.Encode()[:200]) + "\n", "ends in the middle, after 201 bytes"},
-		"no JSON":                    {`{"format": 1, id}`, "is not readable"},
+		"no letter":                  {line[:100] + "u" + line[101:], "an invalid character"},
+		"half a file":                {string(i.Encode()[:200]), "is truncated after 200 bytes"},
+		"half a file and a line end": {string(i.Encode()[:200]) + "\n", "is truncated after 201 bytes"},
+		"no JSON":                    {`{"format": 1, id}`, "cannot be parsed"},
 		"nothing":                    {"\ufeff\r\n", "invite is empty"},
 		"another text":               {"hello", "neither an invite file nor a line that starts with starling"},
 	} {
