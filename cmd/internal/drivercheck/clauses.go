@@ -22,9 +22,9 @@ type clause struct {
 }
 
 const (
-	readInput  = "the verb is the script's argument, and a JSON object on standard input says which slot: exit 0 only if it is done"
-	lookFirst  = `look into slot_dir in install, before anything is stopped: test -s "$slot_dir/run"`
-	finishWork = "a robot calls it again after a crash: expect what an earlier call has left, and do what is missing"
+	readInput  = "read the verb from the first argument and the slot from the JSON object on standard input, and exit with 0 only on success"
+	lookFirst  = `validate slot_dir during install, before the program is stopped: test -s "$slot_dir/run"`
+	finishWork = "make the verb idempotent: a robot repeats it after a crash, so it must complete the work of an interrupted call"
 )
 
 func (p *tester) clauses() []clause {
@@ -32,15 +32,15 @@ func (p *tester) clauses() []clause {
 		return func(ctx context.Context) error { return p.checkRejectsDamage(ctx, spoil) }
 	}
 	all := []clause{
-		{text: "status answers at once, and nothing runs yet", test: p.checkInitialStatus, base: true,
-			advice: `print one JSON object on standard output, {"slot":"a","committed":"a","running":"a"}, with an empty text for none; all else goes to standard error`},
-		{text: "a first release is installed, and runs", test: p.checkFirstRelease, base: true, advice: readInput},
-		{text: "revert without a slot goes back to running nothing", test: p.checkRevertToNothing, advice: readInput},
-		{text: "commit marks the slot, and status says so", test: p.checkCommit, advice: readInput},
-		{text: "a second release is installed while the first runs", test: p.checkInstallWhileRunning, advice: "install gets the slot ready and stops nothing"},
-		{text: "activate runs it in place of the first", test: p.checkActivate, advice: readInput},
-		{text: "verify fails for the slot that does not run", test: p.checkVerify, advice: readInput},
-		{text: "revert runs the first again", test: p.checkRevert, advice: readInput},
+		{text: "status responds quickly and reports no running program", test: p.checkInitialStatus, base: true,
+			advice: `print one JSON object on standard output, {"slot":"a","committed":"a","running":"a"}, with an empty string for no slot, and print everything else on standard error`},
+		{text: "the first release is installed and runs", test: p.checkFirstRelease, base: true, advice: readInput},
+		{text: "revert without a slot stops the first release", test: p.checkRevertToNothing, advice: readInput},
+		{text: "commit marks the slot, and status reports it as committed", test: p.checkCommit, advice: readInput},
+		{text: "a second release is installed while the first runs", test: p.checkInstallWhileRunning, advice: "install must only prepare the slot, without stopping the running program"},
+		{text: "activate replaces the first release with the second", test: p.checkActivate, advice: readInput},
+		{text: "verify fails for the slot that is not running", test: p.checkVerify, advice: readInput},
+		{text: "revert runs the first release again", test: p.checkRevert, advice: readInput},
 	}
 	for _, r := range []repeated{
 		{install.VerbInstall, update.B, update.A, update.A},
@@ -50,14 +50,14 @@ func (p *tester) clauses() []clause {
 		{install.VerbCommit, update.A, update.A, update.A},
 		{install.VerbStatus, update.A, update.A, update.A},
 	} {
-		all = append(all, clause{text: string(r.verb) + " may be called again, and after it was killed halfway", advice: finishWork,
+		all = append(all, clause{text: string(r.verb) + " can be repeated, even after it was killed halfway", advice: finishWork,
 			test: func(ctx context.Context) error { return p.checkIdempotent(ctx, r) }})
 	}
 	return append(all,
-		clause{text: "an empty slot is refused, and what runs goes on", test: spoiled(clearDir), advice: lookFirst},
-		clause{text: "a slot whose files the disk has emptied is refused, and what runs goes on", test: spoiled(truncateFiles), advice: lookFirst},
-		clause{text: "status notices that the program has ended, and activate starts it again", test: p.checkExitDetected, advice: readInput, watched: true},
-		clause{text: "revert without a slot stops what was committed, or refuses with exit code 22", test: p.checkStop, advice: readInput},
+		clause{text: "an empty slot is rejected, and the current program keeps running", test: spoiled(clearDir), advice: lookFirst},
+		clause{text: "a slot with truncated files is rejected, and the current program keeps running", test: spoiled(truncateFiles), advice: lookFirst},
+		clause{text: "status detects that the program has exited, and activate restarts it", test: p.checkExitDetected, advice: readInput, watched: true},
+		clause{text: "revert without a slot stops the committed release, or refuses with exit code 22", test: p.checkStop, advice: readInput},
 	)
 }
 
@@ -70,7 +70,7 @@ func (p *tester) checkInitialStatus(ctx context.Context) error {
 	}
 	if took > SlowStatus {
 		return &violation{fmt.Sprintf("status takes %s", took.Round(time.Millisecond)),
-			fmt.Sprintf("answer within %s: robots ask every 10s, and before each start", SlowStatus)}
+			fmt.Sprintf("respond within %s: robots call status every 10s and before each start", SlowStatus)}
 	}
 	if f, err := p.d.Find(ctx); err != nil || !f.Running {
 		return err
@@ -138,7 +138,7 @@ func (p *tester) checkCommit(ctx context.Context) error {
 func (p *tester) expectCommitted(ctx context.Context) error {
 	f, err := p.d.Find(ctx)
 	if err == nil && (!f.Marked || f.Mark != update.A) {
-		return &violation{describeMismatch("committed", f.Mark, f.Marked, update.A), `print as "committed" the slot of the last commit; activate and revert leave it alone`}
+		return &violation{describeMismatch("committed", f.Mark, f.Marked, update.A), `set "committed" to the slot of the last commit; activate and revert must not change it`}
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func (p *tester) checkInstallWhileRunning(ctx context.Context) error {
 	}
 	after, err := p.programs.running(update.A)
 	if err == nil && !slices.Equal(before, after) {
-		return &violation{"install has started the program of a anew", "install gets the slot ready and stops nothing"}
+		return &violation{"install restarted the program in slot a", "install must only prepare the slot, without stopping the running program"}
 	}
 	return err
 }
@@ -180,7 +180,7 @@ func (p *tester) checkVerify(ctx context.Context) error {
 		return err
 	}
 	if _, err := p.d.Call(ctx, install.VerbVerify, p.releases[update.A]); err == nil {
-		return &violation{"b runs, and verify ends with exit code 0 for a too", "compare the slot with what runs: a robot takes exit code 0 for a start that went well"}
+		return &violation{"verify exits with 0 for slot a while slot b is running", "compare the given slot with the running slot: a robot treats exit code 0 as a successful start"}
 	}
 	return nil
 }
@@ -274,12 +274,12 @@ func (p *tester) checkRejectsDamage(ctx context.Context, spoil func(dir string) 
 	}
 	switch {
 	case refusal == nil:
-		return &violation{"install and activate take it, and verify says that it runs", lookFirst}
+		return &violation{"install, activate and verify all accepted the damaged slot", lookFirst}
 	case errors.Is(refusal, install.ErrLater) || errors.Is(refusal, install.ErrUnsafe) || ctx.Err() != nil:
 		return refusal
 	}
 	if err := p.expectRunning(ctx, update.A); err != nil {
-		return &violation{fmt.Sprintf("it is refused (%v) when a has been stopped for it: %v", refusal, err), lookFirst}
+		return &violation{fmt.Sprintf("the damaged slot was rejected (%v) only after slot a had been stopped: %v", refusal, err), lookFirst}
 	}
 	return p.reinstallB(ctx)
 }
@@ -310,7 +310,7 @@ func (p *tester) checkExitDetected(ctx context.Context) error {
 	})
 	cancel()
 	if err := errors.Join(err, <-done); errors.Is(err, errNotYet) {
-		return &violation{"the program has ended, and status still says that a runs", `look for "running" whether the program lives, each time: robots learn from it that it has ended`}
+		return &violation{"the program has exited, but status still reports slot a as running", `check on every status call that the program is alive: robots use "running" to detect that it has exited`}
 	} else if err != nil {
 		return err
 	}

@@ -133,9 +133,9 @@ func (p *tester) testClauses(ctx context.Context, onFinding func(Finding)) []Fin
 		f := Finding{Clause: c.text, Result: Skipped}
 		switch {
 		case lost:
-			f.Problem = "needs one before it to hold"
+			f.Problem = "depends on an earlier check that failed"
 		case c.watched && p.programs == nil:
-			f.Problem, f.Advice = "needs a program that can be watched", "leave out --release"
+			f.Problem, f.Advice = "requires the built-in test program", "to run this check, omit --release"
 		default:
 			f = findingOf(ctx, c, c.test(ctx))
 			if errors.Is(ctx.Err(), context.Canceled) { // interrupted by the user
@@ -163,15 +163,15 @@ func findingOf(ctx context.Context, c clause, err error) Finding {
 	var b *violation
 	switch {
 	case ctx.Err() != nil:
-		f.Problem, f.Advice = fmt.Sprintf("it was not over in time (%v)", err), "every verb must come to an end by itself; a slow one needs a longer --timeout"
+		f.Problem, f.Advice = fmt.Sprintf("the script timed out (%v)", err), "make sure that every verb exits, or increase --timeout for a slow script"
 	case errors.As(err, &b):
 		f.Advice = b.advice
 	case errors.Is(err, install.ErrUnsafe):
-		f.Advice = "exit code 22 says that the robot is in no state for it: bring it into one, and check again"
+		f.Advice = "exit code 22 means that the robot is not in a safe state: put it into a safe state, then run the check again"
 	case errors.Is(err, install.ErrLater):
-		f.Advice = "exit code 21 asks to be called again later: bring about what it waits for, and check again"
+		f.Advice = "exit code 21 requests a later retry: meet the condition that the script waits for, then run the check again"
 	case errors.Is(err, install.ErrStopped):
-		f.Advice = `status has "stopped", so nothing is started: start the program as it says there, and check again`
+		f.Advice = `status reports "stopped", which prevents any start: start the program as that field describes, then run the check again`
 	}
 	return f
 }
@@ -203,7 +203,7 @@ func (p *tester) activate(ctx context.Context, s update.Slot, back bool) error {
 	err := retryLater(ctx, func(ctx context.Context) error { return p.d.Activate(ctx, p.releases[s], back) })
 	var script *install.ScriptError
 	if p.programs != nil && errors.As(err, &script) && script.Unwrap() == nil && strings.HasSuffix(script.Name, " "+string(install.VerbVerify)) {
-		return &violation{err.Error(), "what was to run does not: " + ownSession}
+		return &violation{err.Error(), "the activated program is not running: " + ownSession}
 	}
 	return err
 }
@@ -222,9 +222,9 @@ func (p *tester) expectRunning(ctx context.Context, s update.Slot) error {
 	case err != nil:
 		return err
 	case !f.Running || f.Slot != s:
-		return &violation{describeMismatch("running", f.Slot, f.Running, s), `print as "running" the slot that the program was started from, and look whether it lives`}
+		return &violation{describeMismatch("running", f.Slot, f.Running, s), `set "running" to the slot that the program was started from, after checking that the program is alive`}
 	case !f.Linked || f.Link != s:
-		return &violation{describeMismatch("slot", f.Link, f.Linked, s), `print as "slot" what activate and revert chose last`}
+		return &violation{describeMismatch("slot", f.Link, f.Linked, s), `set "slot" to the slot of the last activate or revert`}
 	}
 	return p.programs.awaitOnly(ctx, s)
 }
@@ -236,7 +236,7 @@ func (p *tester) expectStopped(ctx context.Context) error {
 		return err
 	}
 	if f.Running {
-		return &violation{fmt.Sprintf("status says that %s runs, and nothing should", f.Slot), `revert without a slot stops what runs; status then prints an empty "running"`}
+		return &violation{fmt.Sprintf("status reports slot %s as running, expected no running slot", f.Slot), `revert without a slot must stop the program, and status must then print an empty "running"`}
 	}
 	return p.programs.awaitNone(ctx)
 }
@@ -247,7 +247,7 @@ func describeMismatch(key string, s update.Slot, there bool, want update.Slot) s
 	if there {
 		is = s.String()
 	}
-	return fmt.Sprintf("status says %q: %q, and it should be %q", key, is, want)
+	return fmt.Sprintf("status reports %q: %q, expected %q", key, is, want)
 }
 
 // recover restores the state that the tests start from: slot a is running, and slot b is intact and

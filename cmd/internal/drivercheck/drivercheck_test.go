@@ -37,15 +37,15 @@ func TestProgramsAreSeen(t *testing.T) {
 	require.NoError(t, p.awaitNone(t.Context()))
 	a := start(update.A)
 	require.NoError(t, p.awaitOnly(t.Context(), update.A))
-	objects("its program does not", func() error { return p.awaitOnly(t.Context(), update.B) })
-	objects("1 of the programs started do", func() error { return p.awaitNone(t.Context()) })
+	objects("its program is not running", func() error { return p.awaitOnly(t.Context(), update.B) })
+	objects("programs are still running (1)", func() error { return p.awaitNone(t.Context()) })
 
 	again := start(update.A)
 	require.NoError(t, p.until(t.Context(), func() (bool, error) {
 		all, err := p.running(update.A)
 		return len(all) == 2, err
 	}))
-	objects("runs 2 times", func() error { return p.awaitOnly(t.Context(), update.A) })
+	objects("has 2 running instances", func() error { return p.awaitOnly(t.Context(), update.A) })
 	require.NoError(t, again.Process.Kill())
 	require.Error(t, again.Wait())
 	require.NoError(t, p.awaitOnly(t.Context(), update.A), "a killed program is gone, though its pipe is there")
@@ -55,7 +55,7 @@ func TestProgramsAreSeen(t *testing.T) {
 		all, err := p.running(update.B)
 		return len(all) == 1, err
 	}))
-	objects("the program of a still does", func() error { return p.awaitOnly(t.Context(), update.B) })
+	objects("the program in slot a has not exited", func() error { return p.awaitOnly(t.Context(), update.B) })
 	require.NoError(t, p.end(t.Context()))
 	require.NoError(t, a.Wait(), "it ends by itself when it is told to")
 	require.NoError(t, b.Wait())

@@ -24,7 +24,7 @@ mkfifo "$pipe" && exec 3<>"$pipe" && read -r _ <&3
 
 // ownSession is the advice for a driver script that leaves the program in the script's process
 // group, where it is killed when the script ends.
-const ownSession = "start the file run of slot_dir in a session of its own (setsid), or through systemd: what stays in the script's process group is killed when the script ends"
+const ownSession = "start slot_dir/run in its own session (setsid) or through systemd, because the script's process group is killed when the script exits"
 
 // programs monitors the processes of the test releases. On a nil *programs, all checks pass.
 type programs struct {
@@ -93,11 +93,11 @@ func (p *programs) awaitOnly(ctx context.Context, s update.Slot) error {
 	case err == nil || !errors.Is(err, errNotYet):
 		return err
 	case len(here) == 0:
-		return &violation{fmt.Sprintf("status says that %s runs, and its program does not", s), ownSession}
+		return &violation{fmt.Sprintf("status reports slot %s as running, but its program is not running", s), ownSession}
 	case len(here) > 1:
-		return &violation{fmt.Sprintf("the program of %s runs %d times", s, len(here)), "stop what runs before you start anything, also if it is the same slot"}
+		return &violation{fmt.Sprintf("the program in slot %s has %d running instances", s, len(here)), "stop the running program before starting a program, even from the same slot"}
 	}
-	return &violation{fmt.Sprintf("%s runs, and the program of %s still does", s, s.Other()), "wait until what ran has ended before you start the other slot"}
+	return &violation{fmt.Sprintf("slot %s is running, but the program in slot %s has not exited", s, s.Other()), "wait for the previous program to exit before starting the other slot"}
 }
 
 // awaitNone waits until no program is running.
@@ -113,7 +113,7 @@ func (p *programs) awaitNone(ctx context.Context) error {
 		return left == 0, errors.Join(errA, errB)
 	})
 	if errors.Is(err, errNotYet) {
-		return &violation{fmt.Sprintf("status says that nothing runs, and %d of the programs started do", left), "stop all that was started, and wait until it has ended"}
+		return &violation{fmt.Sprintf("status reports no running slot, but programs are still running (%d)", left), "stop all started programs, and wait for them to exit"}
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (p *programs) end(ctx context.Context) error {
 		return len(a)+len(b) == 0, errors.Join(errA, errB)
 	})
 	if errors.Is(err, errNotYet) {
-		return errors.New("the script has left something behind that starts the programs again and again: end it")
+		return errors.New("the script left a process behind that keeps restarting the test programs: stop that process")
 	}
 	return err
 }
@@ -148,7 +148,7 @@ func signalExit(pipe string) {
 }
 
 // errNotYet is returned by until when it times out.
-var errNotYet = errors.New("contract: not yet")
+var errNotYet = errors.New("timed out waiting for the test programs")
 
 // until calls the function ok repeatedly, and stops when that function returns true or an error. It
 // waits for at most p.settle.

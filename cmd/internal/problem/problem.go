@@ -12,12 +12,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -55,22 +58,22 @@ var causes = []struct {
 	code api.Code
 	next string
 }{
-	{trust.ErrPassphrase, api.Usage, "type it again, or name the right file with --passphrase-file"},
-	{trust.ErrKeyFile, api.Usage, "restore the key file from its copy"},
-	{trust.ErrTaken, api.Refused, "starling release build with a new version and a higher --counter"},
-	{trust.ErrSigner, api.Refused, "look for the key file of this swarm: --dir"},
+	{trust.ErrPassphrase, api.Usage, "try again with the correct passphrase, or check --passphrase-file"},
+	{trust.ErrKeyFile, api.Usage, "restore the key file from a backup"},
+	{trust.ErrTaken, api.Refused, "build the release with a new --version and a higher --counter"},
+	{trust.ErrSigner, api.Refused, "select the directory that holds this swarm's keys with --dir"},
 	{rollout.ErrPlan, api.Usage, "change the plan's flags"},
 	{rollout.ErrImpossible, api.Usage, "change the plan's flags"},
-	{rollout.ErrExpired, api.Refused, "make a new plan: starling rollout plan"},
-	{manifest.ErrInvalid, api.Usage, "correct what it names and build again"},
+	{rollout.ErrExpired, api.Refused, "create a new plan: starling rollout plan"},
+	{manifest.ErrInvalid, api.Usage, "fix the reported problem and build again"},
 	{bundle.ErrPlatforms, api.Usage, "build one --variant per platform: --variant arm=PATH,platform=linux/arm64"},
 	{join.ErrInvite, api.Usage, "ask the operator for a new invite: starling invite"},
-	{canonical.ErrTooLarge, api.Usage, "check that it is the right input, and within the limits in the manual"},
+	{canonical.ErrTooLarge, api.Usage, "check that the input is the right file, and is within the limits listed in the manual"},
 	{bounded.ErrTooLarge, api.Usage, ""},
 	{fs.ErrNotExist, api.Usage, "check the path"},
-	{syscall.ENOSPC, api.Failed, "make room on the disk, or write to another"},
-	{syscall.EFBIG, api.Failed, "a stick with FAT holds no file of 4 GiB: write it to this disk, and then: split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},
-	{fs.ErrPermission, api.Failed, "check who owns it"},
+	{syscall.ENOSPC, api.Failed, "free some disk space, or write to another disk"},
+	{syscall.EFBIG, api.Failed, "a FAT drive cannot hold files of 4 GiB or more; write the file to a local disk, then run: split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},
+	{fs.ErrPermission, api.Failed, "check the file's owner and permissions"},
 }
 
 // Of converts any error into the form that is shown to users, with a code and a hint.
@@ -98,9 +101,26 @@ func Of(err error) *api.Problem {
 	}
 	p = api.ProblemOf(err)
 	if p.Reason == context.DeadlineExceeded.Error() {
-		p.Reason = "the time that --timeout gives is over"
+		p.Reason = "the command timed out (see --timeout)"
 	}
 	return p
+}
+
+// fixedTexts rewords the errors whose text cannot change, because other versions match it.
+var fixedTexts = strings.NewReplacer(
+	rollout.ErrStale.Error(), "the request is out of date",
+	rollout.ErrReplay.Error(), "the command's counter was already used",
+	node.ErrOvertaken.Error(), "another operator published a change first",
+	halt.ErrOld.Error(), "a newer freeze or unfreeze command already exists",
+	envelope.ErrUnsigned.Error(), "not signed by enough authorized keys",
+	"key does not count in the swarm", "key is not valid in the swarm",
+)
+
+// Display returns a copy of p for printing. Code must not match the text of the copy.
+func Display(p *api.Problem) *api.Problem {
+	shown := *p
+	shown.Reason = fixedTexts.Replace(p.Reason)
+	return &shown
 }
 
 // Ended returns the error for a wait that ended because ctx is done. The message should describe
@@ -121,7 +141,7 @@ func faultsProblem(e *bundle.FaultsError) *api.Problem {
 	for i := range e.Faults {
 		images = append(images, human.ShellQuote(e.Faults[i].Image))
 	}
-	return Make(api.Failed, "all names, and whether they are mended: starling release check "+strings.Join(slices.Compact(images), " "), "%v", e)
+	return Make(api.Failed, "to list all affected files and to check your fixes, run: starling release check "+strings.Join(slices.Compact(images), " "), "%v", e)
 }
 
 // HasCode reports whether err is a problem with one of the codes.
@@ -131,14 +151,14 @@ func HasCode(err error, codes ...api.Code) bool {
 }
 
 // Declined returns the error of a command whose prompt was interrupted or not confirmed.
-func Declined() error { return New(api.Interrupted, "", "nothing was done") }
+func Declined() error { return New(api.Interrupted, "", "canceled, nothing was changed") }
 
 // OlderAgent checks whether err means that the agent does not know the API route at path. If so, it
 // returns an error with a hint to upgrade the agent. Otherwise it returns err.
 func OlderAgent(err error, path string) error {
 	var p *api.Problem
 	if errors.As(err, &p) && p.Code == api.Usage && p.Reason == "no POST "+path {
-		return New(api.Refused, "update starling there and start the agent again, or ask another member's: --addr", "the agent is older than this command, and cannot do it")
+		return New(api.Refused, "update Starling and restart the agent, or use another member's agent with --addr", "the agent runs an older Starling version that does not support this command")
 	}
 	return err
 }
@@ -147,9 +167,9 @@ func OlderAgent(err error, path string) error {
 func Recording(err error) error {
 	switch {
 	case errors.Is(err, viewmodel.ErrInUse):
-		return New(api.Locked, "end the other starling record, or name another file", "%v", err)
+		return New(api.Locked, "stop the other starling record process, or choose another file", "%v", err)
 	case errors.Is(err, viewmodel.ErrNotRecording), errors.Is(err, viewmodel.ErrTruncated), errors.Is(err, viewmodel.ErrOtherSwarm):
-		return New(api.Usage, "name another file; this one has lost nothing", "%v", err)
+		return New(api.Usage, "choose another file (this file was not modified)", "%v", err)
 	}
 	return err
 }

@@ -103,7 +103,7 @@ func Create(path string, data []byte) error {
 // temporary file, and the function check verifies that file. Only then is the file renamed to path.
 func ReplaceChecked(path string, fill func(*os.File) error, check func(path string) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return problem.New(api.Usage, "name a file: -o FILE.star", "%s is there and no file", path) // the rename would replace a device file
+		return problem.New(api.Usage, "choose another output file: -o FILE.star", "%s exists and is not a regular file", path) // the rename would replace a device file
 	}
 	return Replacing(path, PartPrefix, func() error { return fillAndCheck(path, fill, check) })
 }

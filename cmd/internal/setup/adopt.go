@@ -44,7 +44,7 @@ func (m Machine) Adopt(ctx context.Context, unit, component string) (string, err
 		return component, nil // an earlier adoption completed
 	}
 	if err := validateWithUnit(*cfg, component, unit); err != nil {
-		return "", problem.New(api.Refused, "take that out of "+file+", and type it again", "nothing was changed: with %s, %v", unit, err)
+		return "", problem.New(api.Refused, "remove that setting from "+file+", then run the command again", "cannot adopt %s: %v", unit, err)
 	}
 	if err := m.removeUnitFiles(ctx, dropInOf(unit)); err != nil { // left by an interrupted attempt
 		return "", err
@@ -136,18 +136,18 @@ func componentFor(cfg *config.Config, unit, component string) (string, error) {
 		}
 	}
 	if !manifest.ValidName(component) {
-		return "", problem.Usage(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", component))
+		return "", problem.Usage(fmt.Sprintf("invalid --component %q: expected 1 to 32 characters (a-z 0-9 . - _)", component))
 	}
 	for _, name := range slices.Sorted(maps.Keys(cfg.Components)) {
 		if cfg.Components[name].Unit == unit && name != component {
-			return "", problem.New(api.Refused, "starling status", "%s runs the releases of %s already", unit, name)
+			return "", problem.New(api.Refused, "starling status", "%s is already adopted for component %s", unit, name)
 		}
 	}
 	switch comp := cfg.Components[component]; {
 	case comp.Unit != "" && comp.Unit != unit:
-		return "", problem.New(api.Refused, "name another component: --component NAME", "the releases of %s run in %s already", component, comp.Unit)
+		return "", problem.New(api.Refused, "choose another component with --component NAME", "component %s already runs in %s", component, comp.Unit)
 	case comp.Driver == "exec":
-		return "", problem.New(api.Refused, "name another component: --component NAME", "the releases of %s are installed by a script of yours (driver: exec)", component)
+		return "", problem.New(api.Refused, "choose another component with --component NAME", "component %s is installed by a custom script (driver: exec)", component)
 	}
 	return component, nil
 }
@@ -252,7 +252,7 @@ func (p *adoptedUnit) checkAccess(dir string) error {
 			return err
 		}
 		if info.Mode()&0o001 == 0 {
-			return problem.New(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", and type it again", "%s runs as %s, who cannot reach releases: %s is closed to others", p.unit, p.user, dir)
+			return problem.New(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", then run the command again", "%s runs as user %s, who cannot access the releases: other users may not enter %s", p.unit, p.user, dir)
 		}
 	}
 	return nil
@@ -275,7 +275,7 @@ func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) e
 		return err
 	}
 	if now.path != filepath.Join(current, "run") {
-		return problem.New(api.Refused, "take ExecStart out of the later file: systemctl cat "+human.ShellQuote(p.unit), "another file of %s says what it starts, and overrides %s", p.unit, file)
+		return problem.New(api.Refused, "remove ExecStart from the other drop-in, which is listed by: systemctl cat "+human.ShellQuote(p.unit), "another drop-in of %s sets ExecStart and overrides %s", p.unit, file)
 	}
 	return nil
 }

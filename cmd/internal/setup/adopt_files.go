@@ -27,7 +27,7 @@ func (p *adoptedUnit) script() string {
 			words = append(words, shellWord(w))
 		}
 	}
-	return "#!/bin/sh\n# What " + p.unit + " starts without Starling.\n" + p.changeDir() + "set -f\n" + strings.Join(words, " ") + "\n"
+	return "#!/bin/sh\n# The original command of " + p.unit + ", before it was adopted.\n" + p.changeDir() + "set -f\n" + strings.Join(words, " ") + "\n"
 }
 
 // changeDir returns a shell command that changes to the unit's WorkingDirectory. systemctl reports

@@ -58,13 +58,13 @@ func TestWhyAUnitCannotBeAdopted(t *testing.T) {
 	good := map[string]string{"LoadState": "loaded", "ActiveState": "active", "Type": "simple", "FragmentPath": "/etc/systemd/system/nav.service"}
 	require.NoError(t, checkAdoptable("nav.service", good))
 	for change, want := range map[string]string{
-		"LoadState=not-found":   "there is no nav.service on this machine; next: systemctl list-units --type=service",
-		"LoadState=masked":      "nav.service is masked, so nothing may start it; next: sudo systemctl unmask nav.service && sudo systemctl start nav.service",
+		"LoadState=not-found":   "unit nav.service not found on this machine; next: systemctl list-units --type=service",
+		"LoadState=masked":      "nav.service is masked and cannot be started; next: sudo systemctl unmask nav.service && sudo systemctl start nav.service",
 		"LoadState=bad-setting": "systemd cannot read nav.service",
-		"Type=oneshot":          "nav.service does its work once and ends",
-		"ActiveState=inactive":  "nav.service does not run (it is inactive)",
-		"RootDirectory=/srv":    "nav.service runs in a root of its own",
-		"FragmentPath=/run/systemd/transient/nav.service": "nav.service is made anew at each boot",
+		"Type=oneshot":          "nav.service: it runs once and exits",
+		"ActiveState=inactive":  "nav.service: it is inactive",
+		"RootDirectory=/srv":    "nav.service: it has its own root directory",
+		"FragmentPath=/run/systemd/transient/nav.service": "nav.service: it is a transient or generated unit",
 	} {
 		p := ParseProperties(change)
 		for k, v := range good {

@@ -34,11 +34,11 @@ func (m Machine) Adoptable(ctx context.Context, unit string) (*adoptedUnit, erro
 	name, isService := strings.CutSuffix(unit, ".service")
 	switch {
 	case !isService:
-		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is no service: want the one that runs the program, such as nav.service", unit)
+		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is not a service: expected the service that runs the program, such as nav.service", unit)
 	case strings.HasSuffix(name, "@"):
-		return nil, problem.New(api.Usage, "systemctl list-units "+human.ShellQuote(name+"*"), "%s is a template, which runs nothing itself: name an instance, such as %s1.service", unit, name)
+		return nil, problem.New(api.Usage, "systemctl list-units "+human.ShellQuote(name+"*"), "%s is a template: expected an instance, such as %s1.service", unit, name)
 	case unit == NodeUnit || unit == freezeUnit:
-		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is Starling's own node: name the service that runs the robot's program", unit)
+		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is part of Starling: expected the service that runs the robot's program", unit)
 	}
 	p, err := m.Properties(ctx, unit, "LoadState", "LoadError", "ActiveState", "Type", "FragmentPath", "RootDirectory", "RootImage", "User", "WorkingDirectory")
 	if err != nil {
@@ -56,20 +56,20 @@ func checkAdoptable(unit string, p map[string]string) error {
 	path := p["FragmentPath"]
 	switch {
 	case p["LoadState"] == "not-found":
-		return problem.New(api.Usage, "systemctl list-units --type=service", "there is no %s on this machine", unit)
+		return problem.New(api.Usage, "systemctl list-units --type=service", "unit %s not found on this machine", unit)
 	case p["LoadState"] == "masked":
-		return problem.New(api.Refused, "sudo systemctl unmask "+human.ShellQuote(unit)+" && sudo systemctl start "+human.ShellQuote(unit), "%s is masked, so nothing may start it", unit)
+		return problem.New(api.Refused, "sudo systemctl unmask "+human.ShellQuote(unit)+" && sudo systemctl start "+human.ShellQuote(unit), "%s is masked and cannot be started", unit)
 	case p["LoadState"] != "loaded":
 		_, text, _ := strings.Cut(p["LoadError"], " ") // skip the D-Bus error name
 		return problem.New(api.Refused, "systemd-analyze verify "+unit, "systemd cannot read %s: %s", unit, strings.Trim(text, `"`))
 	case p["Type"] == "oneshot":
-		return problem.New(api.Refused, "name the service whose program goes on running: systemctl list-units --type=service", "%s does its work once and ends (Type=oneshot)", unit)
+		return problem.New(api.Refused, "choose a long-running service: systemctl list-units --type=service", "cannot adopt %s: it runs once and exits (Type=oneshot)", unit)
 	case strings.HasPrefix(path, "/run/systemd/"):
-		return problem.New(api.Refused, "write a unit for its program to "+unitDir, "%s is made anew at each boot (%s), and would forget that it was adopted", unit, path)
+		return problem.New(api.Refused, "create a permanent unit for the program in "+unitDir, "cannot adopt %s: it is a transient or generated unit (%s), so the adoption would not survive a reboot", unit, path)
 	case p["RootDirectory"] != "" || p["RootImage"] != "":
-		return problem.New(api.Refused, "take RootDirectory or RootImage out of the unit: systemctl edit --full "+human.ShellQuote(unit), "%s runs in a root of its own, where it does not see releases", unit)
+		return problem.New(api.Refused, "remove RootDirectory and RootImage from the unit: systemctl edit --full "+human.ShellQuote(unit), "cannot adopt %s: it has its own root directory, so it cannot access the releases", unit)
 	case p["ActiveState"] != "active":
-		return problem.New(api.Refused, "sudo systemctl start "+human.ShellQuote(unit)+", and see that it is well", "%s does not run (it is %s), and what runs today is what a robot can go back to", unit, p["ActiveState"])
+		return problem.New(api.Refused, "start the unit and check that it is healthy: sudo systemctl start "+human.ShellQuote(unit), "cannot adopt %s: it is %s, and only a running program can be the rollback target", unit, p["ActiveState"])
 	}
 	return nil
 }
@@ -80,28 +80,28 @@ func (m Machine) readExecStart(ctx context.Context, prog *adoptedUnit) error {
 	out, err := systemTool(ctx, "busctl", "--json=short", "get-property", "org.freedesktop.systemd1", "/org/freedesktop/systemd1/unit/"+busName(prog.unit),
 		"org.freedesktop.systemd1.Service", "ExecStartEx")
 	if err != nil {
-		return problem.New(api.Failed, "see that D-Bus runs: systemctl start dbus", "systemd does not say what %s starts: %v", prog.unit, err)
+		return problem.New(api.Failed, "check that D-Bus is running: systemctl start dbus", "cannot read ExecStart of %s from systemd: %v", prog.unit, err)
 	}
 	var answer struct {
 		Data [][]json.RawMessage `json:"data"`
 	}
 	var flags []string
 	if err := json.Unmarshal([]byte(out), &answer); err != nil {
-		return fmt.Errorf("what systemd says of %s: %w", prog.unit, err)
+		return fmt.Errorf("parse systemd's ExecStart of %s: %w", prog.unit, err)
 	}
 	if n := len(answer.Data); n != 1 {
-		return problem.New(api.Refused, "have it start one program: systemctl edit --full "+human.ShellQuote(prog.unit), "%s has %d ExecStart lines, and a release takes the place of one", prog.unit, n)
+		return problem.New(api.Refused, "change the unit to have one ExecStart line: systemctl edit --full "+human.ShellQuote(prog.unit), "cannot adopt %s: it has %d ExecStart lines, expected exactly one", prog.unit, n)
 	}
 	if len(answer.Data[0]) < 3 {
-		return fmt.Errorf("what systemd says of %s: %s", prog.unit, out)
+		return fmt.Errorf("parse systemd's ExecStart of %s: %s", prog.unit, out)
 	}
 	for i, into := range []any{&prog.path, &prog.argv, &flags} {
 		if err := json.Unmarshal(answer.Data[0][i], into); err != nil {
-			return fmt.Errorf("what systemd says of %s: %w", prog.unit, err)
+			return fmt.Errorf("parse systemd's ExecStart of %s: %w", prog.unit, err)
 		}
 	}
 	if len(prog.argv) == 0 || prog.argv[0] != prog.path {
-		return problem.New(api.Refused, "take the @ out of ExecStart: systemctl edit --full "+human.ShellQuote(prog.unit), "%s starts its program under another name", prog.unit)
+		return problem.New(api.Refused, "remove the @ prefix from ExecStart: systemctl edit --full "+human.ShellQuote(prog.unit), "cannot adopt %s: it overrides the program's name (argv[0])", prog.unit)
 	}
 	signs := map[string]string{"ignore-failure": "-", "no-env-expand": ":", "privileged": "+", "no-setuid": "!", "ambient": "!!"}
 	for _, f := range flags {

@@ -37,7 +37,7 @@ func RewriteConfig(path string, data []byte) error {
 // AllowGroup sets api_group in a configuration.
 func AllowGroup(text []byte, group string) ([]byte, error) {
 	if _, err := user.LookupGroup(group); err != nil {
-		return nil, problem.New(api.Usage, "sudo groupadd --system "+human.ShellQuote(group)+", and type it again", "no group %s on this machine", group)
+		return nil, problem.New(api.Usage, "sudo groupadd --system "+human.ShellQuote(group)+", then run the command again", "group %s does not exist on this machine", group)
 	}
 	return config.Set(text, config.Word(group), "api_group")
 }
@@ -45,14 +45,27 @@ func AllowGroup(text []byte, group string) ([]byte, error) {
 // suspendNote is the configuration text that suspends installs, so that the node does not start a
 // second program on the robot. The node remains a swarm member, but installs nothing until the user
 // adopts a unit.
-const suspendNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
+const suspendNote = "# Another service may control this robot. To enable updates, run: starling adopt UNIT\nbase: true\n"
+
+// formerSuspendNote is the suspendNote that earlier versions wrote.
+const formerSuspendNote = "# Something drives this robot already. Nothing is installed before: starling adopt UNIT\nbase: true\n"
+
+// cutSuspendNote returns a configuration without its suspendNote, and reports whether it had one.
+func cutSuspendNote(text []byte) ([]byte, bool) {
+	for _, note := range []string{suspendNote, formerSuspendNote} {
+		if before, after, found := bytes.Cut(text, []byte(note)); found {
+			return bytes.Join([][]byte{before, after}, nil), true
+		}
+	}
+	return text, false
+}
 
 // suspendInstalls stops the node from installing releases. It adds suspendNote, which sets "base:
 // true", to the configuration file. If the note cannot be added, for example because the file
 // already has the key "base", suspendInstalls only sets that key to true.
 func suspendInstalls(file string) error {
 	text, err := config.ReadFile(file)
-	if err != nil || bytes.Contains(text, []byte(suspendNote)) {
+	if _, suspended := cutSuspendNote(text); err != nil || suspended {
 		return err
 	}
 	want, err := config.Parse(text)
@@ -91,7 +104,7 @@ func resumeInstalls(file, component, unit string) error {
 	if err != nil {
 		return err
 	}
-	text = bytes.Replace(text, []byte(suspendNote), nil, 1)
+	text, _ = cutSuspendNote(text)
 	if unit != "" {
 		if text, err = config.Set(text, config.Word(unit), "components", component, "unit"); err != nil {
 			return err
@@ -131,7 +144,7 @@ func (o *Network) YAML() (string, error) {
 	case "local":
 		o.Listen = cmp.Or(o.Listen, "127.0.0.1:0")
 	default:
-		return "", problem.Usage(fmt.Sprintf("--profile %q: want lan, mesh, narrow or local", o.Profile))
+		return "", problem.Usage(fmt.Sprintf("invalid --profile %q: expected lan, mesh, narrow or local", o.Profile))
 	}
 	var b strings.Builder
 	if o.Profile != "lan" {
@@ -141,7 +154,7 @@ func (o *Network) YAML() (string, error) {
 		host, ports := strings.Trim(o.Listen, "[]"), [3]string{"7946", "7947", "7948"}
 		if h, port, err := net.SplitHostPort(o.Listen); err == nil {
 			if port != "0" {
-				return "", problem.Usage(fmt.Sprintf("--listen %q: there are three ports; want HOST, or HOST:0 for free ones", o.Listen))
+				return "", problem.Usage(fmt.Sprintf("invalid --listen %q: a node uses three ports, so expected HOST, or HOST:0 for any free ports", o.Listen))
 			}
 			host, ports = h, [3]string{"0", "0", "0"}
 		}

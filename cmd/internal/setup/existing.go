@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"path/filepath"
 	"slices"
@@ -24,7 +23,7 @@ func (m Machine) EnsureSingleProgram(ctx context.Context, cfg *config.Config, un
 	if err != nil {
 		return nil, err
 	}
-	waiting := bytes.Contains(text, []byte(suspendNote))
+	_, waiting := cutSuspendNote(text)
 	switch {
 	case unit == NoUnit && waiting:
 		return nil, resumeInstalls(file, "", "")

@@ -48,15 +48,15 @@ func (m Machine) Path(p string) string { return m.Root + p }
 // is the command line that hints suggest running again.
 func (m Machine) CheckCanChange(again string) error {
 	if m.UID != 0 {
-		return problem.New(api.Refused, "sudo "+again, "this changes the system's services, which only root may")
+		return problem.New(api.Refused, "sudo "+again, "changing systemd services requires root")
 	}
 	if _, err := os.Stat(m.Path("/run/systemd/system")); err != nil {
-		return problem.New(api.Refused, "starling join FILE --run, started by whatever starts programs here",
-			"systemd does not run this machine (a container?), so there is no service to set up")
+		return problem.New(api.Refused, "let this machine's init system or container runtime run: starling join FILE --run",
+			"cannot set up a service: systemd is not running on this machine (is it a container?)")
 	}
 	for _, dir := range []string{filepath.Dir(ConfigFile), unitDir} {
 		if err := checkWritable(m.Path(dir)); errors.Is(err, syscall.EROFS) {
-			return problem.New(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountPoint(m.Path(dir)))+" && sudo "+again, "%s is on a disk that is read-only", dir)
+			return problem.New(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountPoint(m.Path(dir)))+" && sudo "+again, "%s is on a read-only file system", dir)
 		} else if err != nil {
 			return fmt.Errorf("write to %s: %w", dir, err)
 		}
@@ -194,7 +194,7 @@ func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 		return nil
 	}
 	if p["LoadState"] == "not-found" && !safefile.Missing(m.Path(ConfigFile)) { // join --service was rejected or interrupted
-		return problem.Make(api.Unreachable, "sudo starling join INVITE --service", "no node runs here: systemd has no %s yet", NodeUnit)
+		return problem.Make(api.Unreachable, "sudo starling join INVITE --service", "the node is not running: %s is not installed", NodeUnit)
 	}
 	if p["LoadState"] != "loaded" {
 		return nil
@@ -204,13 +204,13 @@ func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 		if p["UnitFileState"] == "disabled" { // "start" alone would not survive a reboot
 			start = "enable --now "
 		}
-		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "no node runs here: %s is %s", NodeUnit, p["ActiveState"])
+		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "the node is not running: %s is %s", NodeUnit, p["ActiveState"])
 	}
 	if why, next, ok := strings.Cut(p["StatusText"], " → "); ok {
-		if reportsError(why, node.ErrRefused) && !strings.Contains(why, "--anew") {
-			next += "; then on this robot: sudo starling join INVITE --service"
+		if reportsError(why, node.ErrRefused) && !strings.Contains(why, "--rejoin") && !strings.Contains(why, "--anew") { // an older daemon names the former flag
+			next += "; then run on this robot: sudo starling join INVITE --service"
 		}
-		return problem.Make(api.Unreachable, next, "%s runs, and has no node yet: %s", NodeUnit, why)
+		return problem.Make(api.Unreachable, next, "%s is running, but cannot start the node yet: %s", NodeUnit, why)
 	}
 	return nil
 }

@@ -17,5 +17,5 @@ func TestAReadOnlyDiskIsNamedWithTheCommandThatHelps(t *testing.T) {
 	}
 	defer func() { require.NoError(t, syscall.Unmount(m.Path("/etc"), 0)) }()
 	require.ErrorContains(t, m.CheckCanChange("starling join i.json --service"),
-		"/etc/starling is on a disk that is read-only; next: sudo mount -o remount,rw "+m.Path("/etc")+" && sudo starling join i.json --service")
+		"/etc/starling is on a read-only file system; next: sudo mount -o remount,rw "+m.Path("/etc")+" && sudo starling join i.json --service")
 }

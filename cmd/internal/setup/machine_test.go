@@ -17,10 +17,10 @@ func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(joining+ConfigFile), 0o755))
 	require.NoError(t, os.WriteFile(joining+ConfigFile, nil, 0o644))
 	for name, c := range map[string]struct{ says, reason, next string }{
-		"stopped":     {"LoadState=loaded\nActiveState=failed\nStatusText=\n", "no node runs here: starlingd.service is failed", "sudo systemctl start starlingd.service"},
-		"off at boot": {"LoadState=loaded\nActiveState=inactive\nUnitFileState=disabled\nStatusText=\n", "no node runs here: starlingd.service is inactive", "sudo systemctl enable --now starlingd.service"},
-		"waits":       {"LoadState=loaded\nActiveState=active\nStatusText=the port is taken (:7946) → stop it\n", "starlingd.service runs, and has no node yet: the port is taken (:7946)", "stop it"},
-		"not there":   {"LoadState=not-found\nActiveState=inactive\nStatusText=\n", "no node runs here: systemd has no starlingd.service yet", "sudo starling join INVITE --service"},
+		"stopped":     {"LoadState=loaded\nActiveState=failed\nStatusText=\n", "the node is not running: starlingd.service is failed", "sudo systemctl start starlingd.service"},
+		"off at boot": {"LoadState=loaded\nActiveState=inactive\nUnitFileState=disabled\nStatusText=\n", "the node is not running: starlingd.service is inactive", "sudo systemctl enable --now starlingd.service"},
+		"waits":       {"LoadState=loaded\nActiveState=active\nStatusText=the port is taken (:7946) → stop it\n", "starlingd.service is running, but cannot start the node yet: the port is taken (:7946)", "stop it"},
+		"not there":   {"LoadState=not-found\nActiveState=inactive\nStatusText=\n", "the node is not running: starlingd.service is not installed", "sudo starling join INVITE --service"},
 		"masked":      {"LoadState=masked\nActiveState=inactive\nStatusText=\n", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// unitMark is the header of unit files written by join --service.
+// unitMark is the header of unit files written by join --service. Do not reword it: all versions
+// recognize their own files by this text.
 const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit "
 
 // unitText returns the node's unit, which runs argv. The unit's KillMode and OOMPolicy let the
@@ -26,7 +27,7 @@ const unitMark = "# Written by starling join --service, which replaces it. For c
 // restarts it without limit. The remaining arguments are extra lines for the Service section.
 func unitText(argv []string, more ...string) string {
 	return `[Unit]
-Description=Starling: this machine's node in its swarm
+Description=Starling node (peer-to-peer OTA updates)
 Documentation=man:starlingd(8)
 Wants=` + BBRUnit + `
 StartLimitIntervalSec=0
@@ -49,7 +50,7 @@ WantedBy=multi-user.target
 // is the node's command line. The unit does not depend on the node's unit.
 func freezeUnitText(argv []string, more ...string) string {
 	return `[Unit]
-Description=Starling: hears "starling freeze" (freezes updates; no safety function)
+Description=Starling freeze service (freezes updates; not a safety function)
 Documentation=man:starling-freeze(1)
 StartLimitIntervalSec=0
 
@@ -153,10 +154,10 @@ func unitWord(w string) string {
 func (m Machine) Command() ([]string, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("find the starling executable: %w", err)
 	}
 	if self, err = filepath.EvalSymlinks(self); err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("find the starling executable: %w", err)
 	}
 	argv := []string{filepath.Join(filepath.Dir(self), "starlingd")}
 	if _, err := exec.LookPath(argv[0]); err != nil {
@@ -214,7 +215,7 @@ func (m Machine) WriteUnit(name, text string) (kept string, err error) {
 	if len(old) > 0 && !bytes.HasPrefix(old, []byte(unitMark)) {
 		kept = path + ".before"
 		if err := safefile.Write(kept, old, 0o644); err != nil {
-			return "", fmt.Errorf("keep the unit that is there: %w", err)
+			return "", fmt.Errorf("back up the existing unit: %w", err)
 		}
 	}
 	if packaged, err := os.ReadFile(m.Path(filepath.Join(PackageUnitDir, name))); err == nil && string(packaged) == text {

@@ -72,7 +72,7 @@ func TestAProgramThatMayGoIsCopied(t *testing.T) {
 func TestNoWatchdogIsPromisedWithoutOne(t *testing.T) {
 	m := Machine{Root: t.TempDir()}
 	require.NoError(t, m.CheckWatchdog(0))
-	require.ErrorContains(t, m.CheckWatchdog(time.Second), "want 10s or more")
+	require.ErrorContains(t, m.CheckWatchdog(time.Second), "expected at least 10s")
 	require.ErrorContains(t, m.CheckWatchdog(time.Minute), "has no /dev/watchdog")
 }
 

@@ -37,9 +37,9 @@ func (m Machine) CheckWatchdog(after time.Duration) error {
 	case after == 0:
 		return nil
 	case after < minWatchdog:
-		return problem.Usage(fmt.Sprintf("--watchdog %s: want %s or more, or a machine that is only busy is reset", after, minWatchdog))
+		return problem.Usage(fmt.Sprintf("invalid --watchdog %s: expected at least %s, because a shorter timeout can reset a busy machine", after, minWatchdog))
 	case safefile.Missing(m.Path(watchdogDevice)):
-		return problem.New(api.Refused, "load the driver of the board's watchdog, or leave --watchdog out", "this machine has no %s; nothing was changed", watchdogDevice)
+		return problem.New(api.Refused, "load the driver of the board's watchdog, or omit --watchdog", "this machine has no %s; nothing was changed", watchdogDevice)
 	}
 	// With a timeout that the driver rejects, systemd feeds the watchdog too rarely or not at all.
 	// The first case is a reset loop (https://github.com/systemd/systemd/issues/21949).
@@ -50,7 +50,7 @@ func (m Machine) CheckWatchdog(after time.Duration) error {
 	case limit == 0 || after <= limit:
 		return nil
 	case limit < minWatchdog:
-		return problem.New(api.Refused, "leave --watchdog out", "this machine's watchdog accepts at most %s, which would reset a machine that is only busy; nothing was changed", limit)
+		return problem.New(api.Refused, "omit --watchdog", "this machine's watchdog accepts at most %s, which would reset a machine that is only busy; nothing was changed", limit)
 	case reported:
 		return problem.New(api.Refused, fmt.Sprintf("use --watchdog %s", limit),
 			"--watchdog %s: this machine's watchdog accepts at most %s, and a longer timeout can cause a reset loop; nothing was changed", after, limit)
@@ -98,7 +98,7 @@ func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func
 	now, err := m.Systemctl(ctx, "show", "--property=RuntimeWatchdogUSec")
 	if ParseProperties(now)["RuntimeWatchdogUSec"] == "0" {
 		limit, _ := m.watchdogLimit()
-		note("systemd does not use this machine's watchdog: a release that hangs it is not taken back before somebody resets it. To use it, type this again with --watchdog %s", human.FormatDuration(min(cmp.Or(limit, time.Minute), time.Minute)))
+		note("systemd does not use the hardware watchdog, so a release that hangs this machine is rolled back only after a manual reset. To enable the watchdog, run the command again with --watchdog %s", human.FormatDuration(min(cmp.Or(limit, time.Minute), time.Minute)))
 	}
 	return err
 }

@@ -19,15 +19,15 @@ import (
 func (h Dir) Create(fill func(half Dir) error) (err error) {
 	half := Dir(filepath.Join(filepath.Dir(string(h)), "."+filepath.Base(string(h))+".unfinished"))
 	if err := os.MkdirAll(string(half), 0o700); err != nil {
-		return fmt.Errorf("make the swarm's directory: %w", err)
+		return fmt.Errorf("create the swarm directory: %w", err)
 	}
 	lock := flock.New(half.Path("lock"))
 	free, err := lock.TryLock()
 	if err != nil {
-		return fmt.Errorf("make the swarm's directory: %w", err)
+		return fmt.Errorf("create the swarm directory: %w", err)
 	}
 	if !free {
-		return problem.New(api.Locked, "wait for it, or end it", "another command is making %s", h)
+		return problem.New(api.Locked, "wait for the other command to finish, or stop it", "another command is creating %s", h)
 	}
 	defer lock.Unlock() //nolint:errcheck // the process ends with it
 	defer func() {
@@ -37,21 +37,21 @@ func (h Dir) Create(fill func(half Dir) error) (err error) {
 	}()
 	left, err := os.ReadDir(string(half))
 	if err != nil {
-		return fmt.Errorf("make the swarm's directory: %w", err)
+		return fmt.Errorf("create the swarm directory: %w", err)
 	}
 	for _, e := range left {
 		if e.Name() == "lock" {
 			continue
 		}
 		if err := os.RemoveAll(half.Path(e.Name())); err != nil {
-			return fmt.Errorf("clear away what another command has left: %w", err)
+			return fmt.Errorf("remove the files of an interrupted command: %w", err)
 		}
 	}
 	if err := fill(half); err != nil {
 		return err
 	}
 	if err := errors.Join(os.Remove(half.Path("lock")), durable.SyncDir(string(half)), os.Rename(string(half), string(h))); err != nil {
-		return fmt.Errorf("make the swarm's directory: %w", err)
+		return fmt.Errorf("create the swarm directory: %w", err)
 	}
 	return durable.SyncDir(filepath.Dir(string(h)))
 }

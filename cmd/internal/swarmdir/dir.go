@@ -44,18 +44,18 @@ func (h Dir) ConfigFile() (string, error) {
 	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
 		return "", h.unconfigured()
 	}
-	return "", problem.New(api.Usage, "starling init NAME, or starling join FILE; or name another with --dir",
-		"%s holds no swarm: neither %s nor %s is there", h, OperatorFile, RobotFile)
+	return "", problem.New(api.Usage, "create a swarm (starling init NAME), join a swarm (starling join FILE), or select its directory with --dir",
+		"no swarm found in %s: it contains neither %s nor %s", h, OperatorFile, RobotFile)
 }
 
 // unconfigured returns the error for an operator's directory without a configuration file. The hint
 // explains how to recreate the file, or how to restore the node if its state is also missing.
 func (h Dir) unconfigured() error {
-	next := "starling restore " + human.ShellQuote(h.Path("keys")) + " --addr unix:SOCKET, which is that of a robot's agent"
+	next := "restore the node through the socket of a robot's agent: starling restore " + human.ShellQuote(h.Path("keys")) + " --addr unix:SOCKET"
 	if swarm, err := node.SwarmOf(h.Path("node")); err == nil {
-		next = fmt.Sprintf(`printf 'swarm: %s\ndir: node\nbase: true\n' >%s; and add its profile: if that was not lan`, swarm, human.ShellQuote(h.Path(OperatorFile)))
+		next = fmt.Sprintf(`recreate the file, adding profile: unless the swarm uses lan: printf 'swarm: %s\ndir: node\nbase: true\n' >%s`, swarm, human.ShellQuote(h.Path(OperatorFile)))
 	}
-	return problem.New(api.Usage, next, "%s holds an operator's keys, and %s is gone", h, OperatorFile)
+	return problem.New(api.Usage, next, "%s contains an operator's keys, but %s is missing", h, OperatorFile)
 }
 
 // Base returns the directory that holds this user's swarm directories and the builder's key. Without
@@ -71,7 +71,7 @@ func Base() (string, error) {
 		}
 		return filepath.Join(u.HomeDir, ".config", "starling"), nil
 	}
-	return "", problem.New(api.Usage, "set $HOME, or name a directory with --dir", "no place for configuration: %v", err)
+	return "", problem.New(api.Usage, "set $HOME, or select a directory with --dir", "cannot find the user's configuration directory: %v", err)
 }
 
 // KeyFile returns the path of a role's key.
@@ -86,7 +86,7 @@ func (h Dir) NextKeyFile(role string) string { return safefile.Resolve(h.KeyFile
 // WriteOperatorConfig writes operator.yaml. The parameter links holds additional lines of YAML with
 // the network settings.
 func (h Dir) WriteOperatorConfig(swarm, name, links string) error {
-	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s",
+	text := fmt.Sprintf("# Configuration of the operator's node. To start the node, run: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s",
 		config.Word(swarm), config.Word(name), links)
 	return safefile.Write(h.Path(OperatorFile), []byte(text), 0o600)
 }

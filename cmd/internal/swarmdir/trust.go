@@ -39,7 +39,7 @@ func (h Dir) TrustBundle() (*trust.Bundle, error) {
 		}
 	}
 	if best == nil {
-		return nil, problem.New(api.Usage, "name the swarm's directory with --dir, or start its agent: starling agent", "no trust metadata in %s", h)
+		return nil, problem.New(api.Usage, "select the swarm directory with --dir, or start the agent: starling agent", "no trust metadata in %s", h)
 	}
 	return best, nil
 }
