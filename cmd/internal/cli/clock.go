@@ -54,7 +54,7 @@ func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 		m = knownTime{set.SignedAt(), "the trust metadata was signed"}
 	}
 	if s != nil && s.Order != nil && s.Order.Time.After(m.at) {
-		m = knownTime{s.Order.Time, "the swarm's newest order was made"}
+		m = knownTime{s.Order.Time, "the latest swarm state was signed"}
 	}
 	return m
 }
@@ -66,23 +66,23 @@ func latestKnownTime(set *trust.Set, s *node.Status) knownTime {
 func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.Time, error) {
 	m := latestKnownTime(set, s)
 	if s != nil && s.Self.Operator && now.Sub(s.Time) > ClockSlack { // the local agent's time is more reliable
-		return now, wrongClock(now, s.Time, "its agent answers")
+		return now, wrongClock(now, "the agent's clock shows "+FormatDay(s.Time))
 	}
 	if !m.at.IsZero() && now.Sub(m.at) > maxSigningGap && set != nil {
-		return now, wrongClock(now, m.at, "it was known last that "+m.source)
+		return now, wrongClock(now, m.source+" on "+FormatDay(m.at))
 	}
 	if m.at.Sub(now) <= ClockSlack {
 		if !c.clockWarned && set != nil && now.Sub(m.at) > usualSigningGap && !clockSynchronized() {
 			c.clockWarned = true
-			c.Note("warning: this machine's clock says %s, nothing keeps it right, and it was known last that %s on %s", FormatDay(now), m.source, FormatDay(m.at))
-			c.Note("hint: if that is not today's date: Ctrl-C, set the clock with sudo timedatectl set-time DATE, and type it again")
+			c.Note("warning: this machine's clock shows %s and is not synchronized (%s on %s)", FormatDay(now), m.source, FormatDay(m.at))
+			c.Note("hint: if the date is wrong, press Ctrl-C and set the clock first: sudo timedatectl set-time DATE")
 		}
 		return now, nil
 	}
 	if !c.clockWarned {
 		c.clockWarned = true
-		c.Note("warning: this machine's clock says %s, and %s on %s: signing with the later time", FormatDay(now), m.source, FormatDay(m.at))
-		c.Note("hint: set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today %s", FormatDay(now))
+		c.Note("warning: this machine's clock shows %s, but %s on %s: signing with the later date", FormatDay(now), m.source, FormatDay(m.at))
+		c.Note("hint: set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today %s", FormatDay(now))
 	}
 	if s != nil && s.Order != nil && s.Order.Time.Equal(m.at) {
 		m.at = m.at.Add(time.Duration(s.Order.AgeSeconds) * time.Second)
@@ -91,9 +91,9 @@ func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.T
 }
 
 // wrongClock returns the error for a local clock that is too far ahead to sign with.
-func wrongClock(now, known time.Time, says string) error {
-	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true; if it is right: starling key renew --today "+FormatDay(now),
-		"this machine's clock says %s, and %s on %s: nothing was signed, for robots would believe it", FormatDay(now), says, FormatDay(known))
+func wrongClock(now time.Time, evidence string) error {
+	return problem.New(api.Refused, "set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today "+FormatDay(now),
+		"refusing to sign with a date that may be wrong: this machine's clock shows %s, but %s", FormatDay(now), evidence)
 }
 
 // CheckClock returns an error if the current time is implausible given the program's build time. It
@@ -102,7 +102,7 @@ func CheckClock(now, built time.Time) error {
 	if built.IsZero() || (now.After(built.Add(-ClockSlack)) && now.Sub(built) < maxBuildAge) {
 		return nil
 	}
-	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true", "this machine's clock says %s, and this program was built on %s: nothing was made", FormatDay(now), FormatDay(built))
+	return problem.New(api.Refused, "set the clock: sudo timedatectl set-ntp true", "refusing to use a date that may be wrong: this machine's clock shows %s, but this program was built on %s", FormatDay(now), FormatDay(built))
 }
 
 // PlanTime returns the time to sign plans with.

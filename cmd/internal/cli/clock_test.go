@@ -41,11 +41,11 @@ func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
 	}{
 		"right, no agent":          {signed.Add(month), nil, signed.Add(month), ""},
 		"right":                    {signed.Add(month), order(signed.Add(month), 0), signed.Add(month), ""},
-		"after a winter":           {signed.Add(4 * month), nil, signed.Add(4 * month), "nothing keeps it right"},
+		"after a winter":           {signed.Add(4 * month), nil, signed.Add(4 * month), "is not synchronized"},
 		"a minute behind":          {signed.Add(-time.Minute), nil, signed.Add(-time.Minute), ""},
-		"2060":                     {signed.AddDate(34, 0, 0), nil, time.Time{}, "this machine's clock says 2060-05-04"},
-		"a month before its agent": {signed.Add(2 * month), order(signed.Add(month), 0), time.Time{}, "its agent answers"},
-		"1970":                     {time.Unix(3600, 0), nil, signed, "signing with the later time"},
+		"2060":                     {signed.AddDate(34, 0, 0), nil, time.Time{}, "this machine's clock shows 2060-05-04"},
+		"a month before its agent": {signed.Add(2 * month), order(signed.Add(month), 0), time.Time{}, "the agent's clock shows"},
+		"1970":                     {time.Unix(3600, 0), nil, signed, "signing with the later date"},
 		"orders from the future":   {signed, order(signed.AddDate(34, 0, 0), time.Hour), signed.AddDate(34, 0, 0).Add(time.Hour), "starling key renew --today 2026-05-04"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,6 +67,6 @@ func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
 
 	require.NoError(t, CheckClock(signed, time.Time{}))
 	require.NoError(t, CheckClock(signed.AddDate(5, 0, 0), signed))
-	require.ErrorContains(t, CheckClock(time.Unix(0, 0), signed), "nothing was made")
-	require.ErrorContains(t, CheckClock(signed.AddDate(34, 0, 0), signed), "nothing was made")
+	require.ErrorContains(t, CheckClock(time.Unix(0, 0), signed), "refusing to use a date that may be wrong")
+	require.ErrorContains(t, CheckClock(signed.AddDate(34, 0, 0), signed), "refusing to use a date that may be wrong")
 }

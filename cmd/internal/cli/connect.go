@@ -77,7 +77,7 @@ func (k operatorKeys) NextCounter(kind string, known uint64) (uint64, error) {
 	}
 	n, err := h.NextCounter(kind, known)
 	if err != nil {
-		k.c.Note("warning: the counter of what this laptop signs is not kept: %v", err)
+		k.c.Note("warning: cannot save this laptop's signing counter: %v", err)
 	}
 	return n, nil
 }
@@ -124,7 +124,7 @@ func (c *Env) Client() (*api.Client, error) {
 		return nil, err
 	}
 	if strings.Contains(path, "://") && !strings.HasPrefix(path, "unix:") {
-		return nil, problem.Usage("--addr " + path + ": want unix:PATH")
+		return nil, problem.Usage("invalid --addr " + path + ": expected unix:PATH")
 	}
 	c.LastClient = api.Dial(path)
 	return c.LastClient, nil

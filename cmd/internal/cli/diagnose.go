@@ -59,11 +59,12 @@ func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
 		return err
 	}
 	p := problem.Of(err)
+	// The matched words come from the node, which may run another version.
 	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) && !strings.Contains(p.Reason, "key does not count") {
 		return err
 	}
 	if w := c.Revocation(ctx); w != nil {
-		return problem.New(p.Code, w.Next, "%s. It has failed with: %s", w.Text, p.Reason)
+		return problem.New(p.Code, w.Next, "%s. The command failed: %s", w.Text, p.Reason)
 	}
 	return err
 }
@@ -103,9 +104,9 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	}
 	name := p.Name(key)
 	if _, is := p.Find(p.Operator, name); is {
-		return &node.Warning{Text: "the operator's key here is an old one of " + name + ", and has been replaced", Next: "use the laptop that has the new one, or a backup that was made since"}
+		return &node.Warning{Text: "the operator key of " + name + " on this machine has been replaced by a newer key", Next: "use the laptop that has the new key, or restore a backup that contains it"}
 	}
-	return &node.Warning{Text: "the operator's key of " + name + " has been taken out of the swarm", Next: "to come back, ask an operator for: starling operator invite " + name}
+	return &node.Warning{Text: "the operator key of " + name + " has been removed from the swarm", Next: "to rejoin, ask another operator to run: starling operator invite " + name}
 }
 
 // ExplainUnreachable adds the likely cause to an error about an unreachable local node. The cause
@@ -116,7 +117,7 @@ func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 		return p
 	}
 	if errors.Is(p, fs.ErrPermission) {
-		return problem.Make(p.Code, "sudo "+c.CommandLine, "the node here answers its owner, and the group that its configuration lets in (api_group); this user is neither")
+		return problem.Make(p.Code, "sudo "+c.CommandLine, "permission denied: only root, the user that runs the node and members of its api_group may use the agent's socket")
 	}
 	if c.Addr != "unix:"+c.Machine.Path(setup.StateDir)+"/api.sock" {
 		if c.Addr != "" || c.Dir != "" || os.Getenv("STARLING_HOME") != "" {

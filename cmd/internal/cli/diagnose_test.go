@@ -19,10 +19,10 @@ func TestANamedSocketOfThisRobotIsSilentForTheSameReason(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\nprintf 'LoadState=loaded\\nActiveState=active\\nStatusText=the key is damaged → restore it\\n'\n"), 0o755))
 	m := setup.Machine{Root: t.TempDir()}
 	for addr, want := range map[string]string{
-		"unix:" + m.Path(setup.StateDir) + "/api.sock": "starlingd.service runs, and has no node yet: the key is damaged",
-		"unix:/tmp/r07.sock":                           "no agent answers",
+		"unix:" + m.Path(setup.StateDir) + "/api.sock": "starlingd.service is running, but cannot start the node yet: the key is damaged",
+		"unix:/tmp/r07.sock":                           "cannot connect to the agent",
 	} {
-		p := (&Env{Addr: addr, Machine: m}).ExplainUnreachable(problem.Make(api.Unreachable, "", "no agent answers"))
+		p := (&Env{Addr: addr, Machine: m}).ExplainUnreachable(problem.Make(api.Unreachable, "", "cannot connect to the agent"))
 		require.Equal(t, want, p.Reason)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -91,7 +92,7 @@ func quoteCommandLine(args []string) string {
 // and starts the timeout.
 func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 	if c.Timeout < 0 {
-		return fmt.Errorf("--timeout %s: want a time above zero", c.Timeout)
+		return fmt.Errorf("invalid --timeout %s: expected a positive duration", c.Timeout)
 	}
 	c.began = true
 	for _, warning := range c.FlagWarnings {
@@ -123,10 +124,27 @@ func HelpOrUnknown(cmd *cobra.Command, args []string) error {
 // UnknownCommand returns the error for an unknown subcommand, with a suggestion.
 func UnknownCommand(cmd *cobra.Command, name string) error {
 	next := cmd.CommandPath() + " --help"
-	if s := cmd.SuggestionsFor(name); len(s) > 0 {
-		next = cmd.CommandPath() + " " + s[0]
+	if s := suggestCommand(cmd, name); s != "" {
+		next = cmd.CommandPath() + " " + s
 	}
-	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: fmt.Sprintf("no command %q in %s", name, cmd.CommandPath()), Next: next}
+	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: fmt.Sprintf("unknown command %q for %q", name, cmd.CommandPath()), Next: next}
+}
+
+// suggestCommand returns the subcommand of cmd that the user probably meant, or "". A mistyped
+// former name yields the current name.
+func suggestCommand(cmd *cobra.Command, typed string) string {
+	if s := cmd.SuggestionsFor(typed); len(s) > 0 {
+		return s[0]
+	}
+	current := map[string]string{}
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			for _, name := range append([]string{sub.Name()}, sub.Aliases...) {
+				current[name] = sub.Name()
+			}
+		}
+	}
+	return current[human.Nearest(typed, slices.Sorted(maps.Keys(current)))]
 }
 
 // NotANumber matches the part of an error that comes from package strconv.
@@ -136,13 +154,17 @@ var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
 func usageError(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
 	if findErr != nil {
+		var name string
+		if _, err := fmt.Sscanf(findErr.Error(), "unknown command %q", &name); err == nil {
+			return UnknownCommand(root, name)
+		}
 		cmd = root
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	if strings.Contains(text, "arg(s)") { // the usage line is more helpful than a count of arguments
-		text = "want: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
+		text = "wrong number of arguments, usage: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}
-	text = NotANumber.ReplaceAllString(text, ": want a number")
+	text = NotANumber.ReplaceAllString(text, ": expected a number")
 	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text, Next: cmd.CommandPath() + " --help"}
 }
 
@@ -164,15 +186,15 @@ func Group(use, short string, sub ...*cobra.Command) *cobra.Command {
 func (c *Env) AddGlobalFlags(root *cobra.Command) {
 	root.PersistentPreRunE = c.preRun
 	f := root.PersistentFlags()
-	f.StringVar(&c.Dir, "dir", "", "the swarm's `directory` (default $STARLING_HOME, or the only one in the user's configuration)")
-	f.StringVar(&c.Addr, "addr", "", "the agent's socket, unix:PATH (default node/api.sock in the directory)")
-	f.BoolVar(&c.JSON, "json", false, "print JSON, errors too; its schema is stable")
-	f.BoolVarP(&c.Quiet, "quiet", "q", false, "print no hints and no progress")
+	f.StringVar(&c.Dir, "dir", "", "swarm `directory` (default $STARLING_HOME, or the only swarm in the user's configuration directory)")
+	f.StringVar(&c.Addr, "addr", "", "the agent's `socket`, as unix:PATH (default node/api.sock in the swarm directory)")
+	f.BoolVar(&c.JSON, "json", false, "print results and errors as JSON, with a stable schema")
+	f.BoolVarP(&c.Quiet, "quiet", "q", false, "do not print hints or progress")
 	f.BoolVarP(&c.Verbose, "verbose", "v", false, "print more detail, and progress without a terminal")
-	f.Var((*human.Flag)(&c.Timeout), "timeout", "give up after this `time` (default 90s; waiting and watching: never)")
-	f.BoolVarP(&c.Yes, "yes", "y", false, "do not ask")
-	f.BoolVar(&c.NoColor, "no-color", false, "no colours, also with NO_COLOR or without a terminal")
-	f.StringVar(&c.PassphraseFile, "passphrase-file", "", "`file` with the passphrase of the keys (default $STARLING_PASSPHRASE, or ask)")
+	f.Var((*human.Flag)(&c.Timeout), "timeout", "time out after this `duration` (default 90s, or no limit for commands that wait or watch)")
+	f.BoolVarP(&c.Yes, "yes", "y", false, "do not prompt for confirmation")
+	f.BoolVar(&c.NoColor, "no-color", false, "disable colors (also disabled by $NO_COLOR, or without a terminal)")
+	f.StringVar(&c.PassphraseFile, "passphrase-file", "", "read the passphrase of the keys from this `file` (default $STARLING_PASSPHRASE, or prompt)")
 }
 
 // finish prints err, if any, and returns the exit code.
@@ -188,7 +210,7 @@ func (c *Env) finish(err error) int {
 	if errors.As(err, &code) {
 		return int(code)
 	}
-	p := c.ExplainUnreachable(problem.Of(err))
+	p := problem.Display(c.ExplainUnreachable(problem.Of(err)))
 	if c.JSON {
 		c.PrintJSON(p)
 		return p.Code.Info().Exit
@@ -212,7 +234,7 @@ func CheckDashes(root *cobra.Command, args []string) error {
 		dashes := a[:len(a)-len(name)]
 		name, _, _ = strings.Cut(name, "=")
 		if strings.Trim(dashes, "-") != "" && (cmd.Flags().Lookup(name) != nil || cmd.InheritedFlags().Lookup(name) != nil) {
-			return problem.New(api.Usage, "type it with two short dashes: --"+name, "%q starts with a long dash, so it is no flag", a)
+			return problem.New(api.Usage, "use two hyphens: --"+name, "invalid flag %q: it starts with a typographic dash", a)
 		}
 	}
 	return nil

@@ -31,29 +31,35 @@ func AliasFlags(cmd *cobra.Command, names map[string]string) {
 		if flag.Annotations == nil {
 			flag.Annotations = map[string][]string{}
 		}
-		flag.Annotations["formerly"] = append(flag.Annotations["formerly"], old)
+		flag.Annotations[formerly] = append(flag.Annotations[formerly], old)
 	}
 }
+
+// formerly is the annotation that holds a flag's former names.
+const formerly = "formerly"
+
+// FormerNames returns the names that AliasFlags has registered for f.
+func FormerNames(f *pflag.Flag) []string { return f.Annotations[formerly] }
 
 // ParseDuration parses the value of a flag. The caller checks the range.
 func ParseDuration(flag, text string) (time.Duration, error) {
 	d, err := human.Duration(text)
 	if err != nil {
-		return 0, problem.Usage(flag + " " + err.Error())
+		return 0, problem.Usage("invalid " + flag + " " + err.Error())
 	}
 	return d, nil
 }
 
 // NetworkFlags defines the flags that set o.
 func NetworkFlags(o *setup.Network, cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.Profile, "profile", "lan", "timers for the links, the same in the whole swarm: lan, mesh, narrow for radios below 1 Mbit/s, or local for many nodes on one machine")
-	cmd.Flags().StringVar(&o.Listen, "listen", "", "listen at this `HOST` with the usual ports, or at HOST:0 with free ones (local: 127.0.0.1:0)")
-	cmd.Flags().StringVar(&o.Advertise, "advertise", "", "the `HOST` that others reach this machine at, if it cannot find out")
+	cmd.Flags().StringVar(&o.Profile, "profile", "lan", "network `profile`, which sets the timeouts and must be the same in the whole swarm: lan, mesh, narrow for radios below 1 Mbit/s, or local for many nodes on one machine")
+	cmd.Flags().StringVar(&o.Listen, "listen", "", "listen on this `HOST` with the default ports, or on HOST:0 with any free ports (127.0.0.1:0 with --profile local)")
+	cmd.Flags().StringVar(&o.Advertise, "advertise", "", "`HOST` at which other members reach this machine (default auto-detected)")
 }
 
 // BackupPassphraseFlag defines --backup-passphrase-file.
 func BackupPassphraseFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, "backup-passphrase-file", "", "`file` with the backup's own passphrase (default $STARLING_BACKUP_PASSPHRASE, or ask)")
+	cmd.Flags().StringVar(file, "backup-passphrase-file", "", "read the backup's passphrase from this `file` (default $STARLING_BACKUP_PASSPHRASE, or prompt)")
 }
 
 // SplitRelease splits "app/1.5.0" into component and version. For "1.5.0" it returns the given
@@ -69,7 +75,7 @@ func SplitRelease(name, component string) (string, string) {
 func ParseRelease(name, component string) (comp, version string, err error) {
 	comp, version = SplitRelease(name, component)
 	if comp == "" || version == "" || strings.Contains(version, "/") || comp == "." || comp == ".." || version == "." || version == ".." {
-		return "", "", problem.New(api.Usage, "starling release ls", "%q names no release: want VERSION, or COMPONENT/VERSION", name)
+		return "", "", problem.New(api.Usage, "starling release ls", "invalid release %q: expected VERSION or COMPONENT/VERSION", name)
 	}
 	return comp, version, nil
 }
@@ -81,7 +87,7 @@ func ParseRolloutID(args []string) (uint64, error) {
 	}
 	id, err := strconv.ParseUint(strings.TrimPrefix(args[0], "#"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, problem.Usage(fmt.Sprintf("rollout %q: want its number, as in starling rollout ls", args[0]))
+		return 0, problem.Usage(fmt.Sprintf("invalid rollout %q: expected a number from starling rollout ls", args[0]))
 	}
 	return id, nil
 }

@@ -73,9 +73,9 @@ func (c *Env) Home() (swarmdir.Dir, error) {
 		if lost != nil {
 			return "", lost
 		}
-		return "", problem.New(api.Usage, "starling init NAME, or starling join FILE; or name a directory with --dir", "no swarm in %s", base)
+		return "", problem.New(api.Usage, "create a swarm (starling init NAME), join a swarm (starling join FILE), or select its directory with --dir", "no swarm found in %s", base)
 	}
-	return "", problem.New(api.Usage, "add --dir "+human.ShellQuote(operated[0]), "there are %d swarms in %s: which one?", len(operated), base)
+	return "", problem.New(api.Usage, "select a swarm, for example with --dir "+human.ShellQuote(operated[0]), "found %d swarms in %s", len(operated), base)
 }
 
 // GivenHome returns the directory that --dir or $STARLING_HOME names, or "".
@@ -109,10 +109,10 @@ func (c *Env) NewHome(name string) (swarmdir.Dir, error) {
 	abs := string(h)
 	if _, err := os.Lstat(abs); err == nil {
 		if half := swarmdir.Dir(abs); safefile.Missing(half.Path(swarmdir.OperatorFile)) && safefile.Missing(half.Path(swarmdir.RobotFile)) && !safefile.Missing(half.Path("keys")) {
-			return "", problem.New(api.Refused, fmt.Sprintf("if these keys are of a swarm: starling restore %s; if nobody uses them: mv %[1]s %[1]s.old, and again: %s", human.ShellQuote(abs), c.CommandLine),
-				"%s is there already, and holds keys without a swarm", abs)
+			return "", problem.New(api.Refused, fmt.Sprintf("if the keys belong to a swarm, run: starling restore %s\nif they are unused, run: mv %[1]s %[1]s.old && %s", human.ShellQuote(abs), c.CommandLine),
+				"%s already exists and contains keys, but no configuration", abs)
 		}
-		return "", problem.New(api.Refused, "if it is your swarm: starling agent; for another one: --dir", "%s is there already, and might hold a swarm's keys", abs)
+		return "", problem.New(api.Refused, "choose another directory with --dir, or to start the existing swarm's node, run: starling agent", "%s already exists and may contain a swarm's keys", abs)
 	}
 	return h, nil
 }
@@ -161,7 +161,7 @@ func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
 	if root != "" {
 		d, err := manifest.ParseDigest(root)
 		if err != nil {
-			return nil, problem.Usage("--root: " + err.Error())
+			return nil, problem.Usage("invalid --root: " + err.Error())
 		}
 		return &d, nil
 	}

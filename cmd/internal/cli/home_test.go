@@ -26,7 +26,7 @@ func TestAFileAmongTheSwarmsIsNoDamagedOne(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(base, "builder.key"), nil, 0o600))
 	m := setup.Machine{Root: t.TempDir()}
 	_, err = (&Env{Machine: m}).Home()
-	require.ErrorContains(t, err, "no swarm in")
+	require.ErrorContains(t, err, "no swarm found in")
 }
 
 // A laptop that cannot write its counter file can still freeze updates.
@@ -39,7 +39,7 @@ func TestCounterThatCannotBeKeptStopsNobody(t *testing.T) {
 
 func TestOnlyRootChangesServices(t *testing.T) {
 	err := setup.Machine{Root: t.TempDir(), UID: 1000}.CheckCanChange(quoteCommandLine([]string{"join", "my invite.json", "--service"}))
-	require.ErrorContains(t, err, "only root may; next: sudo starling join 'my invite.json' --service")
+	require.ErrorContains(t, err, "requires root; next: sudo starling join 'my invite.json' --service")
 }
 
 // A systemd timer has no $HOME, and a service's user may be unable to read its home directory.

@@ -26,7 +26,7 @@ func (c *Env) Terminal() (*os.File, bool) {
 func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) ([]byte, error) {
 	was, err := term.GetState(int(f.Fd()))
 	if err != nil {
-		return nil, fmt.Errorf("ask at the terminal: %w", err)
+		return nil, fmt.Errorf("prompt on the terminal: %w", err)
 	}
 	defer c.time.pause()()
 	fmt.Fprint(c.Err, plain.Lines(question))
@@ -45,14 +45,14 @@ func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) (
 	case <-c.Signal.Done():
 		fmt.Fprintln(c.Err)
 		if err := term.Restore(int(f.Fd()), was); err != nil {
-			return nil, fmt.Errorf("give the terminal back: %w; type: stty sane", err)
+			return nil, fmt.Errorf("restore the terminal's settings: %w (to fix them, run: stty sane)", err)
 		}
 		return nil, problem.Declined()
 	}
 }
 
 // ErrNoTerminal means that a passphrase is needed, but none was given and there is no terminal.
-var ErrNoTerminal = problem.New(api.Usage, "set STARLING_PASSPHRASE, or name a file with --passphrase-file", "the keys are sealed under a passphrase, and there is no terminal to ask on")
+var ErrNoTerminal = problem.New(api.Usage, "set STARLING_PASSPHRASE, or use --passphrase-file", "cannot prompt for the passphrase of the keys: standard input is not a terminal")
 
 // AskPassphrase reads a passphrase from the terminal.
 func (c *Env) AskPassphrase(prompt string) ([]byte, error) {
@@ -101,7 +101,7 @@ func (c *Env) Confirm(question string) error {
 	}
 	f, ok := c.Terminal()
 	if !ok {
-		return problem.New(api.Usage, "add --yes", "there is no terminal to ask on: %s", question)
+		return problem.New(api.Usage, "to confirm, add --yes", "cannot prompt for confirmation without a terminal: %s", question)
 	}
 	answer, err := c.ReadLine(f, question+" [y/N] ")
 	if err != nil {

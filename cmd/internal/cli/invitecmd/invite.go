@@ -42,11 +42,13 @@ func NewInvite(c *cli.Env) *cobra.Command {
 	var o Options
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Write an invite that lets robots into the swarm",
-		Long: `Write an invite. Whoever holds it can join until it expires or is used up: carry the
-file on a stick or over ssh, and keep it private. With --text it is one line instead,
-to paste into a terminal on the robot, or to type. The labels in it are what the
-robots will have; releases and plans choose robots by them.`,
+		Short: "Create an invite that lets robots join the swarm",
+		Long: `Create an invite. Anyone who has it can join the swarm until it expires or is
+used up, so keep it secret. Copy the file to the robot over SSH or on a USB
+drive. With --text, the invite is one line to paste or type on the robot.
+
+Robots that join get the invite's labels. Releases and rollout plans use labels
+to select robots.`,
 		Example: `  starling invite --model mk1 -o invite.json
   starling invite --uses 6 --text
   starling invite --role base --at 192.168.4.1:7947`,
@@ -54,15 +56,15 @@ robots will have; releases and plans choose robots by them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInvite(cmd.Context(), c, o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.model, "model", "", "label model of the robots")
-	f.StringVar(&o.site, "site", "", "label site of the robots")
-	f.StringVar(&o.Role, "role", "", "label role of the robots, such as hil for those of a bench; base is a machine without a program")
-	f.StringArrayVar(&o.Labels, "label", nil, "another label, `KEY=VALUE`; may be repeated")
-	f.IntVar(&o.Uses, "uses", 1, "how many robots may use it")
-	f.BoolVar(&o.NoVote, "not-deciding", false, "these robots never decide for the swarm, for machines that are rarely on")
+	f.StringVar(&o.model, "model", "", "set the robots' label model to this `value`")
+	f.StringVar(&o.site, "site", "", "set the robots' label site to this `value`")
+	f.StringVar(&o.Role, "role", "", "set the robots' label role to this `value`, such as hil for bench robots; base invites a base station, which runs no program")
+	f.StringArrayVar(&o.Labels, "label", nil, "set another label, as `KEY=VALUE` (can be repeated)")
+	f.IntVar(&o.Uses, "uses", 1, "`number` of robots that may use the invite")
+	f.BoolVar(&o.NoVote, "no-vote", false, "never make these robots voters (for robots that are rarely online)")
 	o.DeliveryFlags(cmd)
 	cmd.AddCommand(inviteLs(c), inviteRm(c))
-	cli.AliasFlags(cmd, map[string]string{"no-vote": "not-deciding"})
+	cli.AliasFlags(cmd, map[string]string{"not-deciding": "no-vote"})
 	return cmd
 }
 
@@ -70,10 +72,10 @@ robots will have; releases and plans choose robots by them.`,
 // robots connect to this node.
 func (o *Options) DeliveryFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.Expires, "expires", "7d", "how long it counts, up to 30d")
-	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node; may be repeated (default what it knows of itself)")
-	f.BoolVar(&o.Text, "text", false, "print it as one line of text, and write no file unless -o names one")
-	f.StringVarP(&o.Out, "out", "o", "", "the `file` to write (default invite.json, or invite-ID.json if there is one)")
+	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
+	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node (can be repeated; default the node's own addresses)")
+	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text, and write a file only if -o is given")
+	f.StringVarP(&o.Out, "out", "o", "", "write the invite to this `file` (default invite.json, or invite-ID.json if that exists)")
 }
 
 // Request validates the options and returns the request for the agent.
@@ -84,11 +86,11 @@ func (o *Options) Request() (node.InviteRequest, error) {
 		return q, err
 	}
 	if life < time.Second {
-		return q, problem.Usage(fmt.Sprintf("--expires %q: want a time such as 1h or 7d", o.Expires))
+		return q, problem.Usage(fmt.Sprintf("invalid --expires %q: expected a duration such as 1h or 7d", o.Expires))
 	}
 	q.Seconds = int64(life / time.Second)
 	if o.Uses < 1 {
-		return q, problem.Usage(fmt.Sprintf("--uses %d: want 1 or more", o.Uses))
+		return q, problem.Usage(fmt.Sprintf("invalid --uses %d: expected 1 or more", o.Uses))
 	}
 	if o.Role == "base" {
 		q.Role = "base"
@@ -100,11 +102,11 @@ func (o *Options) Request() (node.InviteRequest, error) {
 		}
 	}
 	if q.Labels, err = human.Labels(append(lists, o.Labels...)...); err != nil {
-		return q, problem.Usage("--label " + err.Error())
+		return q, problem.Usage("invalid --label " + err.Error())
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.Labels)) {
 		if q.Labels[key] == "" {
-			return q, problem.Usage(fmt.Sprintf("--label %q: want KEY=VALUE", key+"="))
+			return q, problem.Usage(fmt.Sprintf("invalid --label %q: expected KEY=VALUE", key+"="))
 		}
 	}
 	return q, nil
@@ -141,7 +143,7 @@ func (o *Options) CheckOutput() error {
 		return nil
 	}
 	if _, err := os.Lstat(o.Out); err == nil {
-		return problem.New(api.Refused, "choose another name with -o", "%s is there already", o.Out)
+		return problem.New(api.Refused, "choose another name with -o", "%s already exists", o.Out)
 	}
 	if _, err := os.Stat(filepath.Dir(o.Out)); err != nil {
 		return fmt.Errorf("write the invite: %w", err)
@@ -192,12 +194,12 @@ func Print(c *cli.Env, i *Invitation) {
 		c.Print("%s", i.Text)
 		say, what, how = c.Note, "this line", "LINE"
 	}
-	say("%s lets %d robot(s) into %s until %s", what, i.Uses, i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
-	say("they ask %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
+	say("%s lets %s join swarm %s until %s", what, cli.Plural(i.Uses, "robot"), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
+	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
 	if i.Text != "" {
-		say("hint: on the robot: sudo starling join %s --service", how)
+		say("hint: on the robot, run: sudo starling join %s --service", how)
 	} else {
-		c.Hint("carry it to the robot, and there: sudo starling join %s --service", how)
+		c.Hint("copy the file to the robot, and run there: sudo starling join %s --service", how)
 	}
 }
 

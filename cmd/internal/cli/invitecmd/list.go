@@ -81,14 +81,14 @@ func viewInvite(e *join.Entry, r *member.Roster) listedInvite {
 // running.
 func openInviteBook(c *cli.Env) (*join.Book, string, error) {
 	if c.Addr != "" {
-		return nil, "", problem.New(api.Usage, "the same without --addr, on that laptop", "invites are kept in the directory of the laptop that wrote them")
+		return nil, "", problem.New(api.Usage, "run the command on that laptop, without --addr", "cannot use --addr: invites are stored on the laptop that created them")
 	}
 	h, err := c.Home()
 	if err != nil {
 		return nil, "", err
 	}
 	if !safefile.Missing(h.Path(swarmdir.RobotFile)) && safefile.Missing(h.Path(swarmdir.OperatorFile)) {
-		return nil, "", problem.New(api.Refused, "on the operator's laptop: "+c.CommandLine, "invites are kept on the laptop that wrote them, and on no robot")
+		return nil, "", problem.New(api.Refused, "on the operator's laptop, run: "+c.CommandLine, "this machine is a robot: invites are stored on the laptop that created them")
 	}
 	cfg, _, err := c.OwnNode()
 	if err != nil {
@@ -102,16 +102,16 @@ func inviteLs(c *cli.Env) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "ls",
-		Short: "List the invites of this laptop that still let robots in",
-		Long: `List the invites that this laptop has written, and who has joined with each. Their secrets
-are not shown. The agent may be off.`,
+		Short: "List the valid invites that this laptop has created",
+		Long: `List the valid invites that this laptop has created, and the robots that have
+joined with each. Secrets are not shown. The agent does not need to be running.`,
 		Example: `  starling invite ls
   starling invite ls --all
   starling invite ls --json`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return listInvites(c, all) },
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "also those that have expired, are used up or were withdrawn")
+	cmd.Flags().BoolVar(&all, "all", false, "also list expired, used-up and withdrawn invites")
 	return cmd
 }
 
@@ -138,20 +138,20 @@ func listInvites(c *cli.Env, all bool) error {
 	return c.Result(out, func() {
 		printInvites(c, out.Invites)
 		for _, id := range damaged {
-			c.Print("%s is damaged, and lets nobody in: starling invite rm %[1]s", id)
+			c.Print("invite %s is damaged and cannot be used; to remove it, run: starling invite rm %[1]s", id)
 		}
 		if n := len(entries) - len(out.Invites); n > 0 {
-			c.Hint("%d more count no longer: starling invite ls --all", n)
+			c.Hint("to include %s, run: starling invite ls --all", cli.Plural(n, "invalid invite"))
 		}
 	})
 }
 
 func printInvites(c *cli.Env, all []listedInvite) {
 	if len(all) == 0 {
-		c.Print("no invite of this laptop lets anybody in")
+		c.Print("this laptop has no valid invites")
 		return
 	}
-	rows := [][]string{{"INVITE", "LEFT", "UNTIL", "USED BY", "FOR"}}
+	rows := [][]string{{"INVITE", "USES LEFT", "EXPIRES", "USED BY", "DETAILS"}}
 	for _, i := range all {
 		left := i.State
 		if i.Left > 0 {
@@ -172,7 +172,7 @@ func printInvites(c *cli.Env, all []listedInvite) {
 		}
 		add(i.Replaces != "", "replaces "+string(i.Replaces))
 		add(i.Role != member.Robot.String(), i.Role)
-		add(i.NoVote, "not deciding")
+		add(i.NoVote, "non-voter")
 		add(len(i.Labels) > 0, human.FormatLabels(i.Labels))
 		rows = append(rows, []string{i.ID, left, i.Expires.Local().Format("2006-01-02 15:04"), cli.OrDash(strings.Join(who, ", ")), cli.OrDash(strings.Join(what, ", "))})
 	}
@@ -182,10 +182,13 @@ func printInvites(c *cli.Env, all []listedInvite) {
 func inviteRm(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rm INVITE…",
-		Short: "Withdraw invites, so that they let nobody in any more",
-		Long: `Withdraw invites of this laptop, each named by its id in starling invite ls, by its file, or by
-its line of text. It holds at once, whether the agent is on or off. Robots that have joined
-with one stay members, and are named: starling node revoke takes out one that is not yours.`,
+		Short: "Withdraw invites, so that they can no longer be used",
+		Long: `Withdraw invites that this laptop has created. Specify each by its ID from
+"starling invite ls", its file, or its line of text. This takes effect
+immediately, whether or not the agent is running.
+
+Robots that have already joined with the invite remain members, and are listed.
+To remove a robot that is not yours, use "starling node revoke".`,
 		Example: `  starling invite rm 549684869414
   starling invite rm invite.json
   starling invite rm 549684869414 invite.json --json`,
@@ -210,7 +213,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 	for _, arg := range args {
 		id, err := inviteID(arg, ids)
 		if err != nil {
-			return problem.New(api.Usage, "starling invite ls --all, on the laptop that wrote it", "%v; nothing was withdrawn", err)
+			return problem.New(api.Usage, "on the laptop that created the invite, run: starling invite ls --all", "%v; nothing was withdrawn", err)
 		}
 		if !slices.Contains(wanted, id) {
 			wanted = append(wanted, id)
@@ -222,7 +225,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 		e, err := b.Withdraw(ctx, id, time.Now())
 		switch {
 		case err != nil:
-			return fmt.Errorf("%s is not withdrawn, nor any after it: %w", id, err)
+			return fmt.Errorf("invite %s and the following invites were not withdrawn: %w", id, err)
 		case e == nil:
 			out.Damaged = append(out.Damaged, id)
 		default:
@@ -231,7 +234,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 	}
 	roster, err := node.RosterOf(dir) // read last, to include robots that joined just before the withdrawal
 	if err != nil {
-		return fmt.Errorf("withdrawn, but who has joined cannot be told: %w", err)
+		return fmt.Errorf("withdrew the invites, but cannot list the robots that joined with them: %w", err)
 	}
 	for _, e := range gone {
 		out.Invites = append(out.Invites, viewInvite(e, roster))
@@ -255,7 +258,7 @@ func inviteID(arg string, ids []string) (string, error) {
 		name = arg
 	case !looksLikeFile(arg):
 	case errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("%q is no invite of this laptop, and no file", arg)
+		return "", fmt.Errorf("%q is neither the ID of an invite on this laptop nor a file", arg)
 	default:
 		return "", err
 	}
@@ -264,7 +267,7 @@ func inviteID(arg string, ids []string) (string, error) {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	if !slices.Contains(ids, i.ID) {
-		return "", fmt.Errorf("%s is invite %q of swarm %q, which this laptop does not know", name, i.ID, i.Swarm)
+		return "", fmt.Errorf("%s is invite %q of swarm %q, which is not stored on this laptop", name, i.ID, i.Swarm)
 	}
 	return i.ID, nil
 }
@@ -272,7 +275,7 @@ func inviteID(arg string, ids []string) (string, error) {
 func printWithdrawn(c *cli.Env, out *InviteList) {
 	anybody := false
 	for _, i := range out.Invites {
-		c.Print("%s is withdrawn: it lets nobody in", i.ID)
+		c.Print("withdrew invite %s", i.ID)
 		var stay []string
 		for _, r := range i.UsedBy {
 			if r.Node != "" && !r.Revoked {
@@ -280,14 +283,14 @@ func printWithdrawn(c *cli.Env, out *InviteList) {
 			}
 		}
 		if len(stay) > 0 {
-			c.Print("these have joined with it, and stay: %s", strings.Join(stay, ", "))
+			c.Print("robots that joined with this invite remain members: %s", strings.Join(stay, ", "))
 			anybody = true
 		}
 	}
 	for _, id := range out.Damaged {
-		c.Print("%s was damaged, and is removed: it lets nobody in; who has joined with it is not known", id)
+		c.Print("removed the damaged invite %s; it is unknown which robots joined with it", id)
 	}
 	if anybody {
-		c.Hint("for one that is not yours: starling node revoke NODE")
+		c.Hint("to remove a robot that is not yours, run: starling node revoke NODE")
 	}
 }

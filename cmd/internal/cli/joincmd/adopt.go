@@ -23,17 +23,18 @@ func NewAdopt(c *cli.Env) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "adopt UNIT",
-		Short: "Make the program that a systemd unit runs here what this robot goes back to",
-		Long: `Have Starling look after the program that drives this robot today. It goes on running;
-the first release that you ship takes its place in the same unit, and when a release
-fails, the robot goes back to it. So there are never two programs on one set of wheels.
+		Short: "Let Starling manage the systemd unit of an existing program",
+		Long: `Let Starling manage the systemd unit that runs this robot's existing program.
+The program keeps running. The first release that you ship replaces it in the
+same unit, so two programs never control the robot at once. If that release
+fails, the robot rolls back to the adopted program.
 
-The unit keeps everything but what it starts, and where: the file run of the release
-whose turn it is, in that release's folder. Its own file stays as it is; the change is in
-/etc/systemd/system/UNIT.d/90-starling.conf.
+Only the unit's command and working directory change: the unit starts the file
+"run" in the directory of the current release. The unit file is not modified.
+The override is in /etc/systemd/system/UNIT.d/90-starling.conf.
 
-With --undo the unit starts its own program again, and releases are not installed on
-this robot until a unit is adopted.`,
+With --undo, the unit runs its original program again. This robot then installs
+no releases until a unit is adopted.`,
 		Example: `  starling adopt nav.service
   sudo starling adopt nav.service --component nav --json
   starling adopt nav.service --undo`,
@@ -46,8 +47,8 @@ this robot until a unit is adopted.`,
 			return runAdopt(cmd.Context(), c, args[0], component, undo)
 		},
 	}
-	cmd.Flags().StringVar(&component, "component", "", "which component's releases take its place (default the only one, or app)")
-	cmd.Flags().BoolVar(&undo, "undo", false, "give the unit its own program back")
+	cmd.Flags().StringVar(&component, "component", "", "`name` of the component whose releases replace the program (default the only component, or app)")
+	cmd.Flags().BoolVar(&undo, "undo", false, "restore the unit's original program")
 	return cmd
 }
 
@@ -56,13 +57,13 @@ this robot until a unit is adopted.`,
 func asRoot(ctx context.Context, c *cli.Env) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the starling executable: %w", err)
 	}
 	sudo, err := exec.LookPath("sudo")
 	if err != nil {
-		return problem.New(api.Refused, "as root: "+c.CommandLine, "this changes the system's services, which only root may")
+		return problem.New(api.Refused, "run as root: "+c.CommandLine, "changing systemd services requires root")
 	}
-	c.Note("this changes the system's services: sudo %s", c.CommandLine)
+	c.Note("changing systemd services requires root, running: sudo %s", c.CommandLine)
 	cmd := exec.CommandContext(ctx, sudo, append([]string{"--", self}, c.Args...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.In, c.Out, c.Err
 	var exit *exec.ExitError
@@ -89,7 +90,7 @@ func runAdopt(ctx context.Context, c *cli.Env, unit, component string, undo bool
 		return err
 	}
 	if safefile.Missing(m.Path(setup.ConfigFile)) {
-		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(unit), "no node runs here as a service: there is no %s", setup.ConfigFile)
+		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(unit), "Starling is not installed as a service on this machine: %s does not exist", setup.ConfigFile)
 	}
 	out := &AdoptResult{"starling.adopt/v1", setup.UnitName(unit), component, m.Path(setup.ConfigFile), undo}
 	if undo {
@@ -98,8 +99,8 @@ func runAdopt(ctx context.Context, c *cli.Env, unit, component string, undo bool
 			return err
 		}
 		return c.Result(out, func() {
-			c.Print("%s runs its own program again; no release is installed on this robot", out.Unit)
-			c.Hint("to take it back: starling adopt %s", human.ShellQuote(out.Unit))
+			c.Print("%s runs its original program again. This robot installs no releases until a unit is adopted.", out.Unit)
+			c.Hint("to adopt the unit again, run: starling adopt %s", human.ShellQuote(out.Unit))
 		})
 	}
 	var err error
@@ -107,7 +108,8 @@ func runAdopt(ctx context.Context, c *cli.Env, unit, component string, undo bool
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("%s goes on running, and is what this robot goes back to when a release fails", out.Unit)
-		c.Hint("on the operator's laptop, when all robots have joined: %s; to undo this: starling adopt %s --undo", firstShip, human.ShellQuote(out.Unit))
+		c.Print("Adopted %s. Its program keeps running, and is the rollback target if the first release fails.", out.Unit)
+		c.Hint(firstShip)
+		c.Hint("to undo the adoption, run: starling adopt %s --undo", human.ShellQuote(out.Unit))
 	})
 }

@@ -25,13 +25,16 @@ func NewAgent(c *cli.Env) *cobra.Command {
 	var freezeService bool
 	cmd := &cobra.Command{
 		Use:   "agent",
-		Short: "Run this machine's node in the foreground, the operator's or a robot's",
-		Long: `Run this machine's node until it is interrupted; then it tells the others. With
-operator.yaml it is the operator's node: it lets robots in, publishes and seeds,
-and needs the passphrase of operator.key. With robot.yaml it is a robot; starlingd
-does the same with less around it.
+		Short: "Run this machine's node in the foreground",
+		Long: `Run this machine's node until it is interrupted. The node notifies the other
+members when it shuts down.
 
-The operator's node may be switched off at any time: the swarm goes on.`,
+With operator.yaml, this is the operator's node. It admits robots, and publishes
+and seeds releases. It needs the passphrase of operator.key. You can stop it at
+any time, and the swarm continues without it.
+
+With robot.yaml, this is a robot's node. starlingd runs the same node without
+the operator's commands.`,
 		Example: `  starling agent
   starling agent --dir ./orchard --passphrase-file secret.txt
   starling agent --config robot.yaml`,
@@ -39,8 +42,8 @@ The operator's node may be switched off at any time: the swarm goes on.`,
 		Annotations: cli.Endless,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return runAgent(cmd.Context(), c, file, freezeService) },
 	}
-	cmd.Flags().StringVar(&file, "config", "", "the configuration `file` (default operator.yaml or robot.yaml in the swarm's directory)")
-	cmd.Flags().BoolVar(&freezeService, "freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
+	cmd.Flags().StringVar(&file, "config", "", "configuration `file` (default operator.yaml or robot.yaml in the swarm directory)")
+	cmd.Flags().BoolVar(&freezeService, "freeze-service", false, "run only the service that receives \"starling freeze\", instead of the node (it freezes updates and is not a safety function)")
 	return cmd
 }
 
@@ -86,8 +89,8 @@ func refuseLostState(h swarmdir.Dir, name string) error {
 	if _, err := node.SwarmOf(cfg.Dir); !errors.Is(err, node.ErrNotJoined) && !errors.Is(err, node.ErrDamaged) {
 		return nil
 	}
-	return problem.New(api.Refused, "starling restore FILE, which starling key backup wrote; or with these keys, through a robot's agent: starling restore --addr unix:SOCKET",
-		"the node's state is gone from %s, and with it who this machine was in the swarm", cfg.Dir)
+	return problem.New(api.Refused, "to restore from a file written by starling key backup, run: starling restore FILE\nto restore with these keys through a robot's agent, run: starling restore --addr unix:SOCKET",
+		"the node's state in %s is missing or damaged, including its identity in the swarm", cfg.Dir)
 }
 
 // runNode runs a node and its API until ctx is done, with the configured logging.

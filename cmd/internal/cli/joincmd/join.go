@@ -71,36 +71,45 @@ func NewJoin(c *cli.Env) *cobra.Command {
 	var o joinOptions
 	cmd := &cobra.Command{
 		Use:   "join FILE | TEXT | -",
-		Short: "Join a swarm with an invite, on the robot",
-		Long: `Make this machine a member of the swarm that the invite is for: a FILE, or the line of
-TEXT that starling invite --text prints, or - for either on standard input. The
-configuration is written to robot.yaml in the directory, four lines that you may
-extend by probes, an update lock and more; one that is there already is used as it is.
+		Short: "Join this robot to a swarm, using an invite",
+		Long: `Join this machine to a swarm. Pass the invite as a FILE, as the TEXT that
+"starling invite --text" prints, or as - to read either from standard input.
 
-It waits until the operator's node answers: that must be on, and the swarm need
-not. Once is enough: afterwards the robot finds the others by itself. With --run the
-node goes on running.
+The command waits until the operator's node responds, so that node must be
+running. Other members may be offline. A robot joins only once, and afterwards
+finds the other members automatically. With --run, the node keeps running.
 
-With --service, as root, systemd runs the node from now on, also after each boot and
-without a network: the configuration is /etc/starling/robot.yaml, the state is in
-/var/lib/starling, and the units are starlingd.service and starling-freeze.service. Typed
-again it mends what is missing, and changes nothing else. A third unit, starling-bbr.service,
-lets the node use BBR congestion control; the host's default stays as it is.
+The configuration is written to robot.yaml in the swarm directory. You can add
+health checks, an update lock and other settings to it. If the file already
+exists, its settings are kept.
 
-The service is installed first, and joins when the operator's node is reachable, even
-after a reboot. The command waits for 30 seconds and then exits with 0, whether or not
-the robot has joined; starling status shows why it is waiting. With --timeout, the
-command waits for that time instead, and fails if the robot has not joined.
+With --service (requires root), systemd runs the node now and after each boot,
+even without a network. Running the command again repairs missing parts and
+changes nothing else. It creates:
 
-Where a program drives the robot already, nothing is installed beside it: say which
-systemd unit runs it, by --adopt or afterwards by starling adopt.
+  /etc/starling/robot.yaml   the configuration
+  /var/lib/starling          the node's state
+  starlingd.service          runs the node
+  starling-freeze.service    receives "starling freeze"
+  starling-bbr.service       allows BBR congestion control for the node,
+                             without changing the host's default
 
-A cloned card makes one member of two machines. With --anew, on one of them, that
-machine becomes a new member, and goes on running what it runs. So does one that was
-revoked. Who it was is kept in its state directory, in former-TIME.`,
+The service is installed first, and joins when the operator's node is reachable,
+even after a reboot. The command waits for 30 seconds and then exits with 0,
+whether or not the robot has joined. "starling status" shows why it is waiting.
+With --timeout, the command waits for that time instead, and fails if the robot
+has not joined.
+
+If a service may already control the robot, Starling installs no releases until
+you name its systemd unit, with --adopt or later with "starling adopt".
+
+Two machines with a cloned SD card share one identity. Use --rejoin on one of
+them, or on a revoked robot, to join as a new member. The machine keeps running
+its current releases. Its old identity is archived as former-TIME in the state
+directory.`,
 		Example: `  sudo starling join invite.json --service
   starling join invite.json --dir /var/lib/starling --name r07 --run
-  sudo starling join invite.json --service --anew`,
+  sudo starling join invite.json --service --rejoin`,
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -108,25 +117,26 @@ revoked. Who it was is kept in its state directory, in former-TIME.`,
 			return runJoin(cmd.Context(), c, args, o)
 		},
 	}
-	cmd.Flags().StringVar(&o.name, "name", "", "what the robot is called in the swarm (default the host's name)")
-	cmd.Flags().BoolVar(&o.run, "run", false, "go on running the node")
-	cmd.Flags().BoolVar(&o.service, "service", false, "have systemd run the node, now and after each boot; needs root")
-	cmd.Flags().StringVar(&o.group, "group", "", "with --service: the `group` whose members, such as the robot's program, may ask the node (status, update lock, conditions)")
-	cmd.Flags().StringVar(&o.adopt, "adopt", "", "with --service: the systemd `unit` that drives this robot today (see starling adopt), or none")
-	cmd.Flags().Var((*human.Flag)(&o.watchdog), "watchdog", "with --service: have the machine's watchdog reset it when it hangs for this `time`, on trial or not")
-	cmd.Flags().BoolVar(&o.asNew, "anew", false, "join as a new member: for a cloned card, or a robot that was revoked")
+	cmd.Flags().StringVar(&o.name, "name", "", "`name` of the robot in the swarm (default the hostname)")
+	cmd.Flags().BoolVar(&o.run, "run", false, "keep running the node in the foreground after joining")
+	cmd.Flags().BoolVar(&o.service, "service", false, "install the node as a systemd service and start it (requires root)")
+	cmd.Flags().StringVar(&o.group, "group", "", "with --service: let this Unix `group`, such as that of the robot's program, use the node's status, update lock and conditions")
+	cmd.Flags().StringVar(&o.adopt, "adopt", "", "with --service: adopt the systemd `unit` that runs the robot's existing program (see starling adopt), or \"none\"")
+	cmd.Flags().Var((*human.Flag)(&o.watchdog), "watchdog", "with --service: let the hardware watchdog reset the machine whenever it hangs for this `duration`")
+	cmd.Flags().BoolVar(&o.asNew, "rejoin", false, "join as a new member, for a cloned SD card or a revoked robot")
+	cli.AliasFlags(cmd, map[string]string{"anew": "rejoin"})
 	cli.NetworkFlags(&o.links, cmd)
 	profile := cmd.Flags().Lookup("profile")
-	profile.Usage, profile.DefValue = profile.Usage+" (default what the invite names)", ""
+	profile.Usage, profile.DefValue = profile.Usage+" (default the invite's profile)", ""
 	return cmd
 }
 
 func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) error {
 	if o.name != "" && !manifest.ValidName(o.name) {
-		return problem.Usage(fmt.Sprintf("--name %q: want 1 to 32 of a-z 0-9 . - _", o.name))
+		return problem.Usage(fmt.Sprintf("invalid --name %q: expected 1 to 32 characters (a-z 0-9 . - _)", o.name))
 	}
 	if o.watchdog != 0 && !o.service {
-		return problem.Usage("--watchdog is for --service")
+		return problem.Usage("--watchdog requires --service")
 	}
 	if err := o.check(); err != nil {
 		return err
@@ -136,7 +146,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		return err
 	}
 	if invitecmd.IsForOperator(i) {
-		return problem.New(api.Usage, "on that person's laptop: starling operator join, with this invite", "this invite is for %s, a colleague, and for no robot", i.Labels[operator.PersonLabel])
+		return problem.New(api.Usage, "on that operator's laptop, run: starling operator join INVITE", "this invite is for the operator %s, not for a robot", i.Labels[operator.PersonLabel])
 	}
 	if i.Profile != "" && !o.profileGiven {
 		o.links.Profile = i.Profile
@@ -162,7 +172,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		return err
 	}
 	if i.Profile != "" && cfg.Profile != i.Profile {
-		c.Note("warning: the swarm has profile %s and this robot %s: with other timers it is taken for lost, or takes others for it; set profile: %[1]s in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
+		c.Note("warning: the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set profile: %[1]s in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
 	if o.run {
 		if err := leaveSwarm(c, cfg.Dir, o.asNew); err != nil {
@@ -189,7 +199,7 @@ func robotHome(c *cli.Env, swarm string) (swarmdir.Dir, error) {
 		return "", err
 	}
 	if _, err := os.Stat(h.Path(swarmdir.OperatorFile)); err == nil {
-		return "", problem.New(api.Refused, "name another with --dir", "%s is an operator's directory", h)
+		return "", problem.New(api.Refused, "choose another directory with --dir", "%s is an operator's directory", h)
 	}
 	return h, nil
 }
@@ -221,8 +231,8 @@ func checkSameSwarm(swarm, dir string, i *join.Invite) error {
 	if swarm == i.Swarm {
 		return nil
 	}
-	return problem.New(api.Refused, "to leave it for good, stop the node and move its state away: mv "+human.ShellQuote(dir)+" "+human.ShellQuote(dir+"."+swarm)+"; then join again",
-		"this robot belongs to swarm %s (%s), and the invite is for %s", swarm, dir, i.Swarm)
+	return problem.New(api.Refused, "to leave that swarm permanently, stop the node and move its state before you join: mv "+human.ShellQuote(dir)+" "+human.ShellQuote(dir+"."+swarm),
+		"this robot belongs to swarm %s (%s), but the invite is for %s", swarm, dir, i.Swarm)
 }
 
 // writeRobot writes robot.yaml. If the file already exists, writeRobot changes only the path of the
@@ -261,7 +271,7 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 	}
 	if safefile.Missing(h.Path()) { // a program with its own user must reach its slot, whatever the umask
 		if err := cmp.Or(os.MkdirAll(h.Path(), 0o711), os.Chmod(h.Path(), 0o711)); err != nil {
-			return fmt.Errorf("make the robot's directory: %w", err)
+			return fmt.Errorf("create the robot's directory: %w", err)
 		}
 	}
 	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
@@ -275,7 +285,7 @@ func leaveSwarm(c *cli.Env, dir string, asNew bool) error {
 	}
 	kept, err := node.Leave(dir)
 	if err == nil {
-		c.Note("who this machine was is kept in %s", kept)
+		c.Note("archived this machine's previous identity in %s", kept)
 	}
 	return err
 }
@@ -286,7 +296,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 	if err := leaveSwarm(c, cfg.Dir, asNew); err != nil {
 		return nil, err
 	}
-	c.Note("asks %v to join swarm %s", i.Addrs, i.Swarm)
+	c.Note("joining swarm %s through %s", i.Swarm, strings.Join(i.Addrs, " or "))
 	c.Note("waiting until the operator's node admits this machine; the invite expires at %s", i.Expires.Local().Format("2006-01-02 15:04"))
 	bare := *cfg
 	bare.Base = true
@@ -316,9 +326,9 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 		noteOtherName(c, cfg, out.Node)
 		return out, nil
 	default:
-		again := "run this again"
-		if asNew { // repeating --anew would create yet another member
-			again += " without --anew"
+		again := "run the command again"
+		if asNew { // repeating --rejoin would create yet another member
+			again += " without --rejoin"
 		}
 		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
 	}
@@ -332,34 +342,34 @@ func noteOtherName(c *cli.Env, cfg *config.Config, got string) {
 	if err != nil || wish.Name == got {
 		return
 	}
-	why := "another robot is called " + wish.Name
+	why := "another member is already named " + wish.Name
 	if manifest.ValidName(wish.Name) && !strings.HasPrefix(got, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
-		why = "the invite is for the new computer of a robot"
+		why = "the invite replaces an existing robot"
 	}
-	c.Note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, got)
+	c.Note("%s, so this robot is named %s; to rename it, set name: in the configuration and restart the node", why, got)
 }
 
 // notJoined returns the error for a join that timed out or was interrupted.
 func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
 	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return problem.New(api.NoQuorum, "switch on a deciding robot that is off (starling status on the operator's laptop names them), and "+again+": the invite still counts for this robot",
-			"has not joined swarm %s yet: %s", i.Swarm, wait)
+		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), then "+again+"; the invite is still valid for this robot",
+			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
 	}
-	cause = cmp.Or(cause, "no answer yet")
+	cause = cmp.Or(cause, "no response")
 	return problem.New(api.ProblemOf(ctx.Err()).Code,
-		"on the operator's laptop: starling agent; see that this machine reaches it, and "+again+": the invite counts until "+i.Expires.Local().Format("2006-01-02 15:04"),
-		"has not joined swarm %s: %s (asked %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))
+		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
+		"this machine has not joined swarm %s: %s (tried %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))
 }
 
 // check returns an error for incompatible flags.
 func (o *joinOptions) check() error {
 	switch {
 	case o.run && o.service:
-		return problem.Usage("--run keeps the node in this terminal, --service gives it to systemd: want one of them")
+		return problem.Usage("--run and --service cannot be used together: the node runs either in this terminal or under systemd")
 	case o.adopt != "" && !o.service:
-		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(o.adopt), "--adopt is about the node that --service sets up")
+		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(o.adopt), "--adopt requires --service")
 	case o.group != "" && !o.service:
-		return problem.New(api.Usage, "write api_group: "+o.group+" in the node's configuration", "--group is about the node that --service sets up")
+		return problem.New(api.Usage, "set api_group: "+o.group+" in the node's configuration", "--group requires --service")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func TestAJoiningRobotsWarningsAreSaidOnce(t *testing.T) {
 	log.Warn("not reached, trying again", "err", errors.New("refused"), "next", "switch it on")
 	log.Warn("not reached, trying again", "err", errors.New("no route"))
 	log.Warn("other timers", "profile", "lan")
-	require.Equal(t, []string{"  not reached, trying again: refused", "  → switch it on", "  not reached, trying again: no route"}, reported)
+	require.Equal(t, []string{"  not reached, trying again: refused", "  hint: switch it on", "  not reached, trying again: no route"}, reported)
 	j.mute()
 	log.Error("going")
 	require.Len(t, reported, 3)

@@ -30,7 +30,7 @@ func needsInvite(c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (bo
 	swarm, err := node.SwarmOf(cfg.Dir)
 	switch {
 	case err == nil && (!asNew || swarm != i.Swarm):
-		c.Note("this robot is in swarm %s already, and the invite is not used", swarm)
+		c.Note("this robot is already a member of swarm %s, ignoring the invite", swarm)
 		return false, checkSameSwarm(swarm, cfg.Dir, i)
 	case err != nil && !errors.Is(err, node.ErrNotJoined) && !(asNew && errors.Is(err, node.ErrDamaged)):
 		return false, err

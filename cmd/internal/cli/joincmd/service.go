@@ -64,7 +64,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 			return err
 		}
 		if kept != "" {
-			c.Note("the unit that was there is kept as %s", kept)
+			c.Note("backed up the existing unit as %s", kept)
 		}
 	}
 	if err := m.SetWatchdog(ctx, o.watchdog, c.Note); err != nil {
@@ -103,8 +103,8 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	return c.Result(out, func() { printServiceSetup(c, out, o.adopt) })
 }
 
-// firstShip lists the commands that an operator runs once all robots have joined.
-const firstShip = "starling begin (with fewer than four), then starling ship PATH --version 1.1 --bench"
+// firstShip is the hint with the commands that an operator runs once all robots have joined.
+const firstShip = "when all robots have joined, run on the operator's laptop: starling bootstrap (only with fewer than four robots), then starling ship PATH --version 1.1 --quick"
 
 // printServiceSetup prints the result of join --service and the next step.
 func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
@@ -118,13 +118,13 @@ func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	}
 	switch {
 	case unit != "" && unit != setup.NoUnit:
-		c.Print("%s goes on running, and is what this robot goes back to when a release fails", unit)
-		c.Hint("on the operator's laptop, when all robots have joined: %s", firstShip)
+		c.Print("Adopted %s. Its program keeps running, and is the rollback target if the first release fails.", unit)
+		c.Hint(firstShip)
 	case len(out.Waits) > 0:
-		c.Print("%s runs here: nothing is installed beside it before you say what drives this robot", strings.Join(out.Waits, ", "))
-		c.Hint("starling adopt %s; if no service drives this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.CommandLine, setup.NoUnit)
+		c.Print("Found services that may control this robot: %s. No release is installed until you adopt a unit.", strings.Join(out.Waits, ", "))
+		c.Hint("starling adopt %s, or if no service controls this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.CommandLine, setup.NoUnit)
 	case out.Pending == "":
-		c.Hint("what you ship on the operator's laptop runs here; how it fares: starling status")
+		c.Hint("this robot now installs the releases that the operator ships; to check it, run: starling status")
 	}
 }
 
@@ -137,7 +137,7 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	if errors.Is(err, fs.ErrNotExist) {
 		write = func(path string, data []byte) error { return safefile.Write(path, data, 0o644) }
 		if text, err = firstConfig(c, i, o); err == nil && o.group == "" {
-			o.group, err = c.AskOptional("Which group may ask this node without sudo (status, update lock, conditions)? [nobody] ")
+			o.group, err = c.AskOptional("Which Unix group may use this node without sudo (status, update lock, conditions)? [none] ")
 		}
 	}
 	if err == nil && o.group != "" {
@@ -156,7 +156,7 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	// Other users may traverse the directory but not list it, because the program's user must reach
 	// the slots. Secret files in it are protected by their own modes.
 	if err := os.MkdirAll(cfg.Dir, 0o711); err != nil {
-		return nil, fmt.Errorf("make the state directory: %w", err)
+		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
 	return cfg, nil
 }
@@ -176,7 +176,7 @@ func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 		if swarm, err := node.SwarmOf(cfg.Dir); err != nil || swarm != i.Swarm {
 			continue
 		}
-		c.Note("goes on with what this robot joined with before: %s", h)
+		c.Note("reusing the configuration and state from an earlier join: %s", h)
 		return config.Absolute(data, string(h))
 	}
 	links, err := o.links.YAML()
@@ -190,7 +190,7 @@ func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	text := fmt.Sprintf("# This robot's node, which %s runs.\ndir: %s\n", setup.NodeUnit, config.Word(dir))
+	text := fmt.Sprintf("# Configuration of this robot's Starling node (%s).\ndir: %s\n", setup.NodeUnit, config.Word(dir))
 	return []byte(text + o.yaml(links)), nil
 }
 

@@ -15,13 +15,13 @@ import (
 
 // NewCondition returns "starling condition".
 func NewCondition(c *cli.Env) *cobra.Command {
-	return cli.Group("condition", "Say whether this robot is charging or still, for transfer.only_when", conditionSet(c), conditionShow(c))
+	return cli.Group("condition", "Set or show this robot's conditions for downloading", conditionSet(c), conditionShow(c))
 }
 
 func conditionShow(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
-		Short: "Show what must hold for this robot to fetch images, and what does",
+		Short: "Show the download conditions and whether they are met",
 		Example: `  starling condition show
   starling condition show --json
   starling condition show --addr unix:/run/starling/api.sock`,
@@ -34,11 +34,15 @@ func conditionSet(c *cli.Env) *cobra.Command {
 	var life string
 	cmd := &cobra.Command{
 		Use:   "set NAME=yes|no ...",
-		Short: "Say how this robot is; it counts until the time is over",
-		Long: `Say whether this robot is charging or still. Its application calls this again and
-again: an answer that has expired counts as no. Images are fetched only while all of
-transfer.only_when holds. The third condition, idle, holds while the update lock is open:
-starling lock.`,
+		Short: "Report whether this robot is charging or standing still",
+		Long: `Report whether this robot is charging or standing still. The robot downloads
+images only while all conditions in transfer.only_when are met.
+
+A value expires after --for, and is then treated as "no". The robot's program
+should therefore run this command periodically.
+
+The third condition, idle, is met while the update lock is unlocked. See
+"starling lock".`,
 		Example: `  starling condition set charging=yes
   starling condition set charging=yes still=no --for 1m
   starling condition set still=yes --for 30s --json`,
@@ -49,23 +53,23 @@ starling lock.`,
 				return err
 			}
 			if d <= 0 || d > install.MaxLease {
-				return problem.Usage(fmt.Sprintf("--for %q: want a time such as 1m, at most a day", life))
+				return problem.Usage(fmt.Sprintf("invalid --for %q: expected a duration such as 1m, at most 24h", life))
 			}
 			q := node.ConditionsRequest{Words: map[node.Condition]bool{}, Seconds: d.Seconds()}
 			for _, a := range args {
 				name, word, _ := strings.Cut(a, "=")
 				if name == "" || word != "yes" && word != "no" {
-					return problem.Usage(fmt.Sprintf("%q: want charging=yes, charging=no, still=yes or still=no", a))
+					return problem.Usage(fmt.Sprintf("invalid condition %q: expected charging=yes, charging=no, still=yes or still=no", a))
 				}
 				if _, twice := q.Words[node.Condition(name)]; twice {
-					return problem.Usage(fmt.Sprintf("%s is said twice: say it once", name))
+					return problem.Usage(fmt.Sprintf("condition %s is given more than once", name))
 				}
 				q.Words[node.Condition(name)] = word == "yes"
 			}
 			return runCondition(cmd.Context(), c, &q)
 		},
 	}
-	cmd.Flags().StringVar(&life, "for", "1m", "how long it counts, at most a day")
+	cmd.Flags().StringVar(&life, "for", "1m", "`duration` after which the values expire, at most 24h")
 	return cmd
 }
 
@@ -89,7 +93,7 @@ func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) er
 }
 
 func printConditions(c *cli.Env, all *node.Conditions) {
-	rows := [][]string{{"CONDITION", "NEEDED", "HOLDS", "FOR"}}
+	rows := [][]string{{"CONDITION", "REQUIRED", "MET", "EXPIRES IN"}}
 	for _, v := range all.All {
 		left := "-"
 		if v.Said {
@@ -101,7 +105,7 @@ func printConditions(c *cli.Env, all *node.Conditions) {
 	if all.Hold {
 		c.Print("%s", all.Text)
 	} else {
-		c.Print("nothing is fetched: %s", all.Text)
+		c.Print("not downloading: %s", all.Text)
 	}
 }
 

@@ -36,26 +36,25 @@ type clauseView struct {
 
 // NewDriver returns "starling driver".
 func NewDriver(c *cli.Env) *cobra.Command {
-	return cli.Group("driver", "Try a script that installs releases, for the driver exec", driverCheck(c))
+	return cli.Group("driver", "Test a custom install script (driver: exec)", driverCheck(c))
 }
 
 func driverCheck(c *cli.Env) *cobra.Command {
 	var release string
 	cmd := &cobra.Command{
 		Use:   "check SCRIPT",
-		Short: "Say what robots rely on and a driver script does not keep",
-		Long: `Call a driver script (driver: exec in robot.yaml) as a robot would over months, and say in one
-list what holds and what does not, each with what to do about it: releases come, stay and
-go back, each verb is called again, and killed halfway, and slots are empty or damaged.
+		Short: "Check that a driver script follows the driver protocol",
+		Long: `Check that a driver script (driver: exec in robot.yaml) meets each requirement
+of the driver protocol, and print how to fix each failure. The check installs,
+commits and rolls back releases. It repeats each verb, kills it halfway, and
+passes empty and damaged slots. The exit code is 0 only if no check fails.
 
-The script is called on this machine, as you, with slots in a folder that is removed
-afterwards. What it does is its own affair: one that reboots does so here. Run it where it can
-do no harm.
+The script runs on this machine as your user, with slots in a temporary
+directory. It is not sandboxed: a script that reboots will reboot this machine.
+Run the check where the script can do no harm.
 
-The releases are a small program, the file run in slot_dir. For a script that installs something
-else, --release names an image that it can install.
-
-It ends with exit code 0 only if all holds.`,
+By default, each release is a small test program, the file "run" in slot_dir. If
+the script installs something else, pass a suitable image with --release.`,
 		Example: `  starling driver check ./drive
   starling driver check ./rauc --release ./bundle --timeout 20m
   starling driver check ./drive --json`,
@@ -63,7 +62,7 @@ It ends with exit code 0 only if all holds.`,
 		Annotations: cli.Endless,
 		RunE:        func(cmd *cobra.Command, args []string) error { return checkDriver(cmd.Context(), c, args[0], release) },
 	}
-	cmd.Flags().StringVar(&release, "release", "", "the directory or archive at this `path` is the image of all releases")
+	cmd.Flags().StringVar(&release, "release", "", "use the directory or archive at this `path` as the image of all test releases")
 	return cmd
 }
 
@@ -78,7 +77,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	}
 	dir, err := safefile.TempDir("starling-driver-")
 	if err != nil {
-		return fmt.Errorf("make a directory for the slots: %w", err)
+		return fmt.Errorf("create a directory for the slots: %w", err)
 	}
 	defer func() { err = errors.Join(err, drivercheck.Remove(dir)) }()
 	out := DriverResult{Schema: "starling.driver/v1", Script: script, Good: true, Clauses: []clauseView{}}
@@ -101,9 +100,9 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	}
 	if err := c.Result(out, func() {
 		if out.Good {
-			c.Print("good: robots can use it with driver: exec and script: %s", script)
+			c.Print("The script passed. To use it, set driver: exec and script: %s", script)
 		} else if untried > 0 {
-			c.Print("%d more could not be tried", untried)
+			c.Print("skipped %s after an earlier failure", cli.Plural(untried, "check"))
 		}
 	}); err != nil || out.Good {
 		return err
@@ -115,13 +114,13 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 func printClause(c *cli.Env, f *drivercheck.Finding) {
 	switch f.Result {
 	case drivercheck.Passed:
-		c.Print("%s  %s", c.Color(cli.Green, "holds"), f.Clause)
+		c.Print("%s  %s", c.Color(cli.Green, "PASS"), f.Clause)
 	case drivercheck.Failed:
-		c.Print("%s  %s: %s", c.Color(cli.Red, "fails"), f.Clause, f.Problem)
-		c.Print("       hint: %s", f.Advice)
+		c.Print("%s  %s: %s", c.Color(cli.Red, "FAIL"), f.Clause, f.Problem)
+		c.Print("      hint: %s", f.Advice)
 	case drivercheck.Skipped:
 		if f.Advice != "" {
-			c.Print("%s  %s: %s", c.Color(cli.Yellow, "skipped"), f.Clause, f.Advice)
+			c.Print("%s  %s: %s", c.Color(cli.Yellow, "SKIP"), f.Clause, f.Advice)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,10 +19,10 @@ import (
 
 // NewLock returns "starling lock".
 func NewLock(c *cli.Env) *cobra.Command {
-	lock := cli.Group("lock", "The update lock: say when this robot may switch to another release, and when not",
-		lockAction(c, "permit", "It is safe to switch until the time is over (gate.mode permit)"),
-		lockAction(c, "hold", "Do not switch until this is released or the time is over (gate.mode hold)"),
-		lockAction(c, "release", "Take back this owner's permit or hold"),
+	lock := cli.Group("lock", "Control when this robot may update (the update lock)",
+		lockAction(c, "permit", "Permit updates for a limited time (gate.mode: permit)"),
+		lockAction(c, "hold", "Block updates for a limited time (gate.mode: hold)"),
+		lockAction(c, "release", "Release an owner's permit or hold before it expires"),
 		lockShow(c))
 	lock.Aliases = []string{"gate"}
 	return lock
@@ -31,7 +32,7 @@ func lockShow(c *cli.Env) *cobra.Command {
 	var component string
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show whether this robot's update lock is open, and who says so",
+		Short: "Show the state of the update lock and its holders",
 		Example: `  starling lock show
   starling lock show --component app
   starling lock show --json`,
@@ -40,7 +41,7 @@ func lockShow(c *cli.Env) *cobra.Command {
 			return updateLock(cmd.Context(), c, component, nil)
 		},
 	}
-	cmd.Flags().StringVar(&component, "component", "", "which component (default the only one)")
+	cmd.Flags().StringVar(&component, "component", "", "`name` of the component (default the only component)")
 	return cmd
 }
 
@@ -60,20 +61,20 @@ func lockAction(c *cli.Env, action, short string) *cobra.Command {
 				return err
 			}
 			if d <= 0 {
-				return problem.Usage(fmt.Sprintf("--for %q: want a time such as 10m, at most a day", life))
+				return problem.Usage(fmt.Sprintf("invalid --for %q: expected a duration such as 10m, at most 24h", life))
 			}
 			q.Seconds = d.Seconds()
 			return updateLock(cmd.Context(), c, q.Component, &q)
 		},
 	}
-	cmd.Flags().StringVar(&q.Component, "component", "", "which component (default the only one)")
-	cmd.Flags().StringVar(&q.Owner, "owner", "", "in whose `name` (default the user's); each name has a permit or hold of its own")
+	cmd.Flags().StringVar(&q.Component, "component", "", "`name` of the component (default the only component)")
+	cmd.Flags().StringVar(&q.Owner, "owner", "", "`name` of the owner; each owner has a separate permit or hold (default the current user)")
 	life = "10m"
 	if action != "release" {
-		cmd.Flags().StringVar(&life, "for", life, "how long it counts, at most a day")
+		cmd.Flags().StringVar(&life, "for", life, "`duration` after which the "+action+" expires, at most 24h")
 	}
 	if action == "hold" {
-		cmd.Flags().StringVar(&q.Reason, "reason", "", "why, for people")
+		cmd.Flags().StringVar(&q.Reason, "reason", "", "`text` that explains the hold, shown in status output")
 	}
 	return cmd
 }
@@ -104,7 +105,7 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 	return c.Result(g, func() {
 		printLock(c, g)
 		if q != nil && q.Action == "release" && len(g.Leases) > 0 {
-			c.Hint("%s holds it too, not only %s; if they agree: sudo starling lock release --owner %s", g.Leases[0].Owner, q.Owner, human.ShellQuote(g.Leases[0].Owner))
+			c.Hint("%s still has a %s; if that owner agrees, run: sudo starling lock release --owner %s", g.Leases[0].Owner, g.Mode, human.ShellQuote(g.Leases[0].Owner))
 		}
 	})
 }
@@ -129,7 +130,7 @@ func lockOf(ctx context.Context, c *cli.Env, cl *api.Client, component string) (
 		return nil, err
 	}
 	if len(s.Here) == 0 {
-		return nil, problem.New(api.Usage, "run it on the robot, or name the robot's socket with --addr", "this node runs no program, so it has no update lock")
+		return nil, problem.New(api.Usage, "run the command on the robot, or pass the robot's socket with --addr", "this node runs no program, so it has no update lock")
 	}
 	return cl.Gate(ctx, component)
 }
@@ -140,29 +141,29 @@ func checkLockAction(c *cli.Env, g *node.GateView, action string) error {
 	if action == "release" && g.Mode != "" || action == g.Mode {
 		return nil
 	}
-	want, has := action, fmt.Sprintf("its mode is %s: starling lock %[1]s", g.Mode)
+	want, has := action, fmt.Sprintf("the update lock is in mode %s (use starling lock %[1]s)", g.Mode)
 	if action == "release" {
 		want = "hold"
 	}
 	if g.Mode == "" {
-		has = "there is none: the robot switches when the swarm lets it"
+		has = "no update lock is configured, so the robot updates whenever a rollout reaches it"
 	}
-	return problem.New(api.Usage, fmt.Sprintf("for mode %s, write under components: in the robot's configuration\n    %s: {gate: {mode: %s}}\n  and start its node again", want, g.Component, want),
-		"update lock of %s, %s: %s", g.Component, action, has)
+	return problem.New(api.Usage, fmt.Sprintf("to use mode %s, add this under components: in the robot's configuration\n    %s: {gate: {mode: %s}}\n  and restart the node", want, g.Component, want),
+		"cannot use lock %s for %s: %s", action, g.Component, has)
 }
 
 func printLock(c *cli.Env, g *node.GateView) {
-	word := "open"
+	word := "unlocked"
 	if !g.Open {
-		word = "closed: " + g.Reason
+		word = "locked: " + g.Reason
 	}
 	mode := map[string]string{
-		"":       "none: the robot may always switch; for a lock, set gate.mode of " + g.Component + " in the configuration",
-		"permit": "permit: closed, but while the application permits a switch",
-		"hold":   "hold: open, but while the application holds it",
+		"":       "none: the robot may update at any time; to enable the lock, set gate.mode of " + g.Component + " in the configuration",
+		"permit": "permit: locked, except while the program permits updates",
+		"hold":   "hold: unlocked, except while the program holds the lock",
 	}[g.Mode]
 	c.Table([][]string{{"update lock", g.Component + " is " + word}, {"mode", mode}})
 	for _, l := range g.Leases {
-		c.Print("%s for %.0f s more %s", l.Owner, l.LeftSeconds, l.Reason)
+		c.Print("%s", strings.TrimSuffix(fmt.Sprintf("%s by %s, expires in %.0f s: %s", g.Mode, l.Owner, l.LeftSeconds, l.Reason), ": "))
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
 	for _, tt := range []struct{ mode, action, want string }{
-		{"", "hold", "there is none"}, {"", "release", "there is none"}, {"permit", "hold", "its mode is permit"}, {"hold", "permit", "its mode is hold"},
+		{"", "hold", "no update lock is configured"}, {"", "release", "no update lock is configured"}, {"permit", "hold", "is in mode permit"}, {"hold", "permit", "is in mode hold"},
 		{"hold", "hold", ""}, {"permit", "permit", ""}, {"hold", "release", ""},
 	} {
 		err := checkLockAction(&cli.Env{}, &node.GateView{Component: "nav", Mode: tt.mode}, tt.action)

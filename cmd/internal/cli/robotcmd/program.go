@@ -12,17 +12,18 @@ import (
 
 // NewProgram returns "starling program".
 func NewProgram(c *cli.Env) *cobra.Command {
-	return cli.Group("program", "Stop this robot's program before you reach into the robot, and start it again",
-		programAction(c, "stop", "Stop the program; it stays stopped until you start it, or switch the robot on anew",
-			`Stop this robot's program, and return when nothing of it runs any more. It stays
-stopped until "starling program start", or until the robot is switched on anew: no
-update starts it, nor does a restart of its daemon. The swarm hears why.
+	return cli.Group("program", "Stop or start this robot's program, such as for maintenance",
+		programAction(c, "stop", "Stop the program until you start it or the robot reboots",
+			`Stop this robot's program, and wait until all its processes have exited. The
+program stays stopped until you run "starling program start" or the robot
+reboots. Neither an update nor a restart of the node starts it. The robot
+reports to the swarm that the program was stopped manually.
 
-Where a systemd unit runs the program, systemctl stop and start do the same.`),
-		programAction(c, "start", "Start what was stopped",
-			`Start this robot's program again after "starling program stop". What it then runs is
-what the robot may run now: while it was stopped, it may have gone back to the release
-before.`))
+If a systemd unit runs the program, "systemctl stop" and "systemctl start" have
+the same effect.`),
+		programAction(c, "start", "Start the program after it was stopped",
+			`Start this robot's program after "starling program stop". A different release
+may start, because the robot may have rolled back while the program was stopped.`))
 }
 
 func programAction(c *cli.Env, action, short, long string) *cobra.Command {
@@ -43,14 +44,14 @@ func programAction(c *cli.Env, action, short, long string) *cobra.Command {
 			}, func(out *node.ComponentView) {
 				switch {
 				case action == "stop":
-					c.Print("%s is stopped: nothing of it runs", out.Name)
+					c.Print("%s is stopped: all its processes have exited", out.Name)
 					if out.Phase != "" { // a former component has no phase and cannot be started
 						c.Hint("starling program start %s", out.Name)
 					}
 				case out.Running == nil:
-					c.Print("%s may run, and has no release yet", out.Name)
+					c.Print("%s is allowed to run, but no release is installed yet", out.Name)
 				default:
-					c.Print("%s is being started: %s", out.Name, out.Running)
+					c.Print("starting %s %s", out.Name, out.Running)
 					c.Hint("starling status")
 				}
 			})

@@ -18,7 +18,7 @@ import (
 
 // NewStore returns "starling store".
 func NewStore(c *cli.Env) *cobra.Command {
-	return cli.Group("store", "Look at, check and clear the images that this machine's node keeps", storeLs(c), storeVerify(c), storeGC(c))
+	return cli.Group("store", "List, verify and clean up this node's cached images", storeLs(c), storeVerify(c), storeGC(c))
 }
 
 func storeLs(c *cli.Env) *cobra.Command {
@@ -34,11 +34,11 @@ func storeLs(c *cli.Env) *cobra.Command {
 				return listStore(ctx, c, cl)
 			}, func(s *StoreList) {
 				var sum int64
-				rows := [][]string{{"IMAGE", "SIZE", "AGE", "WHAT", "NEEDED"}}
+				rows := [][]string{{"IMAGE", "SIZE", "AGE", "RELEASES", "KEPT BECAUSE"}}
 				for i := range s.Images {
 					g := &s.Images[i]
 					sum += g.Bytes
-					needed := cmp.Or(g.Needed, "by nobody")
+					needed := cmp.Or(g.Needed, "not needed")
 					if !g.Served {
 						needed += ", not served"
 					}
@@ -49,7 +49,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 				if len(s.Images) > 0 {
 					c.Table(rows)
 				}
-				c.Print("%d images, %s; %s of %s are free on the disk", len(s.Images), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
+				c.Print("%s (%s); free disk space: %s of %s", cli.Plural(len(s.Images), "image"), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
 				printReleaseFiles(c, s.Files)
 			})
 		},
@@ -59,10 +59,10 @@ func storeLs(c *cli.Env) *cobra.Command {
 func storeVerify(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
-		Short: "Read every byte of every image here, in slots too, and say what is damaged",
-		Long: `Let the node read every byte of every image that it has, in the slots and in its image
-cache. What is damaged is served no longer; importing its .star file again mends it. The
-exit code is 8 if something is damaged.`,
+		Short: "Verify all images on this machine and report damage",
+		Long: `Verify every byte of every image on this machine, in the slots and in the image
+cache. The node stops serving damaged data. To repair an image, import its .star
+file again. The exit code is 8 if any image is damaged.`,
 		Example: `  starling store verify
   starling store verify --json
   starling store verify --addr unix:/var/lib/starling/api.sock`,
@@ -91,7 +91,7 @@ exit code is 8 if something is damaged.`,
 }
 
 func printStoreCheck(c *cli.Env, s *node.StoreCheck) {
-	rows := [][]string{{"IMAGE", "IN", "WHAT", "CHUNKS", ""}}
+	rows := [][]string{{"IMAGE", "LOCATION", "RELEASES", "CHUNKS", "RESULT"}}
 	for _, g := range s.Images {
 		rows = append(rows, []string{g.Image.Short(), g.Place, cli.OrDash(strings.Join(g.Releases, ", ")), fmt.Sprint(g.Chunks), g.Text})
 	}
@@ -105,14 +105,15 @@ func storeGC(c *cli.Env) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Remove the cached images and release files that nobody needs",
-		Long: `Remove the cached images that nobody needs. It keeps the active release, rollback
-targets, open rollouts, pinned releases, newer releases and the intermediate releases of
---from. Slots are never touched. The node also does this by itself above the watermark
-store.high of its configuration.
+		Short: "Remove cached images and release files that are not needed",
+		Long: `Remove cached images that are not needed. The command keeps the active release,
+rollback targets, releases of rollouts in progress, pinned releases, newer
+releases and the intermediate releases of --from. It never changes the slots.
+The node also cleans up automatically when disk usage exceeds store.high.
 
-On an operator's laptop it also removes the obsolete .star files that ship wrote to the
-swarm's directory. Other .star files there are listed, and never removed.`,
+On an operator's laptop, the command also removes obsolete .star files that
+"starling ship" wrote to the swarm directory. Other .star files there are
+listed, but never removed.`,
 		Example: `  starling store gc --dry-run
   starling store gc
   starling store gc --json`,
@@ -123,6 +124,6 @@ swarm's directory. Other .star files there are listed, and never removed.`,
 			}, func(out *CollectResult) { printCollected(c, out) })
 		},
 	}
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would go")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "list what would be removed, without removing it")
 	return cmd
 }

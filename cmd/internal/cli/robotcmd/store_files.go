@@ -62,9 +62,9 @@ func printReleaseFiles(c *cli.Env, files []swarmdir.ReleaseFile) {
 	if len(files) == 0 {
 		return
 	}
-	rows := [][]string{{"FILE", "SIZE", "AGE", "NEEDED"}}
+	rows := [][]string{{"FILE", "SIZE", "AGE", "KEPT BECAUSE"}}
 	for _, f := range files {
-		needed := cmp.Or(f.Needed, "by nobody")
+		needed := cmp.Or(f.Needed, "not needed")
 		if !f.Managed {
 			needed = "not managed; remove it yourself"
 		}

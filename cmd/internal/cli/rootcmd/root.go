@@ -50,7 +50,7 @@ The way in:
 	c.AddGlobalFlags(root)
 	act := uicmd.Actions(c)
 	root.AddCommand(
-		swarmcmd.NewInit(c), swarmcmd.NewBegin(c), swarmcmd.NewSwarm(c),
+		swarmcmd.NewInit(c), swarmcmd.NewBootstrap(c), swarmcmd.NewSwarm(c),
 		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
 		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
 		releasecmd.NewRelease(c), shipcmd.NewShip(c), reportcmd.NewReport(c), benchcmd.NewBench(c),

@@ -1,3 +1,3 @@
 // Package swarmcmd implements the commands that create, bootstrap and upgrade a swarm: "starling
-// init", "starling begin" and "starling swarm".
+// init", "starling bootstrap" and "starling swarm".
 package swarmcmd

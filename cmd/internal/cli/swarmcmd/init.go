@@ -49,29 +49,32 @@ func NewInit(c *cli.Env) *cobra.Command {
 	var o initOptions
 	cmd := &cobra.Command{
 		Use:   "init NAME",
-		Short: "Make a swarm: its keys, its root of trust and the operator's node",
-		Long: `Make a swarm on this machine: an owner's key (says which software may run), an
-operator's key (says who gets it, and how fast), both sealed under a passphrase,
-the root of trust that they sign, and the state of the operator's node.
+		Short: "Create a swarm, with its keys and the operator's node",
+		Long: `Create a swarm on this machine, which becomes the operator's laptop. The command
+generates two keys and encrypts them with a passphrase:
 
-An existing directory is left alone.`,
+  owner key      signs releases: controls which software may run
+  operator key   signs rollouts: controls which robots update, and how fast
+
+It also creates the trust root, which both keys sign, and the state of the
+operator's node. It never overwrites an existing directory.`,
 		Example: `  starling init orchard
   starling init orchard --dir ./orchard --passphrase-file secret.txt
   starling init trial --dir ./trial --profile local`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runInit(c, args[0], o) },
 	}
-	cmd.Flags().StringVar(&o.operator, "operator", "operator", "what the operator's node is called in the swarm")
+	cmd.Flags().StringVar(&o.operator, "operator", "operator", "`name` of the operator's node in the swarm")
 	cli.NetworkFlags(&o.links, cmd)
 	return cmd
 }
 
 func runInit(c *cli.Env, name string, o initOptions) error {
 	if !manifest.ValidName(name) || len(name) > member.MaxSwarmBytes-1-idSuffixLen {
-		return problem.Usage(fmt.Sprintf("swarm name %q: want 1 to %d of a-z 0-9 . - _, starting with a letter or digit", name, member.MaxSwarmBytes-1-idSuffixLen))
+		return problem.Usage(fmt.Sprintf("invalid swarm name %q: expected 1 to %d characters (a-z 0-9 . - _), starting with a letter or digit", name, member.MaxSwarmBytes-1-idSuffixLen))
 	}
 	if !manifest.ValidName(o.operator) {
-		return problem.Usage(fmt.Sprintf("--operator %q: want 1 to 32 of a-z 0-9 . - _", o.operator))
+		return problem.Usage(fmt.Sprintf("invalid --operator %q: expected 1 to 32 characters (a-z 0-9 . - _)", o.operator))
 	}
 	text, err := o.links.YAML()
 	if err != nil {
@@ -104,10 +107,10 @@ func printInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 	c.Print("swarm      %s", out.Swarm)
 	c.Print("directory  %s", out.Dir)
 	c.Print("trust root %s", out.TrustRoot)
-	c.Print("owner      %s  says which software may run: keep it offline if you can", out.OwnerKey)
-	c.Print("operator   %s  says who gets it and how fast", out.OperKey)
-	c.Print("Both need the passphrase. Nobody can make them again: when the agent runs, keep a way back")
-	c.Print("for the day this laptop is lost, in a file elsewhere: starling key backup%s FILE", c.DirFlag(h))
+	c.Print("owner      %s  (signs releases; keep it offline if you can)", out.OwnerKey)
+	c.Print("operator   %s  (signs rollouts)", out.OperKey)
+	c.Print("Both keys are encrypted with the passphrase, and cannot be recreated if they are lost.")
+	c.Print("Once the agent is running, back them up to another device: starling key backup%s FILE", c.DirFlag(h))
 	c.Hint("starling agent%s", c.DirFlag(h))
 }
 
@@ -142,7 +145,7 @@ func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links
 func randomName(n int) (string, error) {
 	b := make([]byte, n)
 	if _, err := rand.Read(b); err != nil {
-		return "", fmt.Errorf("make a swarm's id: %w", err)
+		return "", fmt.Errorf("generate the swarm ID: %w", err)
 	}
 	return strings.ToLower(base32.StdEncoding.EncodeToString(b))[:n], nil
 }

@@ -17,23 +17,28 @@ import (
 
 // NewSwarm returns "starling swarm".
 func NewSwarm(c *cli.Env) *cobra.Command {
-	return cli.Group("swarm", "Let the swarm use what a newer starling brings", swarmUpgrade(c))
+	return cli.Group("swarm", "Enable the features of a newer Starling version", swarmUpgrade(c))
 }
 
 func swarmUpgrade(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "upgrade",
-		Short: "Let the swarm use what a newer starling brings, once every machine has it",
-		Long: `Let the swarm use what a newer starling brings, once every machine has it: rollouts of
-several components beside each other, with --only, --replace, --together and skip; rollouts
-that compare metrics; waves that wait for busy robots, and rollbacks that respect --needs.
+		Short: "Raise the swarm's feature level after updating Starling",
+		Long: `Raise the swarm's feature level to the highest level that all members support.
+Higher levels enable:
 
-There is no way back: from then on a machine with an older starling keeps what it runs, and
-takes nothing but a newer starling, as component agent. So all members must have the newer one
-first, operators' laptops too; starling status names those that do not. Who was not heard of
-for a month is not waited for: the command names them, and asks.
+  - concurrent rollouts, --only, --replace, --together and "rollout skip"
+  - rollouts that compare metrics
+  - waves that wait for busy robots, and rollbacks that respect --needs
 
-It waits for the end of a rollout, and until the swarm has decided it.`,
+This cannot be undone. Afterwards, a member with an older Starling keeps running
+its current releases, and installs only Starling updates (component agent).
+Therefore update all members first, including operators' laptops.
+"starling status" lists the members that still need the update.
+
+Members that have been offline for a month do not block the upgrade. The command
+lists them and prompts for confirmation. It waits until any rollout in progress
+has ended and the voters have applied the new level.`,
 		Example: `  starling swarm upgrade
   starling swarm upgrade --yes --timeout 10m
   starling swarm upgrade --yes --json`,
@@ -57,7 +62,7 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 			return err
 		}
 		if !v.Status.Joined {
-			return problem.New(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.Status.Text)
+			return problem.New(api.Unreachable, "starling status", "this node has not joined a swarm yet: %s", v.Status.Text)
 		}
 		if err := v.CheckBootstrapped(); err != nil {
 			return err
@@ -65,11 +70,11 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 		l, o := v.Status.FeatureLevel, v.Status.Order
 		switch {
 		case o.Level > o.BuildLevel:
-			return problem.New(api.Refused, "update starling on this machine", "the swarm is at feature level %d, and this machine reads up to %d", o.Level, o.BuildLevel)
+			return problem.New(api.Refused, "update Starling on this machine", "the swarm is at feature level %d, but this machine supports only up to level %d", o.Level, o.BuildLevel)
 		case l == nil && o.BuildLevel < order.Level:
-			return problem.New(api.Refused, "end the agent, and start it again: starling agent", "the agent is older than this command: it reads feature levels up to %d, and the command up to %d", o.BuildLevel, order.Level)
+			return problem.New(api.Refused, "stop the agent and start it again: starling agent", "the agent is older than this command: the agent supports feature levels up to %d, the command up to %d", o.BuildLevel, order.Level)
 		case l == nil:
-			out := &api.Outcome{Schema: api.DoneSchema, Text: fmt.Sprintf("the swarm is at feature level %d, the newest that starling has here", o.Level)}
+			out := &api.Outcome{Schema: api.DoneSchema, Text: fmt.Sprintf("the swarm is at feature level %d, the highest that this Starling version supports", o.Level)}
 			return c.Result(out, func() { c.Print("%s", out.Text) })
 		case !v.Status.Self.Operator:
 			return node.ErrNotOperator
@@ -100,11 +105,11 @@ func checkLevelSupported(s *node.Status) error {
 	if s.FeatureLevel == nil || len(s.FeatureLevel.WaitsFor) == 0 {
 		return nil
 	}
-	next := "update starling there"
+	next := "update Starling on these members"
 	if i := slices.IndexFunc(s.Warnings, func(w node.Warning) bool { return w.Code == "level_waits" }); i >= 0 {
 		next = s.Warnings[i].Next
 	}
-	return problem.New(api.Refused, next, "nothing was done: %s", s.FeatureLevel.Text)
+	return problem.New(api.Refused, next, "cannot upgrade the swarm: %s", s.FeatureLevel.Text)
 }
 
 // confirmLevel describes the benefits and consequences of a feature level, and prompts for
@@ -112,7 +117,7 @@ func checkLevelSupported(s *node.Status) error {
 func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	left := ""
 	if len(l.LeftBehind) > 0 {
-		left = fmt.Sprintf("not heard of for a month, and left behind if starling is older there: %s", cli.JoinIDs(l.LeftBehind))
+		left = fmt.Sprintf("these members have been offline for a month, and will install only Starling updates if their version is too old: %s", cli.JoinIDs(l.LeftBehind))
 	}
 	if c.Yes {
 		if left != "" {
@@ -122,15 +127,15 @@ func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	}
 	if !c.JSON {
 		if l.Brings != "" {
-			c.Print("Feature level %d brings %s.", l.Next, l.Brings)
+			c.Print("Feature level %d enables %s.", l.Next, l.Brings)
 		}
-		c.Print("There is no way back: from then on a machine with an older starling keeps what it runs,")
-		c.Print("and takes nothing but a newer starling, as component agent.")
+		c.Print("This cannot be undone. Afterwards, a member with an older Starling keeps running its current")
+		c.Print("releases, and installs only Starling updates (component agent).")
 		if left != "" {
 			c.Print("%s %s", c.Color(cli.Yellow, "!"), left)
 		}
 	}
-	return c.Confirm(fmt.Sprintf("Go to feature level %d?", l.Next))
+	return c.Confirm(fmt.Sprintf("Upgrade to feature level %d?", l.Next))
 }
 
 // awaitLevel waits until this machine sees the swarm at the next feature level. If the swarm does
@@ -150,7 +155,7 @@ func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.L
 		}
 		if r := s.Rollout; r != nil && !r.Final {
 			if !told {
-				c.Note("waiting for the end of rollout %d, which is %s", r.ID, r.Status)
+				c.Note("waiting for rollout %d to end (status: %s)", r.ID, r.Status)
 			}
 			told = true
 			continue
@@ -163,7 +168,7 @@ func awaitLevel(ctx context.Context, c *cli.Env, v *operator.Operator, l *node.L
 		}
 	}
 	if !asked {
-		return problem.Ended(ctx, "feature level %d was not asked for", l.Next)
+		return problem.Ended(ctx, "stopped waiting before feature level %d was requested", l.Next)
 	}
-	return problem.Ended(ctx, "feature level %d is decided, and this machine has not heard it yet", l.Next)
+	return problem.Ended(ctx, "the voters have accepted feature level %d, but this node has not received the change yet", l.Next)
 }
