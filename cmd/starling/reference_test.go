@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,104 +16,159 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
+	"github.com/starling-swarm/starling/node/api"
 )
 
-const referenceHead = `# starling, command by command
+const referenceFile = "../docs/reference/commands.md"
 
-Made from the program's own help (` + "`go test ./cmd/starling -run TestReference -update`" + `). How it goes together: [a swarm, day by day](README.md).
+const referenceHead = `# Command reference
 
+<!-- Generated from the help texts by: go test ./cmd/starling -run TestReference -update -->
+
+This page lists every ` + "`starling`" + ` command and flag, with the same text as ` + "`starling COMMAND --help`" + `.
+For tutorials and guides, see the [manual](../README.md).
+
+## Contents
+
+[Global flags](#global-flags), [exit codes](#exit-codes) and [former names](#former-names) are at the end.
 `
 
-// reference.md matches the program's help.
+// formerValues lists the renamed values of flags, which the command tree does not know.
+const formerValues = "| `--on-canary-fail revert` | `--on-canary-fail rollback` | all with this flag |\n" +
+	"| `--on-wave-fail revert` | `--on-wave-fail rollback` | all with this flag |\n" +
+	"| `--demand locks` | `--require-provenance lockfiles` | all with this flag |\n"
+
+// The command reference matches the program's help.
 func TestReference(t *testing.T) {
-	var b strings.Builder
-	b.WriteString(referenceHead)
 	root := rootcmd.New(&cli.Env{})
-	b.WriteString("Flags that every command has:\n\n")
-	writeFlags(&b, root.PersistentFlags(), nil)
-	b.WriteString("\nEvery command ends with one of these exit codes:\n\n| Exit code | |\n|---|---|\n")
-	var table strings.Builder
-	rootcmd.WriteExitCodes(&table)
-	for line := range strings.Lines(table.String()) {
-		if words := strings.Fields(line); strings.HasPrefix(line, "  ") {
-			fmt.Fprintf(&b, "| %s `%s` | %s |\n", words[0], words[1], strings.Join(words[2:], " "))
-		}
-	}
 	plan, _, err := root.Find([]string{"rollout", "plan"})
 	require.NoError(t, err)
+	r := &reference{plan: plan, leaves: map[string]bool{}}
 	for _, cmd := range leaves(t) {
-		if cmd.CommandPath() != "starling help" && cmd.Name() != "exit-codes" {
-			writeCommand(&b, cmd, plan)
+		r.leaves[cmd.CommandPath()] = true
+	}
+	r.write(root)
+	if *update {
+		require.NoError(t, os.MkdirAll(filepath.Dir(referenceFile), 0o755))
+		require.NoError(t, os.WriteFile(referenceFile, []byte(r.String()), 0o644))
+	}
+	want, err := os.ReadFile(referenceFile)
+	require.NoError(t, err)
+	require.Equal(t, string(want), r.String(), "to regenerate the page, run: go test ./cmd/starling -run TestReference -update")
+}
+
+// A reference collects the Markdown text of the command reference.
+type reference struct {
+	strings.Builder
+	plan   *cobra.Command  // documents the plan flags for all commands that have them
+	leaves map[string]bool // the paths of the commands that do more than group others
+}
+
+func (r *reference) write(root *cobra.Command) {
+	r.WriteString(referenceHead)
+	groups := rootcmd.CommandGroups(root)
+	for _, g := range groups {
+		fmt.Fprintf(r, "\n| %s | Description |\n|---|---|\n", g.Title)
+		for _, cmd := range r.documented(g.Commands) {
+			fmt.Fprintf(r, "| %s | %s |\n", referenceLink(cmd), markdownCell(cmd.Short))
 		}
 	}
-	got := b.String()
-	if *update {
-		require.NoError(t, os.WriteFile("reference.md", []byte(got), 0o644))
+	for _, g := range groups {
+		fmt.Fprintf(r, "\n## %s\n", g.Title)
+		for _, cmd := range r.documented(g.Commands) {
+			r.command(cmd)
+		}
 	}
-	want, err := os.ReadFile("reference.md")
-	require.NoError(t, err)
-	require.Equal(t, string(want), got, "go test ./cmd/starling -run TestReference -update writes the page anew")
+	r.WriteString("\n## Global flags\n\nEvery command accepts these flags.\n")
+	r.flags("Flag", rootcmd.FlagGroups(root)[0].Flags)
+	r.WriteString("\n## Exit codes\n\nLater versions may add codes. Treat an unknown code as a failure.\n\n| Exit code | Code in JSON | Meaning |\n|---|---|---|\n")
+	for _, i := range api.Codes() {
+		fmt.Fprintf(r, "| %d | `%s` | %s |\n", i.Exit, i.Code, i.Meaning)
+	}
+	r.formerNames(root)
 }
 
-// writeCommand writes the help of cmd. Flags that it shares with plan are replaced by a link.
-func writeCommand(b *strings.Builder, cmd, plan *cobra.Command) {
-	fmt.Fprintf(b, "\n## %s\n\n", strings.TrimSuffix(cmd.UseLine(), " [flags]"))
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short + "."
-	}
-	fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(text))
-	if also := otherNames(cmd); len(also) > 0 {
-		fmt.Fprintf(b, "Also: `%s`\n\n", strings.Join(also, "`, `"))
-	}
-	for _, line := range strings.Split(cmd.Example, "\n") {
-		fmt.Fprintf(b, "    %s\n", strings.TrimSpace(line))
-	}
-	if !cmd.LocalNonPersistentFlags().HasAvailableFlags() {
-		return
-	}
-	b.WriteByte('\n')
-	if cmd.Flags().Lookup("wave-soak") == nil || cmd.CommandPath() == plan.CommandPath() {
-		writeFlags(b, cmd.LocalNonPersistentFlags(), nil)
-		return
-	}
-	writeFlags(b, cmd.LocalNonPersistentFlags(), plan.LocalNonPersistentFlags())
-	fmt.Fprintf(b, "\nAnd what the plan is to be: the flags of [%s](#starling-rollout-plan-release).\n", plan.CommandPath())
-}
-
-// otherNames returns the command paths that reach cmd through its own aliases or those of its
-// parent.
-func otherNames(cmd *cobra.Command) (out []string) {
-	parent := cmd.Parent()
-	for _, alias := range cmd.Aliases {
-		out = append(out, parent.CommandPath()+" "+alias)
-	}
-	for _, alias := range parent.Aliases {
-		out = append(out, parent.Parent().CommandPath()+" "+alias+" "+cmd.Name())
+// withSubcommands returns the commands, each followed by its subcommands.
+func withSubcommands(commands []*cobra.Command) (out []*cobra.Command) {
+	for _, cmd := range commands {
+		out = append(out, cmd)
+		for _, g := range rootcmd.CommandGroups(cmd) {
+			out = append(out, withSubcommands(g.Commands)...)
+		}
 	}
 	return out
 }
 
-func writeFlags(b *strings.Builder, flags, but *pflag.FlagSet) {
-	b.WriteString("| Flag | |\n|---|---|\n")
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		if but != nil && but.Lookup(f.Name) != nil && but.Lookup(f.Name).Usage == f.Usage {
-			return
-		}
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		value, usage := pflag.UnquoteUsage(f)
-		if value != "" {
-			name += " " + value
-		}
-		if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
-			usage += " (default " + f.DefValue + ")"
-		}
-		fmt.Fprintf(b, "| `%s` | %s |\n", name, strings.ReplaceAll(usage, "|", `\|`))
-	})
+// documented returns those of the commands and their subcommands that get a section.
+func (r *reference) documented(commands []*cobra.Command) []*cobra.Command {
+	return slices.DeleteFunc(withSubcommands(commands), func(cmd *cobra.Command) bool { return !r.leaves[cmd.CommandPath()] && cmd.Long == "" })
 }
+
+// command writes the help of cmd. Flags that it shares with "rollout plan" are replaced by a link,
+// except for the common flags.
+func (r *reference) command(cmd *cobra.Command) {
+	fmt.Fprintf(r, "\n### %s\n\n    %s\n", cmd.CommandPath(), strings.TrimSuffix(cmd.UseLine(), " [flags]"))
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short+".")), "\n\n") {
+		if strings.Contains("\n"+paragraph, "\n ") { // a table or a list, aligned with spaces
+			paragraph = "```text\n" + paragraph + "\n```"
+		}
+		fmt.Fprintf(r, "\n%s\n", paragraph)
+	}
+	r.WriteString("\nExamples:\n\n")
+	for line := range strings.Lines(cmd.Example) {
+		fmt.Fprintf(r, "    %s\n", strings.TrimSpace(line))
+	}
+	sharesPlan := cmd != r.plan && cmd.Flags().Lookup("wave-soak") != nil
+	groups := rootcmd.FlagGroups(cmd)
+	for i, g := range groups {
+		if sharesPlan && i > 0 {
+			g.Flags = slices.DeleteFunc(g.Flags, func(f *pflag.Flag) bool {
+				shared := r.plan.Flags().Lookup(f.Name)
+				return shared != nil && shared.Usage == f.Usage
+			})
+		}
+		if len(groups) == 1 {
+			g.Title = "Flag"
+		}
+		r.flags(g.Title, g.Flags)
+	}
+	if sharesPlan {
+		fmt.Fprintf(r, "\nThis command also accepts the plan flags of %s.\n", referenceLink(r.plan))
+	}
+}
+
+func (r *reference) flags(title string, flags []*pflag.Flag) {
+	if len(flags) > 0 {
+		fmt.Fprintf(r, "\n| %s | Description |\n|---|---|\n", title)
+	}
+	for _, f := range flags {
+		syntax, usage := rootcmd.DescribeFlag(f)
+		fmt.Fprintf(r, "| `%s` | %s |\n", markdownCell(syntax), markdownCell(usage))
+	}
+}
+
+func (r *reference) formerNames(root *cobra.Command) {
+	r.WriteString("\n## Former names\n\nThese names still work, but are not shown in the help.\n\n| Former name | Current name | Commands |\n|---|---|---|\n")
+	users := map[string][]string{} // by the first two columns
+	for _, cmd := range withSubcommands([]*cobra.Command{root}) {
+		for _, alias := range cmd.Aliases {
+			fmt.Fprintf(r, "| `%s %s` | `%s` | |\n", cmd.Parent().CommandPath(), alias, cmd.CommandPath())
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			for _, old := range cli.FormerNames(f) {
+				names := fmt.Sprintf("`--%s` | `--%s`", old, f.Name)
+				users[names] = append(users[names], "`"+strings.TrimPrefix(cmd.CommandPath(), "starling ")+"`")
+			}
+		})
+	}
+	for _, names := range slices.Sorted(maps.Keys(users)) {
+		fmt.Fprintf(r, "| %s | %s |\n", names, strings.Join(users[names], ", "))
+	}
+	r.WriteString(formerValues)
+}
+
+func referenceLink(cmd *cobra.Command) string {
+	return fmt.Sprintf("[`%s`](#%s)", cmd.CommandPath(), strings.ReplaceAll(cmd.CommandPath(), " ", "-"))
+}
+
+func markdownCell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }

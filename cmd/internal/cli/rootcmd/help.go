@@ -20,21 +20,21 @@ func WriteExitCodes(w io.Writer) {
 	for _, i := range api.Codes() {
 		fmt.Fprintf(w, "  %3d   %-14s %s\n", i.Exit, i.Code, i.Meaning)
 	}
-	fmt.Fprintf(w, "\nMore may be added; an unknown one is a failure.\n")
+	fmt.Fprintf(w, "\nLater versions may add codes. Treat an unknown code as a failure.\n")
 }
 
 // exitCodesCommand returns the help topic "exit-codes", which is not runnable.
 func exitCodesCommand() *cobra.Command {
 	var table strings.Builder
 	WriteExitCodes(&table)
-	return &cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: "Every command ends with one of these:\n\n" + table.String()}
+	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: "Every command exits with one of these codes:\n\n" + table.String()}
 }
 
 // helpCommand returns "starling help".
 func helpCommand(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
-		Short: "Help on a command, and on exit-codes",
+		Short: "Show help for a command, or for exit-codes",
 		Example: `  starling help ship
   starling help rollout start
   starling help exit-codes`,
@@ -62,7 +62,7 @@ type VersionResult struct {
 func versionCommand(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print which build this is",
+		Short: "Print the version of Starling",
 		Example: `  starling version
   starling version --json
   starling version -q`,

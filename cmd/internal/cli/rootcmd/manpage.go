@@ -3,12 +3,10 @@ package rootcmd
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
@@ -33,15 +31,8 @@ func manPage(cmd *cobra.Command, date string) string {
 			p.prose(paragraph)
 		}
 	}
-	if cmd.HasAvailableSubCommands() {
-		p.WriteString(".SH COMMANDS\n")
-	}
-	for _, sub := range cmd.Commands() {
-		if sub.IsAvailableCommand() {
-			p.item(pageName(sub)+"(1)", sub.Short)
-		}
-	}
-	p.flags(cmd.LocalFlags())
+	p.commands(CommandGroups(cmd))
+	p.flags(FlagGroups(cmd))
 	if cmd.Example != "" {
 		p.WriteString(".SH EXAMPLES\n")
 		p.verbatim(cmd.Example)
@@ -103,22 +94,32 @@ func (p *roff) item(name, text string) {
 	p.prose(text)
 }
 
-func (p *roff) flags(all *pflag.FlagSet) {
-	if all.HasAvailableFlags() {
+func (p *roff) commands(groups []CommandGroup) {
+	if len(groups) > 0 {
+		p.WriteString(".SH COMMANDS\n")
+	}
+	for _, g := range groups {
+		if len(groups) > 1 {
+			fmt.Fprintf(p, ".SS %s\n", roffText(g.Title))
+		}
+		for _, sub := range g.Commands {
+			if sub.IsAvailableCommand() {
+				p.item(pageName(sub)+"(1)", sub.Short)
+			}
+		}
+	}
+}
+
+func (p *roff) flags(groups []FlagGroup) {
+	if len(groups) > 0 {
 		p.WriteString(".SH OPTIONS\n")
 	}
-	all.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+	for _, g := range groups {
+		if len(groups) > 1 {
+			fmt.Fprintf(p, ".SS %s\n", roffText(g.Title))
 		}
-		value, text := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + value)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
+		for _, f := range g.Flags {
+			p.item(DescribeFlag(f))
 		}
-		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-			text += " (default " + f.DefValue + ")"
-		}
-		p.item(name, text)
-	})
+	}
 }

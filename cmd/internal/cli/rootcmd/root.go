@@ -30,17 +30,19 @@ import (
 func New(c *cli.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "starling",
-		Short: "Ship software to a swarm of robots that has no server",
-		Long: `Starling ships software to a swarm of robots that has no server. One laptop signs
-a release. The swarm agrees on it, tries it on a few robots, watches them, and
-carries it to the rest, or takes it back.
+		Short: "Serverless, peer-to-peer OTA updates for robot fleets",
+		Long: `Starling delivers over-the-air (OTA) updates to robot fleets, peer to peer and
+without a server. You sign a release on your laptop, and the robots share it,
+update in stages, check their health, and roll back if the release fails.
 
-The way in:
-  starling init NAME                  make a swarm on this laptop
-  starling agent                      run its node
-  starling invite                     write an invite, carry it to a robot
-  sudo starling join FILE --service   on the robot
-  starling ship PATH --version 1.0`,
+Getting started:
+  starling demo                       see a whole swarm run on this machine
+  starling init NAME                  create a swarm on your laptop
+  starling agent                      run the laptop's node (keep it running)
+  starling invite --uses 4            create an invite for four robots
+  sudo starling join FILE --service   join the swarm (run on each robot)
+  starling bootstrap --voters N       only with fewer than four robots
+  starling ship PATH --version 1.0    build a release and roll it out`,
 		Example: `  starling status
   starling ship ./build --version 1.5.0
   starling rollout explain`,
@@ -68,6 +70,11 @@ The way in:
 		planflags.ApplyRepeatRules(cmd, onceFlags, func(warning string) { c.FlagWarnings = append(c.FlagWarnings, warning) })
 	})
 	root.SetHelpCommand(helpCommand(root))
+	groupCommands(root)
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		cmd.Print(usage(cmd, helpWidth(c.Out)))
+		return nil
+	})
 	return root
 }
 

@@ -16,7 +16,7 @@ import (
 
 func TestNoFlagIsOctalOrDropsAValueSilently(t *testing.T) {
 	lists := map[string][]string{
-		"demand": {"revision", "locks"}, "requires": releasecmd.Abilities, "canary": {"r03", "r11"},
+		"require-provenance": {"revision", "lockfiles"}, "requires": releasecmd.Abilities, "canary": {"r03", "r11"},
 		"waves": {"15%", "100%"}, "max-rate": {"up=1MB", "down=2MB"}, "only": {"r03", "r11"},
 		"together": {"r03", "r11"}, "metrics": {"aa", "bb"}, "only-when": {"idle", "still"},
 	}

@@ -17,7 +17,7 @@ import (
 func systemFilesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "system-files ROOT DATE",
-		Short:  "Write units, manual pages and completions below ROOT, as a package has them",
+		Short:  "Write a package's units, man pages and completions below ROOT",
 		Hidden: true,
 		Args:   cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

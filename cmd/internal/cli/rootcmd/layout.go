@@ -1,0 +1,166 @@
+package rootcmd
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// The tables in this file arrange commands and flags for the help, the man pages and the command
+// reference.
+
+// A section is a heading and the names below it, in order of use.
+type section struct{ title, names string }
+
+// otherCommands is the group of the commands that cobra adds, among others.
+const otherCommands = "Other commands"
+
+// commandGroups lists the top-level commands by role.
+var commandGroups = []section{
+	{"Set up a swarm", "init agent invite join adopt bootstrap swarm"},
+	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
+	{"Monitor and diagnose", "status node logs metrics alerts ui record audit preserve"},
+	{"On a robot", "program lock condition store"},
+	{"Keys and recovery", "key operator restore recover"},
+	{"Try and test", "demo try bench report drill driver"},
+	{otherCommands, "version completion help"},
+}
+
+// subcommandOrder lists the subcommands of each top-level command that has several.
+var subcommandOrder = map[string]string{
+	"invite":    "ls rm",
+	"release":   "check build sign import ls show diff verify export pack rm",
+	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
+	"node":      "ls show label retry reach replace revoke",
+	"alerts":    "test prometheus-rules",
+	"audit":     "export verify",
+	"program":   "stop start",
+	"lock":      "show hold permit release",
+	"condition": "show set",
+	"store":     "ls verify gc",
+	"key":       "ls backup renew cache forget passwd rotate new add rm threshold cosign publish",
+	"operator":  "ls invite join accept rm",
+	"report":    "sign submit",
+	"drill":     "rollback freeze lose-leader lose-operator ls",
+}
+
+// maxPlainFlags is the largest number of flags that is shown as one list, without topics.
+const maxPlainFlags = 10
+
+// flagTopics lists the flags of all commands that have more than maxPlainFlags.
+var flagTopics = []section{
+	{"Common flags", "version run component quick careful plan detach out write"},
+	{"Release contents", "notes settings variant driver follow-links no-compress"},
+	{"Release compatibility", "from needs requires fallback counter security-floor"},
+	{"Provenance", "source lockfile builder-key require-provenance"},
+	{"Robots and stages", "only canary canary-min waves batch together floor hold-after replace"},
+	{"Soak times and metrics", "soak wave-soak final-soak robot-hours soak-in-use metrics"},
+	{"Failure handling", "on-canary-fail on-wave-fail canary-max-failures max-failures"},
+	{"Health checks and deadlines", "min-healthy healthy-deadline silence-deadline install-deadline expires lease on-operator-lost"},
+	{"Downloads", "max-rate only-when prefetch"},
+	{"Required tests and overrides", "sim bench-result waived allow-blocked reason"},
+}
+
+// groupCommands assigns the top-level commands to their groups.
+func groupCommands(root *cobra.Command) {
+	for _, g := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(strings.Fields(g.names), cmd.Name()) {
+				cmd.GroupID = g.title
+			}
+		}
+	}
+	root.SetHelpCommandGroupID(otherCommands)
+	root.SetCompletionCommandGroupID(otherCommands)
+}
+
+// sortCommands sorts commands into the order of names. Commands that are not listed come last.
+func sortCommands(commands []*cobra.Command, names string) {
+	order := strings.Fields(names)
+	rank := func(cmd *cobra.Command) uint { return uint(slices.Index(order, cmd.Name())) } // -1 becomes the maximum
+	slices.SortStableFunc(commands, func(a, b *cobra.Command) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// A CommandGroup is a list of commands with a heading.
+type CommandGroup struct {
+	Title    string
+	Commands []*cobra.Command
+}
+
+// CommandGroups returns the visible subcommands of cmd, in order of use.
+func CommandGroups(cmd *cobra.Command) (groups []CommandGroup) {
+	add := func(title, groupID, order string) {
+		subs := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(sub *cobra.Command) bool {
+			return sub.GroupID != groupID || !sub.IsAvailableCommand() && sub.Name() != "help"
+		})
+		if len(subs) > 0 {
+			sortCommands(subs, order)
+			groups = append(groups, CommandGroup{title, subs})
+		}
+	}
+	for _, g := range commandGroups {
+		add(g.title, g.title, g.names)
+	}
+	add("Commands", "", subcommandOrder[cmd.Name()])
+	return groups
+}
+
+// A FlagGroup is a list of flags with a heading.
+type FlagGroup struct {
+	Title string
+	Flags []*pflag.Flag
+}
+
+// FlagGroups returns the visible flags that cmd defines, by topic if there are many.
+func FlagGroups(cmd *cobra.Command) (groups []FlagGroup) {
+	rest, title := visibleFlags(cmd.LocalFlags()), "Flags"
+	if !cmd.HasParent() {
+		return []FlagGroup{{"Global flags", rest}}
+	}
+	if len(rest) > maxPlainFlags {
+		title = "Other flags"
+		for _, topic := range flagTopics {
+			g := FlagGroup{Title: topic.title}
+			for name := range strings.FieldsSeq(topic.names) {
+				if i := slices.IndexFunc(rest, func(f *pflag.Flag) bool { return f.Name == name }); i >= 0 {
+					g.Flags = append(g.Flags, rest[i])
+					rest = slices.Delete(rest, i, i+1)
+				}
+			}
+			if len(g.Flags) > 0 {
+				groups = append(groups, g)
+			}
+		}
+	}
+	if len(rest) > 0 {
+		groups = append(groups, FlagGroup{title, rest})
+	}
+	return groups
+}
+
+func visibleFlags(set *pflag.FlagSet) (flags []*pflag.Flag) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" {
+			flags = append(flags, f)
+		}
+	})
+	return flags
+}
+
+// DescribeFlag returns the syntax of a flag, such as "-o, --out file", and its usage text with the
+// default value.
+func DescribeFlag(f *pflag.Flag) (syntax, usage string) {
+	value, usage := pflag.UnquoteUsage(f)
+	syntax = strings.TrimSpace("--" + f.Name + " " + strings.TrimSuffix(value, "Array"))
+	if f.Shorthand != "" {
+		syntax = "-" + f.Shorthand + ", " + syntax
+	}
+	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+		usage += " (default " + f.DefValue + ")"
+	}
+	return syntax, usage
+}
