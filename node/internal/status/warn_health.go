@@ -79,7 +79,7 @@ func bothFail(r *model.ReportView) (failed, previous string, ok bool) {
 	if !rolledBack(r) || r.Running == nil || switching(r) || r.Program == member.ProgramStopped {
 		return "", "", false
 	}
-	return r.Reason, cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
+	return model.DisplayReason(r.Reason), cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
 }
 
 // programKnownGood reports whether a report shows that nobody needs to look at the program.
@@ -132,7 +132,7 @@ func findFailingProgram(c *check) {
 		if programFailure(r) != c.condition.Code {
 			return
 		}
-		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), cmp.Or(r.ProgramCause, r.Reason)
+		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), model.DisplayReason(cmp.Or(r.ProgramCause, r.Reason))
 		d := alert.Description{Next: unhealthyHint(c.Order, r.Component, running(r)), Over: programRecovered(robot, r)}
 		switch c.condition.Code {
 		case "program_down":
@@ -165,9 +165,9 @@ func findRobotRollback(c *check) {
 		case active != (c.condition.Code == "failed_active"):
 			return
 		case active:
-			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), r.Reason)
+			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), model.DisplayReason(r.Reason))
 		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
-			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, r.Reason)
+			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, model.DisplayReason(r.Reason))
 		default: // the swarm has given up the release too
 			return
 		}

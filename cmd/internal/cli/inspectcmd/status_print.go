@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -109,7 +110,7 @@ func localRows(s *node.Status) (rows [][]string) {
 		case here.Stopped != "":
 			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, here.Stopped)
 		case here.Reason != "" && (here.Phase != member.Committed.String() || here.Result == member.Failed.String()):
-			text += ": " + here.Reason
+			text += ": " + rollout.Named(here.Reason, nil)
 		}
 		rows = append(rows, []string{"Program", text})
 		if here.Program.Failing() && here.ProgramCause != "" && here.Stopped == "" {

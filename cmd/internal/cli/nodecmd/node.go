@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -191,7 +192,7 @@ func reportRows(r *node.ReportView) [][]string {
 		{"", fmt.Sprintf("healthy for %s; since the node started: %s, %s", human.FormatAge(int64(r.HealthySeconds)), cli.Plural(int(r.Crashes), "unexpected exit"), cli.Plural(int(r.Failures), "failed probe"))},
 	}
 	if r.Reason != "" {
-		rows = append(rows, []string{"", "reported reason: " + r.Reason})
+		rows = append(rows, []string{"", "reported reason: " + rollout.Named(r.Reason, nil)})
 	}
 	if r.ProgramCause != "" && !strings.Contains(r.Reason, r.ProgramCause) {
 		rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", r.Running, r.Program, r.ProgramCause)})
