@@ -79,7 +79,7 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 			}
 		}
 	}
-	warn(len(why) > 0, "rollout_missing", next, "%s; %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
+	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
 }
 
 // warnBatchBlocked warns about robots in the current batch that are offline or lack the component,
