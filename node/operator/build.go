@@ -126,14 +126,14 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
 			out.Platforms[v.Name] = found.Platform
 			if here := runtime.GOOS + "/" + runtime.GOARCH; found.Platform != "" && found.Platform != here && v.Match[member.PlatformLabel] == "" {
-				out.SystemNeeds = append(out.SystemNeeds, bundle.Warning{Name: v.Path, What: "is for " + found.Platform + ", and other robots cannot start it",
-					Advice: "if there are others, give each kind its own: --variant NAME=PATH,platform=" + found.Platform})
+				out.SystemNeeds = append(out.SystemNeeds, bundle.Warning{Name: v.Path, What: "is built for " + found.Platform + ", and cannot run on other platforms",
+					Advice: "if the swarm has other platforms, add a variant for each: --variant NAME=PATH,platform=" + found.Platform})
 			}
 			continue
 		}
 		if v.Driver != bundle.DefaultDriver {
 			if strings.EqualFold(filepath.Ext(v.Path), ".zip") { // firmware and model installers often expect the zip file itself
-				out.Warnings = append(out.Warnings, bundle.Warning{Name: v.Path, What: "the image is what is in it, and not the file itself", Advice: "to ship the file, name a directory that holds it"})
+				out.Warnings = append(out.Warnings, bundle.Warning{Name: v.Path, What: "is unpacked, so robots receive its contents and not the zip file", Advice: "to ship the zip file itself, specify a directory that contains it"})
 			}
 			continue
 		}

@@ -21,18 +21,18 @@ import (
 func checkFitsSwarm(v *Operator, p *Draft) error {
 	var bad []string
 	if n := int(p.Plan.CanaryMin); n > p.Preview.Robots {
-		bad = append(bad, fmt.Sprintf("--canary-min %d: the release is for %d robots here", n, p.Preview.Robots))
+		bad = append(bad, fmt.Sprintf("--canary-min %d: the rollout has only %s", n, plural(p.Preview.Robots, "robot")))
 	}
 	if n, may := p.Preview.Canaries.Count(), int(p.Plan.CanaryGate.MaxFailures); n > 0 && may >= n {
-		bad = append(bad, fmt.Sprintf("--canary-max-failures %d: there are %d canaries, so no failure could ever stop the release", may, n))
+		bad = append(bad, fmt.Sprintf("--canary-max-failures %d: must be lower than the number of canaries (%d), or no failure could stop the rollout", may, n))
 	}
 	for i, f := range p.Plan.Floors {
 		flag := fmt.Sprintf("--floor %s=%s:%d", f.Label, f.Value, f.MinAvailable)
 		switch {
 		case p.extract.Floors[i].Count() == 0:
-			bad = append(bad, fmt.Sprintf("%s: no robot has this label; there are %s", flag, v.Swarm().LabelsInUse()))
+			bad = append(bad, fmt.Sprintf("%s: no robot has this label (labels in use: %s)", flag, v.Swarm().LabelsInUse()))
 		case f.MinAvailable == 0:
-			bad = append(bad, flag+": keeps nobody in service")
+			bad = append(bad, flag+": the number of robots must be at least 1")
 		}
 	}
 	if len(bad) == 0 {
@@ -48,19 +48,19 @@ func checkSuccessor(ctx context.Context, v *Operator, p *Draft) error {
 	if blocked, err := v.IsBlocked(ctx, to.Digest); err != nil {
 		return err
 	} else if blocked && !p.Plan.DespiteQuarantine {
-		return problem(api.Refused, "build a better one: starling ship PATH --version V; to let this very one out again: --allow-blocked --reason TEXT",
-			"%s %s failed here before and is blocked", p.Plan.Component, to.Version)
+		return problem(api.Refused, "ship a fixed release with a new --version, or roll out the blocked release by adding: --allow-blocked --reason TEXT",
+			"%s %s is blocked because it was rolled back earlier", p.Plan.Component, to.Version)
 	}
 	if !p.Release.MayReplace(from) {
-		return problem(api.Refused, "roll out one of those first: starling rollout start "+p.Release.From[0],
-			"%s %s replaces only %s, and %s is active", p.Plan.Component, to.Version, strings.Join(p.Release.From, ", "), from.Version)
+		return problem(api.Refused, "roll out a supported version first: starling rollout start "+p.Release.From[0],
+			"%s %s can only be installed over %s, but the active release is %s", p.Plan.Component, to.Version, strings.Join(p.Release.From, ", "), from.Version)
 	}
 	if from.IsZero() || to.Counter > from.Counter {
 		return nil
 	}
 	old, _, err := v.FetchRelease(ctx, from)
 	if err != nil {
-		return fmt.Errorf("%s is older than %s, which must say whether it may be gone back to: %w", to.Version, from.Version, err)
+		return fmt.Errorf("cannot check whether %s is a fallback release of %s: %w", to.Version, from.Version, err)
 	}
 	return checkFallback(old, p.Release)
 }
@@ -84,23 +84,23 @@ func checkFallback(active, to *manifest.Release) error {
 	if active.MayFallBackTo(to.Ref()) {
 		return nil
 	}
-	may := "lists none that it may go back to"
+	may := "has no fallback releases"
 	if len(active.Fallbacks) > 0 {
 		var names []string
 		for _, f := range active.Fallbacks {
 			names = append(names, f.Version)
 		}
-		may = "may go back only to " + strings.Join(names, ", ")
+		may = "can roll back only to " + strings.Join(names, ", ")
 	}
-	return problem(api.Refused, fmt.Sprintf("ship what %s holds under a new version: starling ship PATH --version V; and let the next release name what it may go back to: --fallback", to.Version),
-		"%s %s is older than %s, which is active and %s", to.Component, to.Version, active.Version, may)
+	return problem(api.Refused, fmt.Sprintf("ship the files of %s with a new --version; to allow rollbacks in future, build releases with --fallback", to.Version),
+		"%s %s is older than the active release %s, which %s", to.Component, to.Version, active.Version, may)
 }
 
 // checkTransferLevel rejects transfer limits if the swarm's feature level does not support them.
 func checkTransferLevel(v *Operator, p *rollout.Plan) error {
 	if o := v.Status.Order; !p.Transfer.IsZero() && o != nil && o.Level < rollout.TransferLevel {
-		return problem(api.Refused, "update all machines, and starling status says for whom the level waits; until then plan without --max-rate and --only-when, or set transfer in each robot's configuration",
-			"limits for transfers need feature level %d, swarm %s is at %d: some of its machines may run an older starling", rollout.TransferLevel, v.Status.Swarm, o.Level)
+		return problem(api.Refused, "omit --max-rate and --only-when, or set transfer in each robot's configuration, or "+UpgradeHint,
+			"transfer limits require feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", rollout.TransferLevel, v.Status.Swarm, o.Level)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func checkMetricsLevel(watches bool, s *node.Status) error {
 	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
 		return nil
 	}
-	return problem(api.Refused, UpgradeHint, "to watch metrics needs feature level %d, and the swarm is at %d", rollout.MetricsLevel, s.Order.Level)
+	return problem(api.Refused, UpgradeHint, "--metrics requires feature level %d, but the swarm is at level %d", rollout.MetricsLevel, s.Order.Level)
 }
 
 // isAgent reports whether a release updates Starling itself.
@@ -166,5 +166,5 @@ func (p *Draft) checkAgentComponent(ctx context.Context, v *Operator, all *node.
 	if theirs {
 		return nil
 	}
-	return problem(api.Refused, "name a file such as starling_1.1.0_arm64.deb; for your own software another --component", "component agent is Starling itself, and this is neither a package of Starling nor a starlingd")
+	return problem(api.Refused, "specify a package such as starling_1.1.0_arm64.deb, or use another --component for your own software", "component agent is reserved for Starling itself, but this release contains neither a Starling package nor a starlingd binary")
 }

@@ -49,7 +49,7 @@ func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order
 	var bestCounts []int
 	for seeds, deadline := 0, time.Now().Add(maxSearch); seeds < maxSeeds && time.Now().Before(deadline); {
 		if _, err := io.ReadFull(cmp.Or(p.Random, rand.Reader), candidate.Seed[:]); err != nil {
-			return nil, fmt.Errorf("choose the seed of the cohorts: %w", err)
+			return nil, fmt.Errorf("generate the plan's random seed: %w", err)
 		}
 		if !canaries.IsZero() && !canaries.accepts(p.Swarm.Roster, rollout.Canaries(&candidate, x, voters)) {
 			continue
@@ -66,8 +66,8 @@ func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order
 		}
 	}
 	if best == nil {
-		return nil, problem(api.Refused, "name fewer, or a share of all: --canary 5%",
-			"--canary %s: canaries are drawn by lot, and no draw had just these", canaries)
+		return nil, problem(api.Refused, "name fewer canaries, or use a percentage: --canary 5%",
+			"--canary %s: canaries are selected at random, and no random selection matched these robots", canaries)
 	}
 	return best, nil
 }
@@ -121,7 +121,7 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 	for _, m := range p.Swarm.Roster.Robots() {
 		switch isCanary, hasVariant := selected.Has(int(m.Index)), p.Release.For(m.Labels) != nil; {
 		case isCanary && !hasVariant:
-			return problem(api.Usage, "name another", "--canary %s: the release has no variant for %s", canaries, m.ID)
+			return problem(api.Usage, "choose another canary", "--canary %s: the release has no variant for %s", canaries, m.ID)
 		case isCanary && voters.Has(m.Index):
 			votingCanaries++
 		case !isCanary && hasVariant && !voters.Has(m.Index):
@@ -129,8 +129,8 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 		}
 	}
 	if !p.namesRobots() && (votingCanaries > 1 || votingCanaries == 1 && hasOthers) { // no seed can produce this selection
-		return problem(api.Usage, "name robots that do not: starling node ls shows who decides",
-			"--canary %s: robots that decide for the swarm go after the others, and one by one", canaries)
+		return problem(api.Usage, "choose canaries that are not voters; to see the voters, run: starling node ls",
+			"--canary %s: at this feature level, voters update one at a time, after the other robots", canaries)
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 	if level >= needsLevel {
 		return nil
 	}
-	return problem(api.Refused, "update all machines, and starling status says for whom the level waits; until then ship without --needs, the needed component first",
-		"a release with --needs takes feature level %d, swarm %s is at %d: some of its machines may run an older starling", needsLevel, s.Swarm, level)
+	return problem(api.Refused, "ship the required component first and omit --needs, or "+UpgradeHint,
+		"--needs requires feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", needsLevel, s.Swarm, level)
 }
 
 // An unmetNeed is a dependency of a release, with the robots that do not currently satisfy it. The
@@ -137,16 +137,16 @@ func restrictToRobots(lacks []unmetNeed, robots []string) (out []unmetNeed) {
 func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) {
 	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return human.JoinFirst(list, 8, " ") }
 	if s.need.Component == rel.Component {
-		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.remedy(v))}
+		return []string{fmt.Sprintf("component %s is not configured on %s, which will delay the rollout; exclude these robots (--only, or variants), or %s", rel.Component, who(s.without), s.remedy(v))}
 	}
 	if len(s.old) > 0 {
-		out = append(out, fmt.Sprintf("%s %s needs %s, and will wait on %s; %s", rel.Component, rel.Version, what, who(s.old), s.remedy(v)))
+		out = append(out, fmt.Sprintf("%s %s needs %s, and will not be installed on %s until that dependency is met; %s", rel.Component, rel.Version, what, who(s.old), s.remedy(v)))
 	}
 	if len(s.behind) > 0 {
-		out = append(out, fmt.Sprintf("%s %s needs %s, and will wait on %s until they have caught up with the swarm", rel.Component, rel.Version, what, who(s.behind)))
+		out = append(out, fmt.Sprintf("%s %s needs %s, and will not be installed on %s until that dependency has been updated there", rel.Component, rel.Version, what, who(s.behind)))
 	}
 	if len(s.without) > 0 {
-		out = append(out, fmt.Sprintf("%s %s needs %s, and can never run on %s: no %s there", rel.Component, rel.Version, what, who(s.without), s.need.Component))
+		out = append(out, fmt.Sprintf("%s %s needs %s, and cannot run on %s, where component %s is not configured", rel.Component, rel.Version, what, who(s.without), s.need.Component))
 	}
 	return out
 }
@@ -154,10 +154,10 @@ func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) 
 // remedy returns a hint on how to satisfy the dependency.
 func (s *unmetNeed) remedy(v *Operator) string {
 	if s.need.Counter == 0 && s.agent {
-		return "install the package there once, and have systemd run it: sudo starling join FILE --service"
+		return "install the Starling package on each robot and run it as a systemd service: sudo starling join FILE --service"
 	}
 	if s.need.Counter == 0 {
-		return "add it to components in their robot.yaml" + s.configHint
+		return "add the component under components in each robot's robot.yaml" + s.configHint
 	}
 	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)
@@ -174,8 +174,8 @@ func checkNeedsDelivered(v *Operator, p *Draft) error {
 		if r == nil || len(s.behind) == 0 || v.Swarm().Active(s.need.Component).Counter >= s.need.Counter {
 			continue
 		}
-		return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and then this again; or begin with robots that have it: --only", r.ID),
-			"%s %s needs %s, which rollout %d still brings to %s", p.Release.Component, p.Release.Version, DescribeNeed(v.Trust, s.need), r.ID, human.JoinFirst(s.behind, 8, " "))
+		return problem(api.Refused, fmt.Sprintf("use --only to select robots that have the dependency, or try again after: starling rollout wait %d", r.ID),
+			"%s %s needs %s, which rollout %d has not installed on %s yet", p.Release.Component, p.Release.Version, DescribeNeed(v.Trust, s.need), r.ID, human.JoinFirst(s.behind, 8, " "))
 	}
 	return nil
 }
@@ -199,10 +199,10 @@ func checkNeedsSatisfiable(v *Operator, p *Draft) error {
 	for _, s := range p.unmet {
 		who := human.JoinFirst(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8, " ")
 		if s.need.Component == p.Release.Component {
-			why = append(why, fmt.Sprintf("there is no component %s on %s", s.need.Component, who))
+			why = append(why, fmt.Sprintf("component %s is not configured on %s", s.need.Component, who))
 			continue
 		}
-		why = append(why, fmt.Sprintf("it needs %s, which %s lack", DescribeNeed(v.Trust, s.need), who))
+		why = append(why, fmt.Sprintf("the release needs %s, which is missing on %s", DescribeNeed(v.Trust, s.need), who))
 	}
-	return problem(api.Refused, p.unmet[0].remedy(v), "no robot could switch to %s %s now: %s", p.Release.Component, p.Release.Version, strings.Join(why, ", and "))
+	return problem(api.Refused, p.unmet[0].remedy(v), "no robot can install %s %s now: %s", p.Release.Component, p.Release.Version, strings.Join(why, ", and "))
 }

@@ -44,9 +44,9 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 		return nil
 	}
 	refuse := func(component string, r *node.ReleaseName, next string) error {
-		return problem(api.Refused, next, "cannot roll back %s %s: %s %s needs it", w.component, w.from.Version, component, r.Version)
+		return problem(api.Refused, next, "cannot roll back %s %s: %s %s depends on it", w.component, w.from.Version, component, r.Version)
 	}
-	const first = "roll that back first, then repeat this command: starling rollback "
+	const first = "roll back the dependent release first, then repeat this command: starling rollback "
 	for _, r := range v.Status.Open() {
 		if r.Component != w.component && r.Status != order.RollingOff.String() && w.breaks(ctx, v, &r.Release) {
 			return refuse(r.Component, &r.Release, fmt.Sprint(first, r.ID))

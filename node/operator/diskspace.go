@@ -50,21 +50,21 @@ func (p *Draft) diskSpaceWarning(v *Operator) string {
 		return ""
 	}
 	slices.Sort(full)
-	lacks, then := "lacks", "the rollout goes on without it"
+	lacks, then := "needs", "the rollout continues without this robot"
 	if len(full) > 1 {
-		lacks, then = "lack up to", "the rollout goes on without them"
+		lacks, then = "need up to", "the rollout continues without these robots"
 	}
 	switch {
 	case len(full) == p.Preview.Robots:
-		then = "no robot can switch"
+		then = "no robot can update"
 	case awaited:
-		then = fmt.Sprintf("those that switch together wait, up to %s (--install-deadline)", human.FormatDuration(time.Duration(p.Plan.InstallDeadlineSeconds)*time.Second))
+		then = fmt.Sprintf("the robots of --together wait for up to %s (--install-deadline)", human.FormatDuration(time.Duration(p.Plan.InstallDeadlineSeconds)*time.Second))
 	}
-	next := "make room on the disk there, starling store gc may help"
+	next := "free disk space there (try starling store gc)"
 	if reserved {
-		next += ", or set a smaller reserve: in the configuration"
+		next += " or lower the reserve setting in robot.yaml"
 	}
-	return fmt.Sprintf("no room for %s on %s (%s %s): %s; until then %s",
+	return fmt.Sprintf("not enough disk space for %s on %s (%s %s more): %s; until then, %s",
 		p.Release.Version, human.JoinFirst(full, 8, " "), lacks, human.FormatBytes(lack), next, then)
 }
 

@@ -32,8 +32,8 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 		{"nobody answers", nil, nil, ""},
 		{"all have room", []int64{0, 0, 0}, nil, ""},
 		{"one that takes no part", []int64{0, 0, mib, mib}, []int{3}, ""},
-		{"one", []int64{0, 310 * mib}, []int{2}, "no room for 1.5.0 on r02 (lacks 310.0 MiB): make room on the disk there, starling store gc may help; until then the rollout goes on without it"},
-		{"two, for their reserve", []int64{3 * mib, 2 * mib}, []int{1, 2}, "no room for 1.5.0 on r01 r02 (lack up to 3.0 MiB): make room on the disk there, starling store gc may help, or set a smaller reserve: in the configuration; until then no robot can switch"},
+		{"one", []int64{0, 310 * mib}, []int{2}, "not enough disk space for 1.5.0 on r02 (needs 310.0 MiB more): free disk space there (try starling store gc); until then, the rollout continues without this robot"},
+		{"two, for their reserve", []int64{3 * mib, 2 * mib}, []int{1, 2}, "not enough disk space for 1.5.0 on r01 r02 (need up to 3.0 MiB more): free disk space there (try starling store gc) or lower the reserve setting in robot.yaml; until then, no robot can update"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := draft(tt.lacks...)
@@ -46,5 +46,5 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 
 	p := draft(310 * mib)
 	p.Plan.Choice.Together = member.Set(nil).With(1).With(2)
-	require.Contains(t, p.diskSpaceWarning(v), "; until then those that switch together wait, up to 24h (--install-deadline)")
+	require.Contains(t, p.diskSpaceWarning(v), "; until then, the robots of --together wait for up to 24h (--install-deadline)")
 }

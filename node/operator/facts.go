@@ -71,22 +71,22 @@ func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []s
 	}
 	heard := ""
 	if len(silent) > 0 {
-		heard = fmt.Sprintf(" that has answered (%s did not)", human.JoinFirst(silent, 4, " "))
+		heard = fmt.Sprintf(" that responded (%s did not)", human.JoinFirst(silent, 4, " "))
 	}
 	var rest []string
 	for i, way := range ways {
-		verb, which := "resemble", "one of them"
+		verb, which := "differ", "one of these robots"
 		if len(robots[way]) == 1 {
-			verb, which = "resembles", "it"
+			verb, which = "differs", "this robot"
 		}
 		if i < maxFactWarnings {
-			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", human.JoinFirst(robots[way], 8, " "), verb, heard, way, which))
+			out = append(out, fmt.Sprintf("%s %s from every canary%s: %s; consider adding %s to --canary", human.JoinFirst(robots[way], 8, " "), verb, heard, way, which))
 		} else {
 			rest = append(rest, robots[way]...)
 		}
 	}
 	if len(rest) > 0 {
-		out = append(out, fmt.Sprintf("no canary resembles %s either, in other ways: starling metrics %s shows its facts", human.JoinFirst(rest, 8, " "), rest[0]))
+		out = append(out, fmt.Sprintf("more robots differ from every canary: %s; to see the system facts, run: starling metrics %s", human.JoinFirst(rest, 8, " "), rest[0]))
 	}
 	return out
 }
@@ -96,7 +96,7 @@ func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []s
 func factDifferences(robot, canary map[string]string, name string) (out []string) {
 	for _, fact := range slices.Sorted(maps.Keys(robot)) {
 		if theirs, known := canary[fact]; known && theirs != robot[fact] {
-			out = append(out, fmt.Sprintf("%s %q, and on %s %q", fact, robot[fact], name, theirs))
+			out = append(out, fmt.Sprintf("%s is %q, but %q on %s", fact, robot[fact], theirs, name))
 		}
 	}
 	return out

@@ -46,7 +46,7 @@ func (v *Operator) Unfreeze(ctx context.Context, reason string) (*node.Halting, 
 				return nil, err
 			}
 			if s.Halted && v.Status.Halted && s.Halt != v.Status.Halt {
-				return nil, problem(api.Refused, "when that is safe too: starling freeze --clear", "somebody has frozen updates again: %s", s.Halt)
+				return nil, problem(api.Refused, "to clear the new freeze as well, run: starling freeze --clear", "updates were frozen again in the meantime: %s", s.Halt)
 			}
 		}
 		retry = true

@@ -22,15 +22,15 @@ func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, 
 		v.Run = []string{"run"}
 	}
 	if len(v.Run) == 0 {
-		w := bundle.Warning{Name: "variant " + v.Name, What: "names no command to run, so robots must know it from their configuration: run, unit, or driver: data for files without a program", Advice: "--run COMMAND names one"}
+		w := bundle.Warning{Name: "variant " + v.Name, What: "has no command to run, so each robot's configuration must set run, unit, or driver: data (for files without a program)", Advice: "specify a command with --run COMMAND"}
 		if at := findByBaseName(found, "run"); strings.Count(at, "/") == 1 {
-			w.What, w.Advice = "names no command to run, and the file run lies in a folder", "--run "+human.ShellQuote(at)
+			w.What, w.Advice = "has no command to run, and the file named run is in a subdirectory", "use --run "+human.ShellQuote(at)
 		}
 		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
-			w.What, w.Advice = "has a compose file, and names no command to run", "--driver compose ships its images, and has robots run it"
+			w.What, w.Advice = "has a compose file, but no command to run", "use --driver compose to ship the container images and run the compose file on robots"
 		}
 		if found.Container {
-			w.What, w.Advice = "is a container image, and names no command to run", "--driver container has podman or docker run it; --run COMMAND starts a program from its files, without a container"
+			w.What, w.Advice = "is a container image, but has no command to run", "use --driver container to run it with podman or docker, or --run COMMAND to run one of its programs without a container"
 		}
 		return []bundle.Warning{w}, nil
 	}
@@ -45,9 +45,9 @@ func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, 
 		if _, err := exec.LookPath(run); err == nil || !all {
 			break
 		}
-		w := bundle.Warning{Name: run, What: "is to be run, and is neither in the image nor a command of this machine", Advice: "see that all robots have it"}
+		w := bundle.Warning{Name: run, What: "is the command to run, but was not found in the image or in this machine's PATH", Advice: "make sure that it is installed on all robots"}
 		if at := findByBaseName(found, run); at != "" {
-			w.What, w.Advice, w.Fails = "is to be run, and lies elsewhere in the image", "--run "+human.ShellQuote(at), true
+			w.What, w.Advice, w.Fails = "is the command to run, but is in another directory of the image", "use --run "+human.ShellQuote(at), true
 		}
 		system = append(system, w)
 	}

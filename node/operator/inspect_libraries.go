@@ -88,17 +88,17 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 	program := found.Program(command)
 	here := runtime.GOOS + "/" + runtime.GOARCH
 	if program.Platform != "" && program.Platform != here && platform == "" {
-		needs = append(needs, bundle.Warning{Name: found.Name(command), What: "is a program for " + program.Platform + ", which other robots cannot start",
-			Advice: "if there are others, give each kind its own: --variant NAME=PATH,platform=" + program.Platform})
+		needs = append(needs, bundle.Warning{Name: found.Name(command), What: "is built for " + program.Platform + ", and cannot run on other platforms",
+			Advice: "if the swarm has other platforms, add a variant for each: --variant NAME=PATH,platform=" + program.Platform})
 	}
 	if by := cmp.Or(program.Looks, program.Interpreter); by != "" {
 		at, err := exec.LookPath(by)
 		switch {
 		case err != nil:
-			fails = append(fails, bundle.Warning{Name: found.Name(command), What: "is started by " + by + ", which this machine does not have", Fails: true,
-				Advice: "install it here and on all robots, or put it into the image and start the program by it"})
+			fails = append(fails, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + by + ", which is not installed on this machine", Fails: true,
+				Advice: "install the interpreter here and on all robots, or add it to the image and start the program with it"})
 		case !slices.Contains(usualInterpreters, path.Base(by)) && all:
-			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "is started by " + by + " of the robot's system", Advice: "see that all robots have it, as this machine has " + at})
+			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + by + " on the robot", Advice: "make sure that it is installed on all robots; on this machine it is " + at})
 		}
 	}
 	own, others := found.Libraries(command)
@@ -118,11 +118,11 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 			if err != nil { // not expected: both paths are inside the image
 				beside = path.Dir(l.At)
 			}
-			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, and does not find the image's %s", l.Name, l.At), Fails: true,
-				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it by a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
+			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, but cannot find the copy at %s in the image", l.Name, l.At), Fails: true,
+				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
 		case machine.lacks(l.Name):
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, which is neither in the image nor on this machine", l.Name), Fails: true,
-				Advice: "put it into the image beside the program, or install it on all robots"})
+				Advice: "add the library to the image next to the program, or install it on all robots"})
 		default:
 			names, by = append(names, l.Name), cmp.Or(by, l.By)
 		}
@@ -133,11 +133,11 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 	if len(names) == 0 || !all {
 		return fails, needs
 	}
-	advice := "install them on all robots, or put them into the image"
+	advice := "install them on all robots, or add them to the image"
 	if packages := machine.packages(names); len(packages) > 0 {
-		advice = "robots need them too: sudo apt install " + strings.Join(packages, " ")
+		advice = "install them on all robots: sudo apt install " + strings.Join(packages, " ")
 	}
-	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
+	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
 }
 
 // shownLibraries is the maximum number of library names in one warning.

@@ -20,7 +20,7 @@ func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.W
 	if v.Settings == nil {
 		for _, name := range SettingsFiles {
 			if found.File(name) != nil && bundle.IsArchive(v.Path) {
-				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is not read in an archive", Advice: "name a copy of it: --settings " + human.ShellQuote(name), Fails: true})
+				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is ignored because it is inside an archive", Advice: "extract the file and pass it with --settings " + human.ShellQuote(name), Fails: true})
 			}
 		}
 		return odd, nil
@@ -28,7 +28,7 @@ func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.W
 	s, err := manifest.ParseSettings(v.Settings)
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		if ref := install.Unexpanded(s.Env[name]); ref != "" {
-			odd = append(odd, bundle.Warning{Name: "env " + name, What: "has " + ref + ", which the program gets as it stands", Advice: "write it out; only $STARLING_SLOT, _DATA, _CACHE, _COMPONENT and _VERSION are put in"})
+			odd = append(odd, bundle.Warning{Name: "env " + name, What: "contains " + ref + ", which is passed to the program unexpanded", Advice: "use the literal value; only $STARLING_SLOT, $STARLING_DATA, $STARLING_CACHE, $STARLING_COMPONENT and $STARLING_VERSION are expanded"})
 		}
 	}
 	for _, p := range ProbeCommands(v) {
@@ -38,15 +38,15 @@ func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.W
 		w := bundle.Warning{Name: p.Exec[0], Fails: true}
 		switch e, inRelease := found.File(w.Name), strings.Contains(w.Name, "/"); {
 		case inRelease && e == nil:
-			w.What, w.Advice = "is not in the release", "put it there, or write the whole path of the robot's own"
+			w.What, w.Advice = "is not in the release", "add the file to the release, or use the absolute path of a program on the robot"
 		case inRelease && e.Mode&0o100 == 0:
 			w.What, w.Advice = "is not executable", "chmod +x "+human.ShellQuote(w.Name)
 		case !inRelease && e != nil && e.Kind == manifest.File:
-			w.What, w.Advice = "is looked for on the robot's PATH", "for the one in the release write ./"+w.Name
+			w.What, w.Advice = "is looked up in the robot's PATH", "to run the file in the release, write ./"+w.Name
 		default:
 			continue
 		}
-		w.What = "is the command of " + p.Name + ", and " + w.What
+		w.What = "is the command of " + p.Name + ", but " + w.What
 		odd = append(odd, w)
 	}
 	return odd, err

@@ -58,8 +58,8 @@ func (p *Draft) metricWarnings() (out []string) {
 		if near := human.Nearest(w.Name, p.measured.names); near != "" {
 			hint = "; did you mean " + near + "?"
 		}
-		out = append(out, fmt.Sprintf("no robot that was asked (%s) has a metric %s; unless the release brings it, the rollout will hold%s",
-			strings.Join(p.measured.robots, " "), w.Name, hint))
+		out = append(out, fmt.Sprintf("metric %s was not found on the queried robots (%s), so the rollout will be held unless the release adds this metric%s",
+			w.Name, strings.Join(p.measured.robots, " "), hint))
 	}
 	return out
 }

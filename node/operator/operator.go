@@ -60,7 +60,7 @@ func (v *Operator) Refresh(ctx context.Context) error {
 		return err
 	}
 	if !v.Status.Joined {
-		return problem(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.Status.Text)
+		return problem(api.Unreachable, "starling status", "this node has not joined a swarm yet: %s", v.Status.Text)
 	}
 	if v.Trust, err = v.FetchTrust(ctx); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (v *Operator) starterPrefix(id uint64) string {
 	if v.startedBy[id] == "" {
 		return ""
 	}
-	return v.startedBy[id] + " was first: "
+	return v.startedBy[id] + " has already started a rollout: "
 }
 
 // FetchTrust returns the node's current trust metadata, verified against the root in Status.
@@ -120,7 +120,7 @@ func (v *Operator) FetchTrust(ctx context.Context) (*trust.Set, error) {
 // CheckBootstrapped returns an error if the swarm has no voters yet, and so cannot decide anything.
 func (v *Operator) CheckBootstrapped() error {
 	if v.Status.Order == nil {
-		return problem(api.NoQuorum, "starling invite; for a swarm of fewer than four robots: starling begin", "the swarm has not started: %s", v.Status.Quorum.Text)
+		return problem(api.NoQuorum, "add robots with starling invite; for a swarm of fewer than four robots, run: starling bootstrap", "the swarm is not bootstrapped yet: %s", v.Status.Quorum.Text)
 	}
 	return nil
 }
@@ -140,11 +140,11 @@ func (v *Operator) FindRelease(component, version string) (trust.Listed, error) 
 			known = append(known, k.Ref.Version)
 		}
 	}
-	has := "it has none of " + component
+	has := component + " has no signed releases"
 	if len(known) > 0 {
-		has = "it has " + strings.Join(known, ", ")
+		has = "signed versions: " + strings.Join(known, ", ")
 	}
-	return l, problem(api.Usage, "starling release ls; to add it: starling release sign FILE.star", "no release %s %s is signed in swarm %s: %s", component, version, v.Status.Swarm, has)
+	return l, problem(api.Usage, "list releases with starling release ls; to add a release, run: starling release sign FILE.star", "release %s %s not found in swarm %s (%s)", component, version, v.Status.Swarm, has)
 }
 
 // FetchRelease returns a published release and its encoding, verified against the trust metadata.
@@ -153,7 +153,7 @@ func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.
 	if err != nil {
 		var p *api.Problem
 		if errors.As(err, &p) && p.Code == api.Usage {
-			err = problem(api.Usage, "starling release import FILE.star", "release %s is signed, but the agent does not have it: %s", r.Version, p.Reason)
+			err = problem(api.Usage, "starling release import FILE.star", "release %s is signed, but has not been imported on this node: %s", r.Version, p.Reason)
 		}
 		return nil, nil, err
 	}
@@ -193,22 +193,22 @@ func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
 func (v *Operator) currentRollout(id uint64) (*node.RolloutView, error) {
 	r, o := v.Status.Rollout, v.Status.Order
 	if r == nil && o != nil && o.Generation > 1 {
-		return nil, problem(api.Usage, "starling rollout start RELEASE; to go back from what is active: starling rollback --to "+v.previousVersion(), "no rollout was started since the swarm started anew (start %d)", o.Generation)
+		return nil, problem(api.Usage, "start a rollout with starling rollout start RELEASE; to roll back the active release, run: starling rollback --to "+v.previousVersion(), "no rollout has been started since the swarm was re-bootstrapped (generation %d)", o.Generation)
 	}
 	if r == nil {
-		return nil, problem(api.Usage, "starling rollout start RELEASE", "no rollout was ever started in swarm %s", v.Status.Swarm)
+		return nil, problem(api.Usage, "starling rollout start RELEASE", "no rollout has been started in swarm %s yet", v.Status.Swarm)
 	}
 	if open := v.Status.Open(); id == 0 && len(open) > 1 {
 		var list []string
 		for _, o := range open {
-			list = append(list, fmt.Sprintf("%d of %s %s", o.ID, o.Component, &o.Release))
+			list = append(list, fmt.Sprintf("%d (%s %s)", o.ID, o.Component, &o.Release))
 		}
-		return nil, problem(api.Usage, fmt.Sprintf("name one by its number, such as %d", open[0].ID), "%d rollouts are open: %s", len(open), strings.Join(list, ", "))
+		return nil, problem(api.Usage, fmt.Sprintf("specify the rollout's ID, such as %d", open[0].ID), "%d rollouts are in progress: %s", len(open), strings.Join(list, ", "))
 	}
 	if found := LatestRollout(v.Status, id); found != nil {
 		return found, nil
 	}
-	return nil, problem(api.Usage, "starling rollout ls", "rollout %d is not the last one, which is %d (%s)", id, r.ID, r.Status)
+	return nil, problem(api.Usage, "starling rollout ls", "rollout %d is neither in progress nor the latest rollout, which is %d", id, r.ID)
 }
 
 // FindRollout returns the rollout with this id if it is open or the most recent. An id of 0 selects
@@ -250,7 +250,7 @@ func (v *Operator) FetchPlan(ctx context.Context, r *node.RolloutView) (p *rollo
 		p, _, err = rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the plan of rollout %d: %w", r.ID, err)
+		return nil, fmt.Errorf("read the plan of rollout %d: %w", r.ID, err)
 	}
 	return p, nil
 }

@@ -42,8 +42,8 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 		return nil, problem(api.Refused, NextStep(r), "nothing to %s: %s", in.Verb, r.Text)
 	}
 	if in.Verb == rollout.VerbResume && !withoutCanary && skipsCanary(r) {
-		return nil, problem(api.Refused, fmt.Sprintf("why: starling rollout explain; to take it back: starling rollback; to go on all the same: starling rollout resume %d --without-canary", r.ID),
-			"no canary could switch to %s %s yet, and to resume would bring it to all others unproven", r.Component, &r.Release)
+		return nil, problem(api.Refused, fmt.Sprintf("find the cause with starling rollout explain, or roll back with starling rollback; to continue anyway, run: starling rollout resume %d --without-canary", r.ID),
+			"no canary has installed %s %s yet, so resuming would update the other robots with an untested release", r.Component, &r.Release)
 	}
 	if err := v.AwaitQuorum(ctx); err != nil {
 		return nil, err
@@ -67,11 +67,11 @@ func skipsCanary(r *node.RolloutView) bool {
 func NextStep(r *node.RolloutView) string {
 	switch r.Status {
 	case order.RollingOff.String():
-		return "wait until every robot is back: starling rollout watch"
+		return "to follow the rollback, run: starling rollout watch"
 	case order.Finished.String():
-		return "to take it back: starling rollback; to go on: starling ship PATH --version V"
+		return "to roll back, run: starling rollback; to ship the next release, run: starling ship PATH --version V"
 	}
-	return "start the next one: starling ship PATH --version V"
+	return "to ship the next release, run: starling ship PATH --version V"
 }
 
 // statusAfter maps each verb to the rollout statuses that show that it has taken effect.
@@ -117,9 +117,10 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 		return nil, ended(ctx, decisionNotReceived)
 	}
 	last.Status = statusAfter[in.Verb][0]
-	last.Text = fmt.Sprintf("rollout %d of %s %s is %s, says the swarm; status shows it when the other one has ended", last.ID, last.Component, &last.Release, last.Status)
+	result := map[rollout.Verb]string{rollout.VerbPause: "paused", rollout.VerbResume: "resumed"}[in.Verb]
+	last.Text = fmt.Sprintf("Rollout %d (%s %s): %s; starling status will show this after the concurrent rollout has ended", last.ID, last.Component, &last.Release, result)
 	return last, nil
 }
 
 // decisionNotReceived is the error text for a decision that does not reach the agent in time.
-const decisionNotReceived = "the swarm has decided, but this node has not heard of it yet: starling status"
+const decisionNotReceived = "the voters have accepted the command, but this node has not received the result yet; check with starling status"

@@ -84,7 +84,7 @@ func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 	require.Equal(t, "9.4", r.From.String())
 	past.Final = true
 	_, err = v.FindRollout(t.Context(), 25)
-	require.ErrorContains(t, err, "rollout 25 is not the last one")
+	require.ErrorContains(t, err, "rollout 25 is neither in progress nor the latest rollout")
 }
 
 // Resuming a rollout whose canaries could not switch would skip the canary stage.

@@ -92,7 +92,7 @@ func (v *Operator) Plan(ctx context.Context, q PlanRequest) (*Draft, error) {
 		return nil, err
 	}
 	if plan.Release, plan.From = l.Ref, v.Swarm().Active(plan.Component); plan.From.Digest == plan.Release.Digest {
-		return nil, problem(api.Refused, "starling status; for a robot on which it has failed: starling node retry ROBOT", "%s %s is active already", plan.Component, q.Version)
+		return nil, problem(api.Refused, "to retry the release on a robot where it failed, run: starling node retry ROBOT", "%s %s is already the active release", plan.Component, q.Version)
 	}
 	return completeDraft(ctx, v, p)
 }

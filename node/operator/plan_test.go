@@ -77,9 +77,9 @@ func TestPlansThatDoNotFitAreRefused(t *testing.T) {
 		want string // empty if the plan is accepted
 	}{
 		{"a plan that fits", rollout.Plan{CanaryMin: 12}, ""},
-		{"as many canaries as there may be failures", rollout.Plan{CanaryMin: 2, CanaryGate: rollout.Gate{MaxFailures: 2}}, "--canary-max-failures 2: there are 2 canaries"},
-		{"more canaries than robots", rollout.Plan{CanaryMin: 50}, "--canary-min 50: the release is for 12 robots here"},
-		{"a floor that nobody stands on", rollout.Plan{Floors: []rollout.Floor{{Label: "modle", Value: "mk1", MinAvailable: 2}}}, "--floor modle=mk1:2: no robot has this label; there are model=mk1 site=north"},
+		{"as many canaries as there may be failures", rollout.Plan{CanaryMin: 2, CanaryGate: rollout.Gate{MaxFailures: 2}}, "--canary-max-failures 2: must be lower than the number of canaries (2)"},
+		{"more canaries than robots", rollout.Plan{CanaryMin: 50}, "--canary-min 50: the rollout has only 12 robots"},
+		{"a floor that nobody stands on", rollout.Plan{Floors: []rollout.Floor{{Label: "modle", Value: "mk1", MinAvailable: 2}}}, "--floor modle=mk1:2: no robot has this label (labels in use: model=mk1 site=north)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := &Draft{Plan: &tt.plan, Preview: &rollout.Preview{Robots: 12, Canaries: member.Set(nil).With(1).With(2)}}
@@ -100,14 +100,14 @@ func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
 	old := &manifest.Release{Component: "app", Version: "1.0", Counter: 1}
 	mid := &manifest.Release{Component: "app", Version: "1.1", Counter: 2}
 	active := &manifest.Release{Component: "app", Version: "1.2", Counter: 3}
-	require.ErrorContains(t, checkFallback(active, old), "app 1.0 is older than 1.2, which is active and lists none")
+	require.ErrorContains(t, checkFallback(active, old), "app 1.0 is older than the active release 1.2, which has no fallback releases")
 	active.Fallbacks = []manifest.Ref{mid.Ref()}
 	require.NoError(t, checkFallback(active, mid))
 	err := checkFallback(active, old)
-	require.ErrorContains(t, err, "may go back only to 1.1")
+	require.ErrorContains(t, err, "can roll back only to 1.1")
 	p := api.ProblemOf(err)
 	require.Equal(t, api.Refused, p.Code)
-	require.Contains(t, p.Next, "under a new version")
+	require.Contains(t, p.Next, "with a new --version")
 }
 
 func TestWhoResemblesNoCanary(t *testing.T) {
@@ -119,13 +119,13 @@ func TestWhoResemblesNoCanary(t *testing.T) {
 		"r11": of("5.4", "b"), "r12": of("6.1", "c"), "r13": of("6.1", "c"), "r14": of("1", "a"), "r15": of("2", "a"),
 	}}
 	require.Equal(t, []string{
-		`r11 resembles no canary: kernel "5.4", and on c2 "6.6"; name it as a canary (--canary)`,
-		`r12 r13 resemble no canary: firmware "c", and on c1 "a"; name one of them as a canary (--canary)`,
+		`r11 differs from every canary: kernel is "5.4", but "6.6" on c2; consider adding this robot to --canary`,
+		`r12 r13 differ from every canary: firmware is "c", but "a" on c1; consider adding one of these robots to --canary`,
 	}, factMismatchWarnings(facts, []string{"c2", "c1"}, []string{"like", "part", "silent", "r13", "r12", "r11"}))
 	many := factMismatchWarnings(facts, []string{"c1", "c3"}, []string{"r11", "r12", "r14", "r15"})
 	require.Len(t, many, maxFactWarnings+1)
-	require.Contains(t, many[0], "resembles no canary that has answered (c3 did not)")
-	require.Contains(t, many[maxFactWarnings], "no canary resembles r15 either")
+	require.Contains(t, many[0], "differs from every canary that responded (c3 did not)")
+	require.Contains(t, many[maxFactWarnings], "more robots differ from every canary: r15")
 	require.Empty(t, factMismatchWarnings(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
 }
 

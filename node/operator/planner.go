@@ -22,14 +22,14 @@ type Selection struct {
 }
 
 // UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
-const UpgradeHint = "starling swarm upgrade; it names the machines that need a newer starling first"
+const UpgradeHint = "update Starling on all members and raise the feature level (the command lists outdated members): starling swarm upgrade"
 
 // CheckLevel returns an error if some members may be too old to read a plan with this selection.
 func (s Selection) CheckLevel(status *node.Status) error {
 	if status.Order == nil || status.Order.Level >= rollout.ChoiceLevel || s.Only.IsZero() && s.Together.IsZero() && !s.InUse {
 		return nil
 	}
-	return problem(api.Refused, UpgradeHint, "--only, --together and --watch-in-use need feature level %d, and the swarm is at %d",
+	return problem(api.Refused, UpgradeHint, "--only, --together and --soak-in-use require feature level %d, but the swarm is at level %d",
 		rollout.ChoiceLevel, status.Order.Level)
 }
 
@@ -106,12 +106,12 @@ func (p *Planner) checkConflicts(c *rollout.Choice) error {
 		robots member.Set
 	}{{"--canary", c.First}, {"--together", c.Together}} {
 		if excluded := named.robots.Minus(c.Only); len(c.Only) > 0 && excluded.Count() > 0 {
-			return problem(api.Usage, "leave them out of "+named.flag+", or take them into --only",
-				"%s names %s, and by --only %s they do not take part", named.flag, listRobots(p.Swarm.Roster, excluded), p.Selection.Only)
+			return problem(api.Usage, "remove these robots from "+named.flag+", or add them to --only",
+				"%s includes %s, which --only %s excludes", named.flag, listRobots(p.Swarm.Roster, excluded), p.Selection.Only)
 		}
 	}
 	if both := c.First.Minus(c.First.Minus(c.Together)); both.Count() > 0 {
-		return problem(api.Usage, "name other canaries", "%s cannot go first (--canary) and together with the last (--together %s)",
+		return problem(api.Usage, "choose other canaries", "%s cannot update both first (--canary) and last (--together %s)",
 			listRobots(p.Swarm.Roster, both), p.Selection.Together)
 	}
 	return nil

@@ -121,15 +121,15 @@ func TestImpossibleSelections(t *testing.T) {
 		canaries, only, together string
 		want                     string
 	}{
-		{level, "r99", "", "", "--canary r99: no robot is called r99"},
+		{level, "r99", "", "", "--canary r99: there is no robot named r99"},
 		{level, "site=moon", "", "", "--canary site=moon: no robot has this label"},
 		{level, "", "site=moon", "", "--only site=moon: no robot has this label"},
-		{level, "r06", "site=hall", "", "--canary names r06, and by --only site=hall they do not take part"},
-		{level, "", "site=hall", "r05,r06", "--together names r06, and"},
-		{level, "r05,r06", "", "site=yard", "r06 cannot go first (--canary) and together with the last"},
-		{oldLevel, "r02", "", "", "robots that decide for the swarm go after the others"},
-		{oldLevel, "", "r05", "", "need feature level 3"},
-		{oldLevel, "", "", "r05", "need feature level 3"},
+		{level, "r06", "site=hall", "", "--canary includes r06, which --only site=hall excludes"},
+		{level, "", "site=hall", "r05,r06", "--together includes r06, which"},
+		{level, "r05,r06", "", "site=yard", "r06 cannot update both first (--canary) and last"},
+		{oldLevel, "r02", "", "", "voters update one at a time, after the other robots"},
+		{oldLevel, "", "r05", "", "require feature level 3"},
+		{oldLevel, "", "", "r05", "require feature level 3"},
 	} {
 		f := newFleet(t, c.level)
 		f.Selection = Selection{Canaries: f.selector(c.canaries), Only: f.selector(c.only), Together: f.selector(c.together)}
@@ -203,9 +203,9 @@ func TestReplace(t *testing.T) {
 
 	f = replacing("wave", nil)
 	f.Swarm.Status.Beside[0].Release.Digest = f.Release.Digest()
-	require.ErrorContains(t, f.Choose(&f.plan), "rollout 7 brings app")
+	require.ErrorContains(t, f.Choose(&f.plan), "rollout 7 is already rolling out app")
 	f.Swarm.Status.Beside = nil
-	require.ErrorContains(t, f.Choose(&f.plan), "there is none to replace")
+	require.ErrorContains(t, f.Choose(&f.plan), "nothing to replace")
 }
 
 func TestSelectorSyntax(t *testing.T) {

@@ -51,7 +51,7 @@ func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcom
 			return nil, err
 		}
 	}
-	return &api.Outcome{Schema: api.DoneSchema, Published: true, Text: "the trust metadata is published, by " + string(s.Self.ID)}, nil
+	return &api.Outcome{Schema: api.DoneSchema, Published: true, Text: "the trust metadata is published through " + string(s.Self.ID)}, nil
 }
 
 // publishOwn publishes through the operator's node. That node may respond before a slow mesh has
@@ -66,7 +66,7 @@ func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Out
 		if err != nil || s.Order == nil || !s.Quorum.OK {
 			return done, err
 		}
-		v.notify("waiting for the swarm to take it: %s", s.Quorum.Text)
+		v.notify("waiting for the voters to accept the trust metadata: %s", s.Quorum.Text)
 	}
 }
 

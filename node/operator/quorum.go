@@ -26,9 +26,9 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 		return nil
 	}
 	if !quorumPossible(&v.Status.Quorum) {
-		return noQuorum(v.Status, "nothing was done")
+		return noQuorum(v.Status, "no quorum, so nothing was changed")
 	}
-	v.notify("waiting for deciding robots: %s; timeout in %s", v.Status.Quorum.Text, quorumTimeout)
+	v.notify("waiting for quorum: %s; timeout in %s", v.Status.Quorum.Text, quorumTimeout)
 	short, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	for s, err := range v.Client.Watch(short) {
@@ -40,9 +40,9 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 		}
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return ended(ctx, "nothing was done")
+		return ended(ctx, "stopped waiting for quorum; nothing was changed")
 	}
-	return noQuorum(v.Status, "nothing was done")
+	return noQuorum(v.Status, "no quorum, so nothing was changed")
 }
 
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
@@ -59,7 +59,7 @@ func quorumPossible(q *node.Quorum) bool {
 
 // noQuorum returns an error that states the outcome of the request and names the missing voters.
 func noQuorum(s *node.Status, outcome string) error {
-	return problem(api.NoQuorum, "switch those on, or bring them within reach, and run it again; starling status shows who is there",
+	return problem(api.NoQuorum, "bring the missing voters online and run the command again; to see which are online, run: starling status",
 		"%s: %s", outcome, s.Quorum.Text)
 }
 
@@ -77,7 +77,7 @@ func (v *Operator) Propose(ctx context.Context, d *rollout.Decision) (*api.Outco
 	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), diagnoseTimeout) // ctx may have expired
 	defer cancel()
 	if s, askErr := v.Client.Status(short); askErr == nil && !s.Quorum.OK {
-		return nil, noQuorum(s, "it is not decided, and may still be when enough of them are back")
+		return nil, noQuorum(s, "the request is not confirmed, but may still take effect when quorum returns")
 	}
 	return nil, err
 }

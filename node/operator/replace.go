@@ -16,7 +16,7 @@ import (
 // CheckNotRollingOut returns an error if the component's open rollout is for this release.
 func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) error {
 	if r := s.OpenRollout(component); r != nil && r.Release.Digest == release {
-		return problem(api.Refused, fmt.Sprintf("starling rollout watch %d", r.ID), "rollout %d brings %s %s already", r.ID, component, &r.Release)
+		return problem(api.Refused, fmt.Sprintf("starling rollout watch %d", r.ID), "rollout %d is already rolling out %s %s", r.ID, component, &r.Release)
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func (p *Planner) Rebase(plan *rollout.Plan) error {
 	}
 	replaced, err := p.PlanOf(open)
 	if err != nil {
-		return fmt.Errorf("replace it: %w", err)
+		return fmt.Errorf("replace rollout %d: %w", open.ID, err)
 	}
 	if len(replaced.Choice.Only) == 0 { // a partial rollout never changes the active release
 		plan.From = open.Release.Ref()
@@ -50,7 +50,7 @@ func (p *Planner) Rebase(plan *rollout.Plan) error {
 func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {
-		return problem(api.Refused, "the same without --replace", "no rollout of %s is open, so there is none to replace", plan.Component)
+		return problem(api.Refused, "run the command again without --replace", "nothing to replace: no rollout of %s is in progress", plan.Component)
 	}
 	if err := p.Rebase(plan); err != nil {
 		return err

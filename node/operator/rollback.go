@@ -42,7 +42,7 @@ type RollbackResult struct {
 func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
 	id, to := q.ID, q.Version
 	if q.Component != "" && to == "" {
-		return nil, problem(api.Usage, "starling release ls", "no version of %s is named to go back to", q.Component)
+		return nil, problem(api.Usage, "starling release ls", "no rollback target is specified for component %s", q.Component)
 	}
 	r, err := v.FindRollout(ctx, id)
 	if v.Status.Rollout == nil && id == 0 && to != "" {
@@ -57,19 +57,19 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 	}
 	if r.Status == order.Reverted.String() && to == "" {
-		next := "nothing is left to go back to: ship a better release with starling ship PATH --version V"
+		next := "there is no earlier release to roll back to; to ship a fixed release, run: starling ship PATH --version V"
 		if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
-			next = fmt.Sprintf("to go back from what is active, too: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
+			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
 		}
 		return nil, problem(api.Refused, next,
-			"rollout %d of %s %s is reverted already: %s", r.ID, r.Component, &r.Release, r.Text)
+			"nothing to roll back: %s", r.Text)
 	}
 	if to == "" && r.Final && v.isFirstRelease(r.Component) {
-		next := "on each robot, back to the program it had before: starling rollback --local; or ship a better release: starling ship"
+		next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
 		if r.Component == manifest.AgentComponent {
-			next = "ship the older package: starling ship --component agent FILE.deb --version V; or on each robot: starling rollback --local --component agent"
+			next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
 		}
-		return nil, problem(api.Refused, next, "%s is the first release of %s, and rolled out: the swarm has none to go back to", &r.Release, r.Component)
+		return nil, problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
 	}
 	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: q.Reason}
 	comp, what, goal := r.Component, r.Release.Version, r.From.String()
@@ -91,7 +91,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, err
 		}
 		if was = aboveActive(all, comp, was); was.IsZero() || v.Status.Order.Level < rollout.ChoiceLevel {
-			return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, in.To.Version)
+			return nil, problem(api.Refused, "starling status", "%s %s is already the active release", comp, in.To.Version)
 		}
 		if v.Status.Rollout == nil {
 			return nil, rebootstrapError(all, comp, was)
@@ -110,7 +110,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		return nil, err
 	}
 	if q.Confirm != nil {
-		if err := q.Confirm(fmt.Sprintf("Take %s %s back everywhere, to %s, and block it?", comp, what, goal)); err != nil {
+		if err := q.Confirm(fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", comp, what, goal)); err != nil {
 			return nil, err
 		}
 	}
@@ -156,12 +156,12 @@ func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error
 		return nil
 	}
 	last := &all.Rollouts[0]
-	next := fmt.Sprintf("this one: starling rollback %d", r.ID)
+	next := fmt.Sprintf("to roll back %s, run: starling rollback %d", r.Component, r.ID)
 	if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == last.Component && s.Previous != nil }); i >= 0 {
-		next += fmt.Sprintf("; the other: starling rollback --to %s/%s", last.Component, v.Status.Components[i].Previous)
+		next += fmt.Sprintf("; to roll back %s, run: starling rollback --to %[1]s/%s", last.Component, v.Status.Components[i].Previous)
 	}
-	return problem(api.Usage, next, "rollout %d of %s %s is %s, and rollout %d of %s %s has begun after it: which?",
-		r.ID, r.Component, &r.Release, r.Status, last.ID, last.Component, &last.Release)
+	return problem(api.Usage, next, "specify the rollout to roll back: rollout %d (%s %s) or the later rollout %d (%s %s)",
+		r.ID, r.Component, &r.Release, last.ID, last.Component, &last.Release)
 }
 
 // aboveActive looks for releases of a component that are newer than the active release and that
@@ -188,8 +188,8 @@ func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) e
 		}
 	}
 	on := strings.Join(names, ",")
-	return problem(api.Refused, fmt.Sprintf("starling rollout start %s/%s --only %s, and then starling rollback; or ship a newer release", component, release.Version, on),
-		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
+	return problem(api.Refused, fmt.Sprintf("ship a newer release, or run starling rollout start %s/%s --only %s and then starling rollback", component, release.Version, on),
+		"cannot roll back: %s installed %s before the swarm was re-bootstrapped, and the voters can only roll back a rollout that they know", on, release.Version)
 }
 
 // explainStillActive tries to improve the error of a failed attempt to roll back the rollout with
@@ -206,7 +206,7 @@ func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error
 	}
 	for _, s := range v.Status.Components {
 		if s.Name == r.Component && s.Active != nil && s.Previous != nil && s.Active.Digest == r.Release.Digest {
-			return problem(api.Usage, fmt.Sprintf("starling rollback --to %s/%s", s.Name, s.Previous), "rollout %d is over, and another one came after it; %s %s is still active", id, s.Name, s.Active)
+			return problem(api.Usage, fmt.Sprintf("starling rollback --to %s/%s", s.Name, s.Previous), "rollout %d can no longer be rolled back by ID because a later rollout exists, but %s %s is still active", id, s.Name, s.Active)
 		}
 	}
 	return none
@@ -224,7 +224,7 @@ func (v *Operator) earlierGenerationRollout(ctx context.Context, q RollbackReque
 		return nil, none
 	}
 	if len(v.Status.Components) > 1 && q.Component == "" {
-		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(q.Version), "robots have several components, and no last rollout says which is meant")
+		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(q.Version), "the swarm has several components: specify the component to roll back")
 	}
 	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: order.Reverted.String(), Final: true}, nil
 }

@@ -65,13 +65,13 @@ func TestRollbackAsksWhichRollout(t *testing.T) {
 			require.NoError(t, err)
 			continue
 		}
-		require.Contains(t, api.ProblemOf(err).Reason, "rollout 3 of app 1.1 has begun after it: which?")
-		require.Equal(t, "this one: starling rollback 2; the other: starling rollback --to app/1.0", api.ProblemOf(err).Next)
+		require.Contains(t, api.ProblemOf(err).Reason, "or the later rollout 3 (app 1.1)")
+		require.Equal(t, "to roll back models, run: starling rollback 2; to roll back app, run: starling rollback --to app/1.0", api.ProblemOf(err).Next)
 	}
 }
 
 // An empty variable in a script must not turn into a rollback of whatever was rolled out last.
 func TestRollbackRefusesAComponentWithoutAVersion(t *testing.T) {
 	_, err := (&Operator{}).Rollback(t.Context(), RollbackRequest{Component: "models"})
-	require.ErrorContains(t, err, "no version of models is named")
+	require.ErrorContains(t, err, "no rollback target is specified for component models")
 }

@@ -21,7 +21,7 @@ type Selector struct {
 // ParseSelector parses "r03,r11" or "site=yard,model=mk1". Empty text yields the zero value,
 // so the caller must reject it where a selection is required.
 func ParseSelector(text string) (s Selector, err error) {
-	const want = "a label such as site=north, or robots by name: r03,r11"
+	const want = "a label such as site=north, or robot names such as r03,r11"
 	switch {
 	case strings.Contains(text, "="):
 		if s.Labels, err = human.Labels(text); err != nil {
@@ -35,7 +35,7 @@ func ParseSelector(text string) (s Selector, err error) {
 		}
 		return s, nil
 	case strings.ContainsAny(text, "%％"):
-		return s, &human.Error{Text: text, Why: "is a share", Write: want}
+		return s, &human.Error{Text: text, Why: "is a percentage", Write: want}
 	}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		if name = human.Word(name); name != "" {
@@ -90,15 +90,15 @@ func (s Selector) matches(labels map[string]string) bool {
 // such as "--only".
 func (s Swarm) Select(purpose string, sel Selector) (selected member.Set, err error) {
 	if key, ok := sel.emptyLabel(); ok {
-		return nil, problem(api.Usage, "the labels in use: "+s.LabelsInUse(), "%s %s: label %s has no value", purpose, sel, key)
+		return nil, problem(api.Usage, "labels in use: "+s.LabelsInUse(), "%s %s: label %s has no value", purpose, sel, key)
 	}
 	if sel.IsZero() && (sel.Names != nil || sel.Labels != nil) {
-		return nil, problem(api.Usage, "name robots or labels, or use the zero Selector", "%s: the selection is empty", purpose)
+		return nil, problem(api.Usage, "specify robots or labels, or use the zero Selector", "%s: the selection is empty", purpose)
 	}
 	for _, name := range sel.Names {
 		m := s.robot(name)
 		if m == nil {
-			return nil, problem(api.Usage, "starling node ls", "%s %s: no robot is called %s", purpose, sel, name)
+			return nil, problem(api.Usage, "starling node ls", "%s %s: there is no robot named %s", purpose, sel, name)
 		}
 		selected = selected.With(int(m.Index))
 	}
@@ -108,7 +108,7 @@ func (s Swarm) Select(purpose string, sel Selector) (selected member.Set, err er
 		}
 	}
 	if selected.Count() == 0 && !sel.IsZero() {
-		return nil, problem(api.Usage, "the labels in use: "+s.LabelsInUse(), "%s %s: no robot has this label", purpose, sel)
+		return nil, problem(api.Usage, "labels in use: "+s.LabelsInUse(), "%s %s: no robot has this label", purpose, sel)
 	}
 	return selected, nil
 }

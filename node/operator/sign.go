@@ -89,8 +89,8 @@ func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envel
 			return ErrCounterExhausted
 		}
 		if known = higher; known > halt.CounterAt(time.Now().Add(10*node.LongestRest)) {
-			v.notify("warning: somebody has signed with a date that is years ahead: a clock is wrong, or a key is stolen")
-			v.notify("hint: after a theft, replace the key here as well: starling key rotate operator --stolen")
+			v.notify("warning: an earlier command was signed with a date years in the future: either a clock is wrong or an operator key was stolen")
+			v.notify("hint: if the key was stolen, run: starling key rotate operator --stolen")
 		}
 	}
 }
@@ -119,8 +119,8 @@ func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(sign
 
 // ErrCounterExhausted means that a message with the highest possible counter has been signed. The
 // key must be rotated before it can sign again.
-var ErrCounterExhausted = problem(api.Refused, "if that key is yours: starling key rotate operator --stolen; else: starling operator rm NAME --stolen",
-	"nothing has changed: somebody has signed the highest number that there is, as only a thief would")
+var ErrCounterExhausted = problem(api.Refused, "if the stolen key is yours, run: starling key rotate operator --stolen; otherwise run: starling operator rm NAME --stolen",
+	"nothing was changed: an earlier command was signed with the highest possible counter, which indicates a stolen operator key")
 
 // counterTries is the maximum number of attempts to sign a message with a higher counter. It allows
 // for several laptops that send commands at the same time.

@@ -91,11 +91,11 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 		switch level := v.Status.Order.Level; {
 		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see rollBackReplaced
 		case level < rollout.ChoiceLevel:
-			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
-				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
+			return problem(api.Refused, fmt.Sprintf("roll back with starling rollback, or wait for the rollout to end: starling rollout wait %d", r.ID),
+				"%srollout %d (%s %s) has not ended, and feature level %d allows only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, level)
 		case r.Component == component && (!replace || r.Status == order.RollingOff.String()):
-			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or end it with the new one: --replace; or take it back: starling rollback %d", r.ID, r.ID),
-				"%srollout %d of %s %s is %s, and a component has one at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, r.Status)
+			return problem(api.Refused, fmt.Sprintf("add --replace to replace that rollout, roll it back with starling rollback %d, or wait for it to end: starling rollout wait %d", r.ID, r.ID),
+				"%srollout %d (%s %s) has not ended, and a component can have only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release)
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
 	}
 	for _, r := range all.Releases {
 		if r.Digest == p.Plan.Release.Digest && len(r.Held) < len(p.Release.Variants) {
-			v.notify("warning: this node serves %d of %d images of it; starling release import FILE.star", len(r.Held), len(p.Release.Variants))
+			v.notify("warning: this node has only %d of the release's %d images; to add the rest, run: starling release import FILE.star", len(r.Held), len(p.Release.Variants))
 		}
 	}
 }
@@ -179,11 +179,11 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 		a := <-done
 		switch {
 		case a.err != nil && strings.Contains(api.ProblemOf(a.err).Reason, `unknown field "beside"`):
-			v.notify("no pack from %s, robots fetch whole chunks: the agent is older than this command; start it again", p.Plan.From.Version)
+			v.notify("no delta from %s, so robots download changed chunks in full: the local node is older than this command; restart the node", p.Plan.From.Version)
 		case a.err != nil:
-			v.notify("no pack from %s, robots fetch whole chunks: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)
+			v.notify("no delta from %s, so robots download changed chunks in full: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)
 		case a.packs.Making:
-			v.notify("a pack from %s is being made meanwhile: robots that still fetch when it is ready take it", a.packs.From)
+			v.notify("Building a delta from %s in the background; robots that are still downloading will use it", a.packs.From)
 		default:
 			if words := formatPackSavings(a.packs); words != "" {
 				v.notify("%s", words)
@@ -197,13 +197,13 @@ func formatPackSavings(packs *node.Packs) string {
 	var out []string
 	for _, p := range packs.Packs {
 		if p.Fetch < p.Wire {
-			out = append(out, p.Variant+" "+human.FormatBytes(p.Fetch)+" in place of "+human.FormatBytes(p.Wire))
+			out = append(out, human.FormatBytes(p.Fetch)+" instead of "+human.FormatBytes(p.Wire)+" (variant "+p.Variant+")")
 		}
 	}
 	if len(out) == 0 {
 		return ""
 	}
-	return "packed: robots on " + packs.From + " fetch " + strings.Join(out, ", ")
+	return "Delta update: robots on " + packs.From + " download " + strings.Join(out, ", ")
 }
 
 // proposeStart signs the plan and the intent to start it, and returns when the rollout has begun.

@@ -22,7 +22,7 @@ func TestAnOpenRolloutStandsInTheWay(t *testing.T) {
 		replace   bool
 		next      string // empty if the new rollout may start
 	}{
-		"same component":                 {3, "running", "app", false, "or end it with the new one: --replace"},
+		"same component":                 {3, "running", "app", false, "add --replace to replace that rollout"},
 		"same component, replaced":       {3, "running", "app", true, ""},
 		"being taken back":               {3, "reverting", "app", true, "starling rollout wait 7"},
 		"another component":              {3, "running", "maps", false, ""},

@@ -20,7 +20,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 	}
 
 	if r := p.mustRollBack(v); r != nil {
-		out = append(out, fmt.Sprintf("rollout %d is taken back first, and %s %s blocked: to replace it as it is takes feature level %d, and the swarm is at %d",
+		out = append(out, fmt.Sprintf("rollout %d will be rolled back first, which blocks %s %s: replacing a rollout directly requires feature level %d, but the swarm is at level %d",
 			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.Status.Order.Level))
 	}
 	for _, w := range p.Preview.Warnings {
@@ -33,17 +33,17 @@ func (p *Draft) Warnings(v *Operator) []string {
 		out = append(out, w)
 	}
 	if len(p.offline) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; %s", human.JoinFirst(p.offline, 8, " "), p.describeOfflineWait(v.Roster)))
+		out = append(out, fmt.Sprintf("offline now: %s; %s", human.JoinFirst(p.offline, 8, " "), p.describeOfflineWait(v.Roster)))
 	}
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
-		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", human.JoinFirst(unlike, 8, " ")))
+		out = append(out, fmt.Sprintf("no canary has the same model and role labels as %s; consider adding one of these robots to --canary", human.JoinFirst(unlike, 8, " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
 	if pins := v.Roster.Names(v.Swarm().Pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", human.JoinFirst(pins, 8, " ")))
+		out = append(out, fmt.Sprintf("pinned robots will be skipped: %s; to unpin a robot, run: starling pin ROBOT --clear", human.JoinFirst(pins, 8, " ")))
 	}
 	if pins := v.Roster.Names(p.ignoresPins); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", human.JoinFirst(pins, 8, " ")))
+		out = append(out, fmt.Sprintf("these pinned robots may update anyway, because their version of Starling may not support pins: %s; update Starling there first", human.JoinFirst(pins, 8, " ")))
 	}
 	out = append(out, p.metricWarnings()...)
 	return out
@@ -81,9 +81,9 @@ func (p *Draft) describeOfflineWait(roster *member.Roster) string {
 		}
 	}
 	if waits < p.Plan.InstallDeadlineSeconds {
-		return fmt.Sprintf("a batch waits %s for one that stays away, and then goes on without", human.FormatDuration(time.Duration(waits)*time.Second))
+		return fmt.Sprintf("a batch waits %s for an offline robot, then continues without it", human.FormatDuration(time.Duration(waits)*time.Second))
 	}
-	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
+	return fmt.Sprintf("a batch waits up to %s for an offline robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
 }
 
 // unlikeCanaries returns the robots in the waves that differ from every canary in their model and

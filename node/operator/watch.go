@@ -50,7 +50,7 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			return settle(ctx, cl, r, show)
 		}
 	}
-	return nil, ended(ctx, "stopped watching; rollout %d goes on", id)
+	return nil, ended(ctx, "stopped watching; rollout %d continues", id)
 }
 
 // statusRepeatInterval is the longest time between two updates of a watch. The status contains only
@@ -138,7 +138,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	if !shown { // r is out of date
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
 		if len(r.Missing) == 0 && r.Status == order.Finished.String() && !followed {
-			r.Text = fmt.Sprintf("rollout %d of %s %s is done", r.ID, r.Component, &r.Release)
+			r.Text = fmt.Sprintf("Rollout %d (%s %s): completed", r.ID, r.Component, &r.Release)
 		}
 	}
 	return r, err
@@ -185,7 +185,7 @@ func awaitRobots(ctx context.Context, cl *api.Client, coming func(*node.NodeView
 		select {
 		case <-look.C:
 		case <-ctx.Done():
-			return ended(ctx, "stopped watching; these go on by themselves: %s", strings.Join(names, ", "))
+			return ended(ctx, "stopped watching; these robots continue automatically: %s", strings.Join(names, ", "))
 		}
 	}
 	return nil
