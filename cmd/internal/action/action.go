@@ -51,6 +51,6 @@ type Result struct {
 	Plan []byte // the signed plan, for a Plan action
 }
 
-// A Func performs an action without prompting. If passphrase is empty, the key must be unlocked, or
+// A Func performs an action without prompting. If passphrase is empty, the key must be cached, or
 // its passphrase must have been given on the command line or in the environment.
 type Func func(ctx context.Context, passphrase []byte, r Request) (Result, error)

@@ -72,13 +72,13 @@ func (v *value) Set(text string) error {
 		case Join:
 			text = strings.TrimSuffix(v.earlier+","+text, ",")
 		case Refuse:
-			return fmt.Errorf("it is already set to %q: give --%s only once", v.earlier, v.flag.Name)
+			return fmt.Errorf("already set to %q: specify --%s only once", v.earlier, v.flag.Name)
 		}
 	}
 	v.earlier = text
 	if want, integer := integerTypes[v.Type()]; integer {
 		if v.Value.Set(leadingZeros.ReplaceAllString(human.Trim(text), "$1$2")) != nil {
-			return fmt.Errorf("want a number%s, in digits only", want)
+			return fmt.Errorf("expected a number%s, in digits only", want)
 		}
 		return nil
 	}
@@ -96,7 +96,7 @@ type required struct{ pflag.Value }
 
 func (v required) Set(text string) error {
 	if strings.TrimSpace(text) == "" {
-		return errors.New("it is empty: give a value, or leave the flag out")
+		return errors.New("the value is empty: specify a value, or omit the flag")
 	}
 	return v.Value.Set(text)
 }

@@ -39,7 +39,7 @@ func (k *Flags) LoadFile(path string) error {
 	}
 	data, err := bounded.ReadFile(path, "a plan file", yamlfile.MaxBytes)
 	if err != nil {
-		return fmt.Errorf("read the plan: %w", err)
+		return fmt.Errorf("read the plan file: %w", err)
 	}
 	all, err := yamlfile.Pairs(path, data)
 	if err != nil {
@@ -57,10 +57,10 @@ func (k *Flags) LoadFile(path string) error {
 			if near := human.Nearest(s.Key, slices.Collect(maps.Keys(may))); may[near] {
 				hint = "; did you mean " + near + "?"
 			}
-			return problem.New(api.Usage, "starling rollout plan --write FILE.yaml writes one with all keys", "%s: there is no %q in a plan%s", line, s.Key, hint)
+			return problem.New(api.Usage, "to create a plan file with all keys, run: starling rollout plan --write FILE.yaml", "%s: unknown key %q%s", line, s.Key, hint)
 		}
 		if first := seen[flag.Name]; first > 0 {
-			return problem.New(api.Usage, "remove one of them", "%s: %s appears twice, first on line %d", line, flag.Name, first)
+			return problem.New(api.Usage, "remove one of the two lines", "%s: %s appears twice, first on line %d", line, flag.Name, first)
 		}
 		if seen[flag.Name] = s.Line; flag.Changed {
 			continue
@@ -76,12 +76,12 @@ func (k *Flags) LoadFile(path string) error {
 		for _, v := range values {
 			if is, ok := human.Bool(v); flag.Value.Type() == "bool" {
 				if !ok {
-					return problem.New(api.Usage, "correct the file", "%s: %s %q: want true or false", line, s.Key, v)
+					return problem.New(api.Usage, "correct the file", "%s: %s %q: expected true or false", line, s.Key, v)
 				}
 				v = fmt.Sprint(is)
 			}
 			if err := f.Set(flag.Name, v); err != nil {
-				return problem.New(api.Usage, "correct the file", "%s: %s", line, cli.NotANumber.ReplaceAllString(err.Error(), ": want a number"))
+				return problem.New(api.Usage, "correct the file", "%s: %s", line, cli.NotANumber.ReplaceAllString(err.Error(), ": expected a number"))
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (k *Flags) LoadFile(path string) error {
 // "only" list would select all robots, and [2, 5%] would become "2,5%", which is read as 2.5%.
 func checkList(flag string, items []string) error {
 	if flag == "only" && len(items) == 0 {
-		return errors.New("the list selects no robots: name some, or remove the line to include all")
+		return errors.New("the list selects no robots: add robots, or remove the line to include all robots")
 	}
 	if isNames := flag == "only" || flag == "together" || flag == "canary" && !isShare(strings.Join(items, ",")); isNames {
 		if len(items) > 1 && slices.ContainsFunc(items, func(item string) bool { return strings.TrimSpace(item) == "" }) {
@@ -103,7 +103,7 @@ func checkList(flag string, items []string) error {
 	}
 	for i := 1; i < len(items); i++ {
 		if decimalComma.MatchString(items[i-1] + "," + items[i]) {
-			return fmt.Errorf("%q and %q are separate items: give each a unit, or write a fraction with a point", items[i-1], items[i])
+			return fmt.Errorf("%q and %q are separate items: give each a unit, or use a decimal point", items[i-1], items[i])
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func Names() map[string]bool {
 // default values.
 func (k *Flags) planText() string {
 	var out strings.Builder
-	out.WriteString("# How releases are rolled out: starling ship PATH --version V --plan THIS-FILE\n# A flag that is typed counts more than its line here; a line with # has what counts without it.\n")
+	out.WriteString("# Rollout plan. Usage: starling ship PATH --version V --plan THIS-FILE\n# Flags on the command line override this file. Settings that are commented out show their defaults.\n")
 	may := Names()
 	k.Cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !may[f.Name] {
@@ -162,17 +162,17 @@ func planValue(f *pflag.Flag) string {
 // WriteFile saves the flags as a file for --plan.
 func WriteFile(c *cli.Env, k *Flags, path string) error {
 	if !IsFile(path) {
-		return problem.Usage(fmt.Sprintf("--write %s: want a name that ends in .yaml", path))
+		return problem.Usage(fmt.Sprintf("invalid --write %q: expected a file name that ends in .yaml", path))
 	}
 	if _, err := k.Plan(time.Now()); err != nil {
 		return err
 	}
 	if !safefile.Missing(path) {
-		return problem.New(api.Refused, "name another, or remove it", "%s is there already, and may have somebody's comments", path)
+		return problem.New(api.Refused, "choose another file name, or remove the file", "%s already exists", path)
 	}
 	if err := safefile.Write(path, []byte(k.planText()), 0o644); err != nil {
 		return err
 	}
-	c.Note("%s has these flags: starling ship PATH --version V --plan %s", path, human.ShellQuote(path))
+	c.Note("Wrote %s. To use it, run: starling ship PATH --version V --plan %s", path, human.ShellQuote(path))
 	return nil
 }

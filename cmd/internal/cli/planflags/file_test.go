@@ -28,20 +28,20 @@ func planFrom(t *testing.T, file string, args ...string) (*Flags, *rollout.Plan)
 
 func TestAnyPlanReadsBack(t *testing.T) {
 	choices := map[string][]string{
-		"careful":      {"true", "false"},
-		"canary":       {"2.5%", "r03,010", "site=no"},
-		"watch":        {"90m", "1 h 30 min", "30m,path_error_m", "path_error_m"},
-		"metrics":      {"cpu_percent=+50%,speed_mps=-10%"},
-		"robot-hours":  {"010", "1.10", "90m"},
-		"batch":        {"010", "30%"},
-		"max-failures": {"0", "010"},
-		"floor":        {"role=fire:2", `site="a, b":1`},
-		"max-rate":     {"200KiB/s", "up=1MB,down=2MB"},
-		"only":         {"site=north", "010", "null"},
-		"together":     {"site=hall-1"},
-		"requires":     {"atomic,revert"},
-		"demand":       {"revision,locks"},
-		"waived":       {"see: ticket #12", "null", "1.10", "[x]", " a ", "“a”", "it's", "a\u3000b", "*"},
+		"careful":            {"true", "false"},
+		"canary":             {"2.5%", "r03,010", "site=no"},
+		"watch":              {"90m", "1 h 30 min", "30m,path_error_m", "path_error_m"},
+		"metrics":            {"cpu_percent=+50%,speed_mps=-10%"},
+		"robot-hours":        {"010", "1.10", "90m"},
+		"batch":              {"010", "30%"},
+		"max-failures":       {"0", "010"},
+		"floor":              {"role=fire:2", `site="a, b":1`},
+		"max-rate":           {"200KiB/s", "up=1MB,down=2MB"},
+		"only":               {"site=north", "010", "null"},
+		"together":           {"site=hall-1"},
+		"requires":           {"atomic,revert"},
+		"require-provenance": {"revision,lockfiles"},
+		"waived":             {"see: ticket #12", "null", "1.10", "[x]", " a ", "“a”", "it's", "a\u3000b", "*"},
 	}
 	file := filepath.Join(t.TempDir(), "plan.yaml")
 	for seed := range uint64(300) {

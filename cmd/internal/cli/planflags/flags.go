@@ -26,15 +26,15 @@ type Flags struct {
 
 	canary, waves, batch                                  string
 	canaryMin, canaryFailures, maxFailures                uint16
-	watch, robotHours, waveWatch, finalWatch              string
+	soak, robotHours, waveSoak, finalSoak                 string
 	minHealthy, healthyDeadline, silenceDeadline          string
 	installDeadline, expires, lease                       string
 	maxRate, onlyWhen                                     string
 	prefetch, onLost, onCanaryFail, onWaveFail, holdAfter string
 	floors                                                []string
-	bench, careful, sim, benchResult                      bool
+	quick, careful, sim, benchResult                      bool
 	waived                                                string
-	watched                                               watchFlag
+	soakValue                                             soakFlag
 
 	lines map[string]string // the position of each flag in File, such as field.yaml:3
 }
@@ -44,63 +44,64 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	k.Cmd = cmd
 	f := cmd.Flags()
 	if f.Lookup("component") == nil {
-		f.StringVar(&k.Component, "component", manifest.DefaultComponent, "which part of the robots' software")
+		f.StringVar(&k.Component, "component", manifest.DefaultComponent, "component to update")
 	}
-	f.BoolVar(&k.bench, "bench", false, "a try on the bench: minutes instead of days; other flags count on top of it")
-	f.BoolVar(&k.careful, "careful", false, "days instead of hours, small waves, and a person lets it go on after the canaries; other flags count on top of it")
-	f.StringVar(&k.canary, "canary", "5%", "who goes first: a share of the robots, robots by name (r03,r11), or only robots with a label (site=yard); 0% with --canary-min 0 is no canary")
-	f.Uint16Var(&k.canaryMin, "canary-min", 1, "canaries at least")
-	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "canaries that may fail")
+	f.BoolVar(&k.quick, "quick", false, "use short soak times and deadlines, for testing (minutes instead of days); other flags override this preset")
+	f.BoolVar(&k.careful, "careful", false, "use long soak times and small waves, and hold for approval after the canaries; other flags override this preset")
+	f.StringVar(&k.canary, "canary", "5%", "robots that update first: a percentage, names (r03,r11) or a label (site=yard); 0% with --canary-min 0 disables canaries")
+	f.Uint16Var(&k.canaryMin, "canary-min", 1, "minimum number of canaries")
+	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "number of canary failures to tolerate")
 	k.selectionFlags.flags(cmd)
 	k.Requires = releasecmd.RequiresFlag(cmd)
-	k.watch, k.watched.time = "2h", &k.watch
-	f.Var(&k.watched, "watch", "how long each canary is watched, and must stay healthy; names among it are --metrics: 30m,path_error_m")
-	f.StringVar(&k.Metrics, "metrics", "", "robots' metrics that hold the rollout if they rise by 20 %, or as said: path_error_m,cpu_percent=+50%,speed_mps=-10%")
-	f.StringVar(&k.robotHours, "robot-hours", "20", "healthy hours that all canaries need together (10 times --watch, if only that is given); or a time such as 90m")
-	f.StringVar(&k.waves, "waves", "10%,20%,40%,100%", "rising shares of the robots that follow")
-	f.StringVar(&k.waveWatch, "wave-watch", "30m", "how long each robot of a wave is watched")
-	f.StringVar(&k.finalWatch, "final-watch", "24h", "how long all robots are watched at the end")
-	f.Uint16Var(&k.maxFailures, "max-failures", 1, "robots of a wave that may fail, and at most 5 % of them")
-	f.StringVar(&k.batch, "batch", "25%", "how many robots may switch at once: a share, or a number")
-	f.StringArrayVar(&k.floors, "floor", nil, "`LABEL=VALUE:N` keeps N robots with this label in service; may be repeated")
-	f.StringVar(&k.minHealthy, "min-healthy", "1m", "healthy time on trial after which a robot commits")
-	f.StringVar(&k.healthyDeadline, "healthy-deadline", "15m", "a robot that has not committed by then goes back")
-	f.StringVar(&k.silenceDeadline, "silence-deadline", "30m", "silence after arming that counts as failure; above --healthy-deadline")
-	f.StringVar(&k.installDeadline, "install-deadline", "2h", "a robot that is not ready by then is deferred to a later batch")
-	f.StringVar(&k.prefetch, "prefetch", "next", "who may fetch early: stage, next or all")
-	f.StringVar(&k.maxRate, "max-rate", "", "how much of images a machine sends, and takes in, while the rollout is open: `RATE` such as 200KiB/s, or up=RATE,down=RATE,peer=RATE")
-	f.StringVar(&k.onlyWhen, "only-when", "", "robots fetch it only when all of these hold: charging, still, idle")
-	f.StringVar(&k.expires, "expires", "14d", "after which nothing of the plan starts any more")
-	f.StringVar(&k.lease, "lease", "0s", "how long the swarm goes on while it hears nothing of the operator; 0s is as long as the plan")
-	f.StringVar(&k.onLost, "on-operator-lost", "finish", "what the swarm does when --lease is over: advance, hold, or finish the stage and hold")
-	f.StringVar(&k.onCanaryFail, "on-canary-fail", "revert", "what a failed canary does: revert or hold")
-	f.StringVar(&k.onWaveFail, "on-wave-fail", "hold", "what a failed wave does: revert or hold")
-	f.StringVar(&k.holdAfter, "hold-after", "", "wait for a person after this stage: canary or wave")
-	f.BoolVar(&k.sim, "sim", false, "wait for the signed result of a simulation first")
-	f.BoolVar(&k.benchResult, "bench-result", false, "wait for the signed result of a bench test, by robots with label role=hil or another bench")
-	f.StringVar(&k.waived, "waived", "", "why no result is needed, for people")
-	f.BoolVar(&k.AllowBlocked, "allow-blocked", false, "let a release out again that failed before, and is blocked; needs --reason")
-	f.StringVar(&k.Reason, "reason", "", "why, for people")
+	k.soak, k.soakValue.time = "2h", &k.soak
+	f.Var(&k.soakValue, "soak", "time for which each canary must stay healthy before the waves start")
+	f.StringVar(&k.Metrics, "metrics", "", "hold the rollout if one of these metrics rises by 20%, or changes by the given limit: path_error_m,cpu_percent=+50%,speed_mps=-10%")
+	f.StringVar(&k.robotHours, "robot-hours", "20", "total healthy time required across all canaries, in hours or as a duration such as 90m (10 times --soak if only --soak is set)")
+	f.StringVar(&k.waves, "waves", "10%,20%,40%,100%", "cumulative percentages of robots to update in each wave")
+	f.StringVar(&k.waveSoak, "wave-soak", "30m", "time for which each robot of a wave must stay healthy before the next stage")
+	f.StringVar(&k.finalSoak, "final-soak", "24h", "time for which all robots must stay healthy before the rollout completes")
+	f.Uint16Var(&k.maxFailures, "max-failures", 1, "number of robot failures to tolerate per wave; the default is also limited to 5% of the wave")
+	f.StringVar(&k.batch, "batch", "25%", "maximum robots to update at the same time: a percentage or a number")
+	f.StringArrayVar(&k.floors, "floor", nil, "keep at least N robots with a label in service, as `LABEL=VALUE:N` (can be repeated)")
+	f.StringVar(&k.minHealthy, "min-healthy", "1m", "time for which a robot must be healthy in its trial before it commits the release")
+	f.StringVar(&k.healthyDeadline, "healthy-deadline", "15m", "roll back a robot that has not passed its trial within this time")
+	f.StringVar(&k.silenceDeadline, "silence-deadline", "30m", "count a robot as failed if it stops reporting for this time during its update; must exceed --healthy-deadline")
+	f.StringVar(&k.installDeadline, "install-deadline", "2h", "defer a robot to a later batch if it is not ready to update within this time")
+	f.StringVar(&k.prefetch, "prefetch", "next", "robots that may download ahead of their update: stage (the current stage), next (also the next stage) or all")
+	f.StringVar(&k.maxRate, "max-rate", "", "limit each node's image uploads and downloads during the rollout: a `RATE` such as 200KiB/s, or up=RATE,down=RATE,peer=RATE")
+	f.StringVar(&k.onlyWhen, "only-when", "", "download only while a robot meets all of the listed conditions: charging, still, idle")
+	f.StringVar(&k.expires, "expires", "14d", "time after which the plan expires and no further updates start")
+	f.StringVar(&k.lease, "lease", "0s", "time for which the rollout continues without contact with the operator; 0s means until the plan expires")
+	f.StringVar(&k.onLost, "on-operator-lost", "finish", "action when --lease expires: advance, hold, or finish (complete the stage, then hold)")
+	f.StringVar(&k.onCanaryFail, "on-canary-fail", "rollback", "action when the canary stage fails: rollback or hold")
+	f.StringVar(&k.onWaveFail, "on-wave-fail", "hold", "action when a wave fails: rollback or hold")
+	f.StringVar(&k.holdAfter, "hold-after", "", "hold the rollout for approval after this stage: canary or wave")
+	f.BoolVar(&k.sim, "sim", false, "require a signed simulation result before any robot updates")
+	f.BoolVar(&k.benchResult, "bench-result", false, "require a signed bench test result, from robots with the label role=hil or from an external test bench")
+	f.StringVar(&k.waived, "waived", "", "reason for skipping the simulation or bench test, recorded in the plan")
+	f.BoolVar(&k.AllowBlocked, "allow-blocked", false, "roll out a release that is blocked after a rollback (requires --reason)")
+	f.StringVar(&k.Reason, "reason", "", "reason for the rollout, recorded in the plan")
 	k.Demand.Define(cmd)
 	cli.AliasFlags(cmd, map[string]string{
-		"soak": "watch", "exposure": "robot-hours", "wave-soak": "wave-watch", "final-soak": "final-watch", "hil": "bench-result", "despite-quarantine": "allow-blocked",
+		"bench": "quick", "watch": "soak", "wave-watch": "wave-soak", "final-watch": "final-soak", "watch-in-use": "soak-in-use",
+		"exposure": "robot-hours", "hil": "bench-result", "despite-quarantine": "allow-blocked",
 	})
 }
 
 // Plan returns the plan that the flags request, without a release or robots.
 func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p := rollout.DefaultPlan()
-	k.moveWatchMetrics() // for --watch on the command line
+	k.moveSoakMetrics() // for --soak on the command line
 	if err := k.LoadFile(k.File); err != nil {
 		return nil, err
 	}
-	k.moveWatchMetrics() // for watch in the plan file
+	k.moveSoakMetrics() // for soak in the plan file
 	r := &reader{err: k.preset(), lines: k.lines}
 	if f := k.Cmd.Flags(); k.together != "" { // download early, and allow time for the whole group to become ready
 		if !f.Changed("prefetch") {
 			k.prefetch = "all"
 		}
-		if !f.Changed("install-deadline") && !k.bench {
+		if !f.Changed("install-deadline") && !k.quick {
 			k.installDeadline = "24h"
 		}
 	}
@@ -114,12 +115,12 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	default:
 		p.CanaryMin = k.canaryMin
 	}
-	p.CanaryGate.SoakSeconds, p.CanaryGate.MaxFailures = r.seconds("--watch", k.watch), k.canaryFailures
+	p.CanaryGate.SoakSeconds, p.CanaryGate.MaxFailures = r.seconds("--soak", k.soak), k.canaryFailures
 	p.CanaryGate.ExposureSeconds = uint64(r.robotHours(k.robotHours))
-	if f := k.Cmd.Flags(); f.Changed("watch") && !f.Changed("robot-hours") && !k.bench {
+	if f := k.Cmd.Flags(); f.Changed("soak") && !f.Changed("robot-hours") && !k.quick {
 		p.CanaryGate.ExposureSeconds = 10 * uint64(p.CanaryGate.SoakSeconds)
 	}
-	p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds = r.seconds("--wave-watch", k.waveWatch), r.seconds("--final-watch", k.finalWatch)
+	p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds = r.seconds("--wave-soak", k.waveSoak), r.seconds("--final-soak", k.finalSoak)
 	p.WaveGate.MaxFailures, p.SoakGate.MaxFailures = k.maxFailures, k.maxFailures
 	if k.Cmd.Flags().Changed("max-failures") {
 		p.WaveGate.MaxFailuresPermille, p.SoakGate.MaxFailuresPermille = 0, 0
@@ -134,8 +135,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.LeaseSeconds = r.seconds("--lease", k.lease)
 	p.Prefetch = choose(r, "--prefetch", k.prefetch, map[string]rollout.Prefetch{"stage": rollout.FetchStage, "next": rollout.FetchNext, "all": rollout.FetchAll})
 	p.OnOperatorLost = choose(r, "--on-operator-lost", k.onLost, map[string]rollout.Then{"advance": rollout.Advance, "hold": rollout.Hold, "finish": rollout.FinishHold})
-	fail := map[string]rollout.Then{"revert": rollout.Revert, "hold": rollout.Hold}
-	p.CanaryGate.OnFail, p.WaveGate.OnFail = choose(r, "--on-canary-fail", k.onCanaryFail, fail), choose(r, "--on-wave-fail", k.onWaveFail, fail)
+	p.CanaryGate.OnFail, p.WaveGate.OnFail = r.onFail("--on-canary-fail", k.onCanaryFail), r.onFail("--on-wave-fail", k.onWaveFail)
 	r.holdAfter(&p, k.holdAfter)
 	for _, f := range k.floors {
 		p.Floors = append(p.Floors, r.floors(f)...)
@@ -146,7 +146,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.Created = now.Unix()
 	p.Expires = p.Created + int64(r.seconds("--expires", k.expires))
 	if _, err := rand.Read(p.Seed[:]); err != nil {
-		return nil, fmt.Errorf("choose the seed of the cohorts: %w", err)
+		return nil, fmt.Errorf("generate the plan's random seed: %w", err)
 	}
 	return &p, r.err
 }

@@ -75,8 +75,14 @@ func TestFormerNamesOfFlags(t *testing.T) {
 	require.EqualValues(t, 10800, now.CanaryGate.SoakSeconds)
 	require.True(t, now.HIL && now.DespiteQuarantine)
 
+	require.Equal(t, plan("--quick", "--soak-in-use", "--on-wave-fail", "rollback"), plan("--bench", "--watch-in-use", "--on-wave-fail", "revert"))
+	file := filepath.Join(t.TempDir(), "plan.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("bench: true\nwatch: 3h\nwave-watch: 7m\nfinal_watch: 8m\nwatch-in-use: true\non-wave-fail: revert\n"), 0o600))
+	k, old := planFrom(t, file)
+	require.Equal(t, plan("--quick", "--soak", "3h", "--wave-soak", "7m", "--final-soak", "8m", "--on-wave-fail", "rollback"), old)
+	require.True(t, k.InUse)
 	_, err := parsePlan(t, "--soak", "2 ages")
-	require.ErrorContains(t, err, `--watch "2 ages"`)
+	require.ErrorContains(t, err, `--soak "2 ages"`)
 }
 
 // --careful sets long soak times and requires approval. Explicit flags override it.
@@ -87,8 +93,8 @@ func TestCarefulPlans(t *testing.T) {
 	require.Equal(t, rollout.Hold, p.CanaryGate.OnPass)
 	require.Equal(t, []uint16{50, 100, 250, 500, 1000}, p.Waves)
 	require.EqualValues(t, 3, p.BatchMax)
-	_, err = parsePlan(t, "--careful", "--bench")
-	require.ErrorContains(t, err, "want one of them")
+	_, err = parsePlan(t, "--careful", "--quick")
+	require.ErrorContains(t, err, "cannot be used together")
 }
 
 func TestOnTheBenchItTakesMinutes(t *testing.T) {
@@ -140,7 +146,7 @@ func TestNonsenseKnobs(t *testing.T) {
 	} {
 		_, err := parsePlan(t, args...)
 		require.Error(t, err, "%v", args)
-		require.Contains(t, err.Error(), "want ", "%v", args)
+		require.Contains(t, err.Error(), "expected ", "%v", args)
 		require.Equal(t, 2, problem.Of(err).Code.Info().Exit, "%v", args)
 	}
 }
@@ -193,8 +199,8 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "field.yaml")
 	text := k.planText()
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	require.Contains(t, text, "\n# how long each canary is watched, and must stay healthy; names among it are --metrics: 30m,path_error_m\nwatch: 3h\n")
-	require.Contains(t, text, "\n#wave-watch: 30m\n")
+	require.Contains(t, text, "\n# time for which each canary must stay healthy before the waves start\nsoak: 3h\n")
+	require.Contains(t, text, "\n#wave-soak: 30m\n")
 	again := flags()
 	again.File = path
 	require.Equal(t, want, plan(again))
@@ -203,13 +209,13 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	require.EqualValues(t, 5*3600, plan(over).CanaryGate.SoakSeconds)
 
 	for text, says := range map[string]string{
-		"canray: 5%":             `there is no "canray" in a plan`,
-		"version: 1.2":           `there is no "version" in a plan`,
-		"max-failures: no":       "want a number",
+		"canray: 5%":             `unknown key "canray"`,
+		"version: 1.2":           `unknown key "version"`,
+		"max-failures: no":       "expected a number",
 		"canary: 5%\n- x":        "field.yaml:2:",
-		"watch: 1h\nsoak: 2h":    "field.yaml:2: watch appears twice",
+		"watch: 1h\nsoak: 2h":    "field.yaml:2: soak appears twice",
 		"sim: no\n---\nbatch: 1": "a second document",
-		"soak: 2 ages":           "--watch \"2 ages\"",
+		"soak: 2 ages":           "--soak \"2 ages\"",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		k := flags()
@@ -232,11 +238,11 @@ func TestEveryFlagOfAPlanSpeaksForItself(t *testing.T) {
 func TestWavesMustGrowToAll(t *testing.T) {
 	require.NoError(t, checkWaves("", []uint16{100, 500, 1000}))
 	for want, waves := range map[string][]uint16{
-		"20 % cannot follow 50 %":     {500, 200, 1000},
-		"10 % cannot follow 10 %":     {100, 100, 1000},
-		"0 % cannot follow the start": {0, 1000},
-		"or 50 % of the robots would": {500},
-		"17 waves, the limit is 16":   {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 1000},
+		"20% cannot follow 50%":      {500, 200, 1000},
+		"10% cannot follow 10%":      {100, 100, 1000},
+		"0% cannot follow 0%":        {0, 1000},
+		"or 50% of the robots would": {500},
+		"17 waves, the limit is 16":  {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 1000},
 	} {
 		require.ErrorContains(t, checkWaves("x", waves), want)
 	}

@@ -11,19 +11,19 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// watchFlag is the value of --watch, which takes the canaries' soak time and the metrics to watch,
-// such as "30m,path_error_m".
-type watchFlag struct {
+// soakFlag is the value of --soak: the canaries' soak time. For compatibility it also accepts
+// metrics, as in "30m,path_error_m".
+type soakFlag struct {
 	time    *string
 	metrics []string
 	timed   bool         // a soak time was given
 	warn    func(string) // reports a replaced time; may be nil
 }
 
-func (w *watchFlag) String() string { return *w.time }
-func (w *watchFlag) Type() string   { return "string" }
+func (w *soakFlag) String() string { return *w.time }
+func (w *soakFlag) Type() string   { return "string" }
 
-func (w *watchFlag) Set(text string) error {
+func (w *soakFlag) Set(text string) error {
 	var rest []string
 	for _, part := range splitList(text) {
 		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
@@ -37,22 +37,22 @@ func (w *watchFlag) Set(text string) error {
 	if rest != nil {
 		later := strings.Join(rest, ",")
 		if w.timed && w.warn != nil && later != *w.time {
-			w.warn(flagrules.Replaced("watch", *w.time, later))
+			w.warn(flagrules.Replaced("soak", *w.time, later))
 		}
 		*w.time, w.timed = later, true
 	}
 	return nil
 }
 
-// moveWatchMetrics moves the metrics given with --watch to --metrics. If --watch included no soak
-// time, moveWatchMetrics marks --watch as unset, so that a plan file or a preset can still supply
+// moveSoakMetrics moves the metrics given with --soak to --metrics. If --soak included no soak
+// time, moveSoakMetrics marks --soak as unset, so that a plan file or a preset can still supply
 // the soak time.
-func (k *Flags) moveWatchMetrics() {
-	f, w := k.Cmd.Flags(), &k.watched
+func (k *Flags) moveSoakMetrics() {
+	f, w := k.Cmd.Flags(), &k.soakValue
 	if len(w.metrics) == 0 {
 		return
 	}
-	f.Lookup("watch").Changed = w.timed
+	f.Lookup("soak").Changed = w.timed
 	k.Metrics = strings.Trim(k.Metrics+","+strings.Join(w.metrics, ","), ",")
 	w.metrics = nil
 	f.Lookup("metrics").Changed = true
@@ -66,7 +66,7 @@ func (r *reader) metrics(text string) (out []rollout.Watch) {
 		}
 		w, err := rollout.ParseWatch(strings.TrimSpace(part))
 		if err != nil && r.err == nil {
-			r.err = problem.Usage(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["watch"], "--metrics or --watch"), err))
+			r.err = problem.Usage(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["soak"], "invalid --metrics"), err))
 		}
 		out = append(out, w)
 	}

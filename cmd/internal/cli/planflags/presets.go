@@ -7,10 +7,10 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 )
 
-// benchDefaults are the flag defaults with --bench. The plan has the same stages as in production,
+// quickDefaults are the flag defaults with --quick. The plan has the same stages as in production,
 // but each is as short as possible: six robots update in about three minutes.
-var benchDefaults = map[string]string{
-	"watch": "1m", "robot-hours": "0", "wave-watch": "10s", "final-watch": "10s",
+var quickDefaults = map[string]string{
+	"soak": "1m", "robot-hours": "0", "wave-soak": "10s", "final-soak": "10s",
 	"min-healthy": "10s", "healthy-deadline": "3m", "silence-deadline": "5m", "install-deadline": "10m",
 }
 
@@ -18,18 +18,18 @@ var benchDefaults = map[string]string{
 // or that are hard to reach. Canaries soak for a working day, and the rollout then waits for
 // approval.
 var carefulDefaults = map[string]string{
-	"canary-min": "2", "watch": "12h", "robot-hours": "48", "hold-after": "canary",
-	"waves": "5%,10%,25%,50%,100%", "batch": "10%", "wave-watch": "4h", "final-watch": "72h", "expires": "30d",
+	"canary-min": "2", "soak": "12h", "robot-hours": "48", "hold-after": "canary",
+	"waves": "5%,10%,25%,50%,100%", "batch": "10%", "wave-soak": "4h", "final-soak": "72h", "expires": "30d",
 }
 
-// preset applies the defaults of --bench or --careful to the flags that were not set.
+// preset applies the defaults of --quick or --careful to the flags that were not set.
 func (k *Flags) preset() error {
 	defaults := map[string]string{}
 	switch {
-	case k.bench && k.careful:
-		return problem.Usage("--bench is for tries and --careful for the field: want one of them")
-	case k.bench:
-		defaults = benchDefaults
+	case k.quick && k.careful:
+		return problem.Usage("--quick and --careful cannot be used together")
+	case k.quick:
+		defaults = quickDefaults
 	case k.careful:
 		defaults = carefulDefaults
 	}
@@ -43,20 +43,21 @@ func (k *Flags) preset() error {
 	return nil
 }
 
-// NotePreset explains --bench or --careful, if one is set.
+// NotePreset explains --quick or --careful, if one is set.
 func NotePreset(c *cli.Env, k *Flags) {
 	switch {
-	case k.bench:
-		c.Note("--bench: the first robot is watched for %s and not for hours; that shows whether the release starts, not whether it lasts. In the field leave it out.", k.watch)
+	case k.quick:
+		c.Note("Using --quick: canaries soak for only %s. This shows whether the release starts, not whether it is stable. Omit --quick in production.", k.soak)
 	case k.careful:
-		c.Note("--careful: canaries are watched for %s each, then it waits for your word: starling rollout resume; %s of the robots switch at once", k.watch, k.batch)
+		c.Note("Using --careful: canaries soak for %s, then the rollout is held until you run starling rollout resume. The batch size is %s.", k.soak, k.batch)
 	}
 }
 
-// Preset returns the default flags with a preset: "bench", "careful", or empty for none.
+// Preset returns the default flags with a preset: "quick" (or its former name "bench"), "careful", or
+// empty for none.
 func Preset(preset string) *Flags {
 	k := &Flags{}
 	k.Define(&cobra.Command{})
-	k.bench, k.careful = preset == "bench", preset == "careful"
+	k.quick, k.careful = preset == "quick" || preset == "bench", preset == "careful"
 	return k
 }

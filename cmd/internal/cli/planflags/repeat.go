@@ -12,13 +12,13 @@ import (
 
 // repeatRules lists the flags for which a later value does not simply replace an earlier one.
 var repeatRules = map[string]flagrules.Rule{
-	"canary":    repeatedCanary,
-	"max-rate":  repeatedRate,
-	"waves":     repeatedWaves,
-	"metrics":   flagrules.Always(flagrules.Join),
-	"only-when": flagrules.Always(flagrules.Join),
-	"demand":    flagrules.Always(flagrules.Pass),
-	"requires":  flagrules.Always(flagrules.Pass),
+	"canary":             repeatedCanary,
+	"max-rate":           repeatedRate,
+	"waves":              repeatedWaves,
+	"metrics":            flagrules.Always(flagrules.Join),
+	"only-when":          flagrules.Always(flagrules.Join),
+	"require-provenance": flagrules.Always(flagrules.Pass),
+	"requires":           flagrules.Always(flagrules.Pass),
 
 	// A user who repeats one of these expects both values to count.
 	"hold-after": flagrules.Always(flagrules.Refuse),
@@ -34,10 +34,10 @@ func ApplyRepeatRules(cmd *cobra.Command, once []string, warn func(string)) {
 	for _, name := range once {
 		rules[name] = flagrules.Always(flagrules.Refuse)
 	}
-	if f := cmd.Flags().Lookup("watch"); f != nil {
-		if w, ok := f.Value.(*watchFlag); ok { // its metrics accumulate, and its time is replaced
+	if f := cmd.Flags().Lookup("soak"); f != nil {
+		if w, ok := f.Value.(*soakFlag); ok { // its metrics accumulate, and its time is replaced
 			w.warn = warn
-			rules["watch"] = flagrules.Always(flagrules.Pass)
+			rules["soak"] = flagrules.Always(flagrules.Pass)
 		}
 	}
 	for _, name := range []string{"plan", "to"} { // the default would affect other robots or releases

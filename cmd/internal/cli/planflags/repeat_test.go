@@ -53,8 +53,8 @@ func TestEmptySelectorsAreRefused(t *testing.T) {
 func TestListsInAPlanFileKeepTheirItems(t *testing.T) {
 	for text, refusal := range map[string]string{
 		"only: []": "selects no robots", "watch: [1, 5h]": "separate items", "batch: [2, 5%]": "separate items",
-		"canary: [2, 5%]": "separate items", "metrics: [a=+2, 5%]": "separate items", "only: 5%": "robots by name",
-		"only:": "want a value", "only: ''": "is empty", "together: []": "is empty", "only: [site=a, '']": "empty item", "only: [site=]": "no value",
+		"canary: [2, 5%]": "separate items", "metrics: [a=+2, 5%]": "separate items", "only: 5%": "robot names",
+		"only:": "expected a value", "only: ''": "(empty)", "together: []": "(empty)", "only: [site=a, '']": "empty item", "only: [site=]": "no value",
 		"only: [010]": "", "canary: [1, 2]": "", "waves: [10%, 100%]": "", "metrics: []": "",
 	} {
 		path := filepath.Join(t.TempDir(), "plan.yaml")

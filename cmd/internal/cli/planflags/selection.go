@@ -23,10 +23,10 @@ type selectionFlags struct {
 
 func (w *selectionFlags) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&w.only, "only", "", "no other robots take part: those with a label (site=north), or by name (r03,r11); the others keep theirs until a later rollout includes them")
-	f.StringVar(&w.together, "together", "", "robots that switch at one moment, after all others, when every one of them is ready: site=hall-1, or by name")
-	f.BoolVar(&w.Replace, "replace", false, "the open rollout of the component ends here, and its canaries get this release first")
-	f.BoolVar(&w.InUse, "watch-in-use", false, "hours of watching count only while a robot works: its update lock is closed, or, without a lock, its program does not say that it charges")
+	f.StringVar(&w.only, "only", "", "update only these robots: a label (site=north) or names (r03,r11); the others keep their release until a later rollout includes them")
+	f.StringVar(&w.together, "together", "", "update these robots last and simultaneously, once all of them are ready: a label (site=hall-1) or names")
+	f.BoolVar(&w.Replace, "replace", false, "replace the component's rollout in progress; its canaries get this release first")
+	f.BoolVar(&w.InUse, "soak-in-use", false, "count soak time only while a robot is working: its update lock is locked or, if it has no lock, it does not report charging")
 }
 
 // parse parses the flags into robot selectors. canary is the value of --canary, which is ignored
@@ -42,7 +42,7 @@ func (w *selectionFlags) parse(r *reader, canary string) {
 func (w *selectionFlags) checkGiven(r *reader, f *pflag.FlagSet) {
 	for _, name := range []string{"only", "together"} {
 		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == "" {
-			r.fail("--"+name, "is empty: name robots (r03,r11) or a label (site=north), or leave it out")
+			r.fail("--"+name, "(empty): specify robot names (r03,r11) or a label (site=north), or omit the flag")
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	rateWant = "a rate such as 200KiB/s, of at least 4KiB/s, or one for each way: up=200KiB/s,down=1MiB/s,peer=50KiB/s"
-	whenWant = "charging, still and idle, or some of them, with commas between"
+	rateWant = "a rate such as 200KiB/s, of at least 4KiB/s, or one rate per direction: up=200KiB/s,down=1MiB/s,peer=50KiB/s"
+	whenWant = "a comma-separated list of charging, still and idle"
 )
 
 // transfer parses --max-rate and --only-when.
@@ -66,6 +66,6 @@ func TransferWarning(p *rollout.Plan) string {
 	if len(said) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("a robot whose application does not say that it is %s fetches nothing (starling condition set), and is deferred after %s (--install-deadline)",
+	return fmt.Sprintf("a robot downloads only after its program reports that it is %s (starling condition set); otherwise the robot is deferred after %s (--install-deadline)",
 		strings.Join(said, " and "), human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second))
 }

@@ -24,14 +24,14 @@ type reader struct {
 }
 
 func (r *reader) failValue(flag, text, want string) {
-	r.fail(flag, fmt.Sprintf("%q: want %s", text, want))
+	r.fail(flag, fmt.Sprintf("%q: expected %s", text, want))
 }
 
 // failParse records err if it is a parse error from package human. want describes the expected
 // format; if it is empty, the description in err is used.
 func (r *reader) failParse(flag string, err error, want string) {
 	if e, ok := errors.AsType[*human.Error](err); ok {
-		r.fail(flag, fmt.Sprintf("%q %s: want %s", e.Text, e.Why, cmp.Or(want, e.Write)))
+		r.fail(flag, fmt.Sprintf("%q: the value %s; expected %s", e.Text, e.Why, cmp.Or(want, e.Write)))
 	}
 }
 
@@ -39,10 +39,11 @@ func (r *reader) fail(flag, text string) {
 	if r.err != nil {
 		return
 	}
+	text = "invalid " + flag + " " + text
 	if line := r.lines[strings.TrimPrefix(flag, "--")]; line != "" {
-		flag = line + ": " + flag
+		text = line + ": " + text
 	}
-	r.err = problem.Usage(flag + " " + text)
+	r.err = problem.Usage(text)
 }
 
 func (r *reader) seconds(flag, text string) uint32 {
@@ -53,7 +54,7 @@ func (r *reader) seconds(flag, text string) uint32 {
 	}
 	s := math.Ceil(d.Seconds())
 	if d < 0 || s > math.MaxUint32 {
-		r.failValue(flag, text, "a time such as 90s, 2h or 14d")
+		r.failValue(flag, text, "a duration such as 90s, 2h or 14d")
 		return 0
 	}
 	return uint32(s)
@@ -76,7 +77,7 @@ func (r *reader) permille(flag, text string) uint16 {
 	}
 	tenths := math.Round(v * 10)
 	if v < 0 || v > 100 || math.Abs(tenths-v*10) > 1e-9 {
-		r.failValue(flag, text, "a share of 0% to 100%, to a tenth")
+		r.failValue(flag, text, "a percentage from 0% to 100%, with at most one decimal place")
 		return 0
 	}
 	return uint16(tenths)
@@ -91,7 +92,7 @@ func (r *reader) waves(text string) (out []uint16) {
 	shares := strings.Split(text, between)
 	for i, w := range shares {
 		if i+1 < len(shares) && human.Trim(w) != "" && !strings.Contains(w, "%") {
-			r.failValue("--waves", text, fmt.Sprintf("a %% behind each share, and a point within one: %s%%,%s or %[1]s.%[2]s", human.Trim(w), human.Trim(shares[i+1])))
+			r.failValue("--waves", text, fmt.Sprintf("a %% sign after each percentage, and a point for decimals: %s%%,%s or %[1]s.%[2]s", human.Trim(w), human.Trim(shares[i+1])))
 		}
 		out = append(out, r.permille("--waves", w))
 	}
@@ -106,7 +107,7 @@ func (r *reader) batch(p *rollout.Plan, text string) {
 	}
 	n, err := strconv.ParseUint(human.Trim(text), 10, 16)
 	if err != nil || n == 0 {
-		r.failValue("--batch", text, "a share such as 25%, or a number of robots above 0")
+		r.failValue("--batch", text, "a percentage such as 25%, or a number of robots above 0")
 		return
 	}
 	p.BatchPermille, p.BatchMax = 0, uint16(n)
@@ -151,10 +152,18 @@ func (r *reader) holdAfter(p *rollout.Plan, stage string) {
 	}
 }
 
+// onFail parses the action for a failed stage. "revert" is the former name of "rollback".
+func (r *reader) onFail(flag, text string) rollout.Then {
+	if human.Word(text) == "revert" {
+		return rollout.Revert
+	}
+	return choose(r, flag, text, map[string]rollout.Then{"rollback": rollout.Revert, "hold": rollout.Hold})
+}
+
 func choose[T any](r *reader, flag, text string, from map[string]T) T {
 	v, ok := from[human.Word(text)]
 	if !ok {
-		r.failValue(flag, text, strings.Join(slices.Sorted(maps.Keys(from)), ", "))
+		r.failValue(flag, text, "one of "+strings.Join(slices.Sorted(maps.Keys(from)), ", "))
 	}
 	return v
 }
@@ -171,21 +180,21 @@ func cutLast(s, sep string) (before, after string, found bool) {
 func checkWaves(flag string, waves []uint16) error {
 	for i, w := range waves {
 		if w == 0 || (i > 0 && w <= waves[i-1]) {
-			return problem.Usage(fmt.Sprintf("--waves %s: each share counts the waves before it, so they must grow: %s cannot follow %s", flag, cli.FormatPermille(int(w)), previousWave(waves, i)))
+			return problem.Usage(fmt.Sprintf("invalid --waves %q: percentages are cumulative and must increase: %s cannot follow %s", flag, cli.FormatPermille(int(w)), previousWave(waves, i)))
 		}
 	}
 	if last := waves[len(waves)-1]; last != 1000 {
-		return problem.Usage(fmt.Sprintf("--waves %s: the last wave must reach 100%%, or %s of the robots would never get the release", flag, cli.FormatPermille(1000-int(last))))
+		return problem.Usage(fmt.Sprintf("invalid --waves %q: the last wave must reach 100%%, or %s of the robots would never get the release", flag, cli.FormatPermille(1000-int(last))))
 	}
 	if len(waves) > rollout.MaxWaves {
-		return problem.Usage(fmt.Sprintf("--waves %s: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
+		return problem.Usage(fmt.Sprintf("invalid --waves %q: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
 	}
 	return nil
 }
 
 func previousWave(waves []uint16, i int) string {
 	if i == 0 {
-		return "the start"
+		return "0%"
 	}
 	return cli.FormatPermille(int(waves[i-1]))
 }

@@ -44,15 +44,15 @@ func TestPlansAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	for flag, want := range map[string]string{
-		"--watch=5":             `--watch "5" has no unit (5 what?): want 5s for seconds, 5m for minutes`,
-		"--watch=1:30":          `may be minutes or hours: want 1m30s or 1h30m`,
-		"--canary=5":            `--canary "5" has no %: want a share such as 5%`,
-		"--waves=2,5%,100%":     `want a % behind each share, and a point within one: 2%,5% or 2.5%`,
+		"--watch=5":             `--soak "5": the value has no unit; expected 5s for seconds, 5m for minutes`,
+		"--watch=1:30":          `may be minutes or hours; expected 1m30s or 1h30m`,
+		"--canary=5":            `--canary "5": the value has no % sign; expected a percentage such as 5%`,
+		"--waves=2,5%,100%":     `expected a % sign after each percentage, and a point for decimals: 2%,5% or 2.5%`,
 		"--max-rate=200":        `only 200 bytes`,
 		"--floor=a=b,c=d:2":     `one label for each count`,
 		"--canary=site=a,b":     `may be one label or several`,
-		"--max-rate=2Mb/s":      `may count bits: want a rate such as 200KiB/s`,
-		"--max-rate=200KiB/min": `want a rate such as 200KiB/s`,
+		"--max-rate=2Mb/s":      `may mean bits; expected a rate such as 200KiB/s`,
+		"--max-rate=200KiB/min": `expected a rate such as 200KiB/s`,
 	} {
 		_, err := parsePlan(t, flag)
 		require.ErrorContains(t, err, want, flag)
@@ -83,10 +83,10 @@ func TestPlanFilesAsPeopleSaveThem(t *testing.T) {
 		require.Equal(t, want, got, c[1])
 	}
 	for text, want := range map[string]string{
-		"# ours\nwatch: 5":           `field.yaml:2: --watch "5" has no unit`,
-		"canary: 5%\nsim: so":        `field.yaml:2: sim "so": want true or false`,
-		"# ours\n\ncanry: 5%":        `field.yaml:3: there is no "canry" in a plan; did you mean canary?`,
-		"batch: 2\ncanary:":          `field.yaml:2:1: canary: want a value`,
+		"# ours\nwatch: 5":           `field.yaml:2: invalid --soak "5": the value has no unit`,
+		"canary: 5%\nsim: so":        `field.yaml:2: sim "so": expected true or false`,
+		"# ours\n\ncanry: 5%":        `field.yaml:3: unknown key "canry"; did you mean canary?`,
+		"batch: 2\ncanary:":          `field.yaml:2:1: canary: expected a value`,
 		"batch: 2\ncanary-min:x":     "field.yaml:2:1:",
 		"```\nmax-failures: no\n```": `field.yaml:2: invalid argument "no"`,
 	} {
