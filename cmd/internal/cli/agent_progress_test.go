@@ -47,7 +47,7 @@ func TestAnImportShowsHowFarItIs(t *testing.T) {
 				require.Empty(t, said.String())
 				return
 			}
-			require.Contains(t, said.String(), "import nav.star   25 %  300.0 MiB of 1.2 GiB\n")
+			require.Contains(t, said.String(), "import nav.star   25%  300.0 MiB of 1.2 GiB\n")
 			require.NotContains(t, said.String(), "other")
 		})
 	}

@@ -44,7 +44,7 @@ func (c *Env) PrintJSON(v any) {
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		plain.Fprintf(c.Err, "error: print the answer: %v\n", err)
+		plain.Fprintf(c.Err, "error: print JSON: %v\n", err)
 	}
 }
 
@@ -53,7 +53,7 @@ func (c *Env) PrintJSONLine(v any) {
 	e := json.NewEncoder(c.Out)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		plain.Fprintf(c.Err, "error: print the answer: %v\n", err)
+		plain.Fprintf(c.Err, "error: print JSON: %v\n", err)
 	}
 }
 
@@ -117,12 +117,12 @@ const (
 	Yellow = "33"
 )
 
-// FormatPermille formats per mille as a percentage, such as "12.5 %" for 125.
+// FormatPermille formats per mille as a percentage, such as "12.5%" for 125.
 func FormatPermille(permille int) string {
 	if permille%10 == 0 {
-		return fmt.Sprintf("%d %%", permille/10)
+		return fmt.Sprintf("%d%%", permille/10)
 	}
-	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
+	return fmt.Sprintf("%d.%d%%", permille/10, permille%10)
 }
 
 // OrDash returns s, or "-" if s is empty.
@@ -151,27 +151,21 @@ func FormatCounts(n *node.RolloutCounts) string {
 	}
 	robots := n.Robots - n.Apart
 	if robots > 0 && (n.Heard == 0 || n.Unknown == robots) {
-		return fmt.Sprintf("not known yet which robots run it: %s has no report from them", n.SeenBy)
+		return fmt.Sprintf("progress unknown: %s has not received reports from the robots yet", n.SeenBy)
 	}
-	text := fmt.Sprintf("%d of %d robots run it", n.Committed, robots)
-	if n.Unknown > 0 {
-		text = fmt.Sprintf("of %d robots, %d have not reported yet; of the others, %d run it", robots, n.Unknown, n.Committed)
-	}
+	text := fmt.Sprintf("%d of %s updated", n.Committed, Plural(robots, "robot"))
 	if n.Offline > 0 {
 		text += fmt.Sprintf(" (%d of them offline, as last reported)", n.Offline)
-	}
-	if n.Apart > 0 {
-		text += fmt.Sprintf(", %d do not take part", n.Apart)
 	}
 	for _, w := range []struct {
 		n    int
 		name string
-	}{{n.NotRunning, "installed but not running"}, {n.Switching, "switch"}, {n.Fetching, "get ready"}, {n.Failed, "failed"}, {n.Deferred, "deferred"}} {
+	}{{n.Unknown, "not reported yet"}, {n.Apart, "excluded"}, {n.NotRunning, "installed but not running"}, {n.Switching, "updating"}, {n.Fetching, "downloading or ready"}, {n.Failed, "failed"}, {n.Deferred, "deferred"}} {
 		if w.n > 0 {
 			text += fmt.Sprintf(", %d %s", w.n, w.name)
 		}
 	}
-	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, human.FormatAge(n.OldestSeconds))
+	return text + fmt.Sprintf("; as seen by %s (%s, the oldest from %s ago)", n.SeenBy, Plural(n.Heard, "report"), human.FormatAge(n.OldestSeconds))
 }
 
 // FormatWait describes a wait, with its expected end if it has one.

@@ -15,14 +15,14 @@ import (
 const progressInterval = 100 * time.Millisecond
 
 // Progress shows the progress of an operation. On a terminal it redraws one line. Otherwise it
-// prints a line every 10 %, if --verbose is set.
+// prints a line every 10%, if --verbose is set.
 type Progress struct {
 	c     *Env
 	what  string
 	tty   bool
 	began time.Time
 	shown time.Time // when the terminal's line was last written
-	tenth int64     // the last 10 % step that was printed
+	tenth int64     // the last 10% step that was printed
 }
 
 // StartProgress begins to show the progress of an operation, such as "build app 1.0". The caller
@@ -55,9 +55,9 @@ func (p *Progress) Done() {
 	}
 }
 
-// formatProgress returns text such as "40 % 412.0 MiB of 1.0 GiB, 310.2 MiB/s".
+// formatProgress returns text such as "40%  412.0 MiB of 1.0 GiB, 310.2 MiB/s".
 func formatProgress(done, total int64, took time.Duration) string {
-	s := fmt.Sprintf("%3d %%  %s of %s", done*100/total, human.FormatBytes(done), human.FormatBytes(total))
+	s := fmt.Sprintf("%3d%%  %s of %s", done*100/total, human.FormatBytes(done), human.FormatBytes(total))
 	if took >= time.Second {
 		s += fmt.Sprintf(", %s/s", human.FormatBytes(int64(float64(done)/took.Seconds())))
 	}

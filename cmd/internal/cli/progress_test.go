@@ -14,7 +14,7 @@ func TestProgressInAPipe(t *testing.T) {
 		want string
 	}{
 		"silent":            {Env{}, ""},
-		"verbose":           {Env{Verbose: true}, "build   50 %  1.0 MiB of 2.0 MiB\nbuild  100 %  2.0 MiB of 2.0 MiB\n"},
+		"verbose":           {Env{Verbose: true}, "build   50%  1.0 MiB of 2.0 MiB\nbuild  100%  2.0 MiB of 2.0 MiB\n"},
 		"verbose and quiet": {Env{Verbose: true, Quiet: true}, ""},
 		"verbose in JSON":   {Env{Verbose: true, JSON: true}, ""},
 	} {
@@ -29,5 +29,5 @@ func TestProgressInAPipe(t *testing.T) {
 			require.Equal(t, c.want, out.String())
 		})
 	}
-	require.Equal(t, " 25 %  512.0 MiB of 2.0 GiB, 256.0 MiB/s", formatProgress(512<<20, 2<<30, 2*time.Second))
+	require.Equal(t, " 25%  512.0 MiB of 2.0 GiB, 256.0 MiB/s", formatProgress(512<<20, 2<<30, 2*time.Second))
 }

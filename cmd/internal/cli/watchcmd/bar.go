@@ -4,56 +4,54 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 const (
 	// barLineEvery is the minimum time between two progress lines when the output is not a terminal.
 	barLineEvery = 10 * time.Second
 	// barWidth is the number of characters between the brackets.
-	barWidth = 16
+	barWidth = 12
 )
 
-// A downloadBar prints the progress of downloads. On a terminal it redraws one line in place.
-// Elsewhere it prints a plain line from time to time.
-type downloadBar struct {
+// A progressBar is the last line of a terminal, which is redrawn in place. For other outputs, it
+// limits how often the download progress is printed.
+type progressBar struct {
 	out   io.Writer
 	drawn bool      // the terminal's last line holds the bar
 	at    time.Time // when the last plain line was printed, or the download was first seen
-	last  string    // the last plain line, without its prefix
+	last  string    // the last plain line
 }
 
-// show prints the download progress p, or erases the bar if p is nil, which means that no robot is
-// downloading. If the output is not a terminal, show prints separate lines that start with prefix.
-func (b *downloadBar) show(now time.Time, prefix string, p *downloadProgress) {
-	if p == nil {
-		b.erase()
+// draw replaces the terminal's last line. The output must be a terminal.
+func (b *progressBar) draw(line string) {
+	// A line that wraps cannot be redrawn. The line is ASCII, so bytes are columns.
+	line = human.Printable(line)
+	fmt.Fprintf(b.out, "\r%s\x1b[K", line[:min(len(line), max(terminalWidth(b.out)-1, 0))])
+	b.drawn = true
+}
+
+// due returns the download progress p as a plain line, or "" if it is unchanged or was printed
+// recently. p is nil if no robot is downloading.
+func (b *progressBar) due(now time.Time, p *downloadProgress) string {
+	switch {
+	case p == nil:
 		b.at, b.last = time.Time{}, ""
-		return
-	}
-	line := p.String()
-	if len(p.robots) > 0 {
-		full := min(p.permille, wholeImage) * barWidth / wholeImage
-		line = fmt.Sprintf("[%s%s] %s", strings.Repeat("#", full), strings.Repeat("-", barWidth-full), line)
-	}
-	switch width := terminalWidth(b.out); {
-	case width > 0:
-		// A line that wraps cannot be redrawn. The line is ASCII, so bytes are columns.
-		fmt.Fprintf(b.out, "\r%s\x1b[K", line[:min(len(line), width-1)])
-		b.drawn = true
 	case b.at.IsZero():
 		b.at = now
-	case line != b.last && now.Sub(b.at) >= barLineEvery:
-		b.at, b.last = now, line
-		fmt.Fprintln(b.out, prefix+line)
+	case p.String() != b.last && now.Sub(b.at) >= barLineEvery:
+		b.at, b.last = now, p.String()
+		return b.last
 	}
+	return ""
 }
 
 // erase removes the bar from the terminal. Call it before printing anything else.
-func (b *downloadBar) erase() {
+func (b *progressBar) erase() {
 	if b.drawn {
 		fmt.Fprint(b.out, "\r\x1b[K")
 		b.drawn = false

@@ -22,8 +22,8 @@ func TestDownloadProgressOnATerminal(t *testing.T) {
 		return regexp.MustCompile(`\d\d:\d\d:\d\d  | +(?m:$)`).ReplaceAllString(strings.TrimSpace(screen), ""), term.Written()
 	}
 	screen, written := follow("xterm")
-	require.Contains(t, written, "\r[########--------]  50 %  40.0 KiB/s, 13s left, 5\x1b[K", "cut to the terminal's width")
-	require.Equal(t, "#1   r1 fetching 1.1\n#1 in canary\n#1 completed\nend", screen, "the bar leaves no trace")
+	require.Contains(t, written, "\r[###---------] 1/4 updated, canary; downloading 5\x1b[K", "cut to the terminal's width")
+	require.Equal(t, "in canary\n  r1: fetching 1.1\ncompleted\nend", screen, "the bar leaves no trace")
 
 	_, written = follow("dumb")
 	require.Contains(t, written, "18s left")

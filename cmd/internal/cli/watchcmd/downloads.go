@@ -112,13 +112,13 @@ func (p *downloadProgress) add(id member.ID, e eta.Estimate, size int64) {
 	}
 }
 
-// String returns, for example, "42 %  410.0 KiB/s, 12s left, 3.4 MiB of 8.0 MiB, r1 downloading".
+// String returns, for example, "downloading 42%, 410.0 KiB/s, 12s left, 3.4 MiB of 8.0 MiB, r1".
 // The most useful figures come first, because a narrow terminal cuts off the end.
 func (p *downloadProgress) String() string {
 	if len(p.robots) == 0 {
-		return fmt.Sprintf("waiting for %s (unreachable)", cli.Plural(p.unreachable, "robot"))
+		return fmt.Sprintf("download waiting for %s (unreachable)", cli.Plural(p.unreachable, "robot"))
 	}
-	text := fmt.Sprintf("%3d %%  ", p.permille/10)
+	text := fmt.Sprintf("downloading %d%%, ", p.permille/10)
 	if p.rate >= 1 {
 		text += human.FormatBytes(int64(p.rate)) + "/s, "
 	}
@@ -134,7 +134,7 @@ func (p *downloadProgress) String() string {
 	if p.total > 0 {
 		text += fmt.Sprintf("%s of %s, ", human.FormatBytes(p.done), human.FormatBytes(p.total))
 	}
-	text += nameOrCount(p.robots) + " downloading"
+	text += nameOrCount(p.robots)
 	if p.unreachable > 0 {
 		text += fmt.Sprintf(", %d unreachable", p.unreachable)
 	}

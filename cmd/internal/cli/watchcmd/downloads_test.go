@@ -37,7 +37,8 @@ type downloadStep struct {
 var (
 	downloadedRelease = &manifest.Release{Format: manifest.ReleaseFormat, Component: "app", Version: "1.1", Counter: 2,
 		Variants: []manifest.Variant{{Name: "all", Manifest: manifest.Sum(nil), ManifestBytes: 1, Bytes: 1000 << 10, Driver: "dirslot"}}}
-	downloadedRollout = node.RolloutView{ID: 1, Component: "app", Release: node.ReleaseName{Version: "1.1"}, Status: "running", Text: "in canary"}
+	downloadedRollout = node.RolloutView{ID: 1, Component: "app", Release: node.ReleaseName{Version: "1.1"}, Status: "running", Stage: "canary", Text: "in canary",
+		Counts: &node.RolloutCounts{Robots: 4, Committed: 1}}
 )
 
 func (s downloadStep) nodes() *node.Nodes {
@@ -64,16 +65,16 @@ func TestDownloadsOfSeveralRobotsAreCombined(t *testing.T) {
 		step downloadStep
 		want string
 	}{
-		{downloadStep{0, []int{0, 0, done}}, "  0 %  0 B of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{5, []int{100, 0, done}}, "  5 %  100.0 KiB of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{10, []int{300, 100, done}}, " 20 %  40.0 KiB/s, 400.0 KiB of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{15, []int{500, 150, done}}, " 32 %  50.0 KiB/s, 1m25s left for the slowest, 650.0 KiB of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{20, []int{700, off, done}}, " 70 %  40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1 downloading, 1 unreachable"},
-		{downloadStep{35, []int{900, 150, done}}, " 52 %  26.7 KiB/s, r2 stalled for 20s, 1.0 MiB of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{40, []int{done, 150, done}}, " 57 %  r2 stalled for 25s, 1.1 MiB of 2.0 MiB, r2 downloading"},
-		{downloadStep{45, []int{done, off, done}}, "waiting for 1 robot (unreachable)"},
+		{downloadStep{0, []int{0, 0, done}}, "downloading 0%, 0 B of 2.0 MiB, 2 robots"},
+		{downloadStep{5, []int{100, 0, done}}, "downloading 5%, 100.0 KiB of 2.0 MiB, 2 robots"},
+		{downloadStep{10, []int{300, 100, done}}, "downloading 20%, 40.0 KiB/s, 400.0 KiB of 2.0 MiB, 2 robots"},
+		{downloadStep{15, []int{500, 150, done}}, "downloading 32%, 50.0 KiB/s, 1m25s left for the slowest, 650.0 KiB of 2.0 MiB, 2 robots"},
+		{downloadStep{20, []int{700, off, done}}, "downloading 70%, 40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1, 1 unreachable"},
+		{downloadStep{35, []int{900, 150, done}}, "downloading 52%, 26.7 KiB/s, r2 stalled for 20s, 1.0 MiB of 2.0 MiB, 2 robots"},
+		{downloadStep{40, []int{done, 150, done}}, "downloading 57%, r2 stalled for 25s, 1.1 MiB of 2.0 MiB, r2"},
+		{downloadStep{45, []int{done, off, done}}, "download waiting for 1 robot (unreachable)"},
 		{downloadStep{50, []int{done, done, done}}, "<nil>"},
-		{downloadStep{55, []int{done, done, 100}}, " 10 %  100.0 KiB of 1000.0 KiB, r3 downloading"},
+		{downloadStep{55, []int{done, done, 100}}, "downloading 10%, 100.0 KiB of 1000.0 KiB, r3"},
 	} {
 		assert.Equal(t, tt.want, fmt.Sprint(d.update(tt.step.nodes(), &downloadedRollout)), "second %d", tt.step.second)
 	}
@@ -119,20 +120,20 @@ func TestDownloadProgressInAPipe(t *testing.T) {
 		return regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d  `).ReplaceAllString(out.String(), ""), errs.String()
 	}
 	out, errs := follow(&cli.Env{}, downloadedRelease)
-	require.Equal(t, `#1   r1 fetching 1.1
-#1 in canary
-#1   [####------------]  30 %  40.0 KiB/s, 18s left, 300.0 KiB of 1000.0 KiB, r1 downloading
-#1   [###########-----]  70 %  40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1 downloading
-#1 completed
+	require.Equal(t, `in canary
+  r1: fetching 1.1
+  downloading 30%, 40.0 KiB/s, 18s left, 300.0 KiB of 1000.0 KiB, r1
+  downloading 70%, 40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1
+completed
 `, out)
 	require.Empty(t, errs)
 
 	out, errs = follow(&cli.Env{}, nil)
-	require.Contains(t, out, "#1   [####------------]  30 %  18s left, r1 downloading\n")
-	require.Equal(t, 1, strings.Count(errs, "progress is shown without sizes and rate"))
+	require.Contains(t, out, "  downloading 30%, 18s left, r1\n")
+	require.Equal(t, 1, strings.Count(errs, "cannot show download sizes and rates"))
 
 	out, _ = follow(&cli.Env{Quiet: true}, downloadedRelease)
-	require.Equal(t, "#1   r1 fetching 1.1\n#1 in canary\n#1 completed\n", out)
+	require.Equal(t, "in canary\n  r1: fetching 1.1\ncompleted\n", out)
 
 	out, _ = follow(&cli.Env{JSON: true}, downloadedRelease)
 	require.Equal(t, 3, strings.Count(out, "\n"))

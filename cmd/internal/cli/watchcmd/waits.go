@@ -3,6 +3,7 @@ package watchcmd
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
@@ -21,10 +22,30 @@ func newWait(s *node.Status, component string, last *string) (text string, chang
 	return "", false
 }
 
-// showWait prints what the rollout is waiting for, if that has changed.
+// shortWait is the duration below which a wait is part of normal progress, and needs no explanation.
+const shortWait = 15 * time.Second
+
+// waitOf returns the wait of a component, or the zero value if it has none.
+func waitOf(s *node.Status, component string) node.Wait {
+	for _, w := range s.Waits {
+		if w.Component == component {
+			return w
+		}
+	}
+	return node.Wait{}
+}
+
+// showWait prints what the rollout is waiting for, once per wait. It omits short waits unless
+// --verbose is set.
 func (w *Watcher) showWait(at string, s *node.Status, r *node.RolloutView) {
-	if text, changed := newWait(s, r.Component, &w.wait); changed {
-		w.printf("%s  #%d   %s", at, r.ID, text)
+	wait := waitOf(s, r.Component)
+	if wait.String() != w.wait {
+		w.wait, w.waitSince, w.waitShown = wait.String(), s.Time, false
+	}
+	long := s.Time.Sub(w.waitSince) >= shortWait || wait.Ends.Sub(s.Time) >= shortWait
+	if wait.Reason != "" && !w.waitShown && (long || w.c.Verbose) {
+		w.waitShown = true
+		w.printf("%s    waiting: %s", at, cli.FormatWait(wait, s.Time))
 	}
 }
 

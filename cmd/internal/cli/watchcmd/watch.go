@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -56,12 +57,17 @@ func NewWatch(c *cli.Env, act action.Func) *cobra.Command {
 	var lines bool
 	cmd := &cobra.Command{
 		Use:   "watch [ID]",
-		Short: "Show a rollout as it goes, until it is over",
-		Long: `Show a rollout until it is over. On a terminal of 60 columns or more it is a live
-tree of stages and robots: arrows or j and k select, Enter unfolds a stage, e explains,
-p pauses and resumes, h freezes all updates, q leaves. Elsewhere, and with --lines or
---json, one line is printed whenever the rollout or a robot in it moves.
-Leaving the watch changes nothing. The exit code is that of rollout wait.`,
+		Short: "Show the progress of a rollout until it ends",
+		Long: `Show the progress of a rollout until it ends.
+
+On a terminal of at least 60 columns, the command shows a live tree of stages and
+robots. Select a row with the arrow keys or j and k. Press Enter to expand a
+stage, e to explain, p to pause or resume, h to freeze all updates, or q to quit.
+
+Otherwise, and with --lines or --json, it prints one line for each change of the
+rollout or of a robot.
+
+Quitting does not affect the rollout. The exit codes are those of "rollout wait".`,
 		Example: `  starling rollout watch
   starling rollout watch 3
   starling rollout watch --json --timeout 1h`,
@@ -90,7 +96,7 @@ Leaving the watch changes nothing. The exit code is that of rollout wait.`,
 			return OutcomeOf(r)
 		},
 	}
-	cmd.Flags().BoolVar(&lines, "lines", false, "print one line for each change, also on a terminal")
+	cmd.Flags().BoolVar(&lines, "lines", false, "print one line for each change instead of the live tree")
 	return cmd
 }
 
@@ -98,14 +104,18 @@ Leaving the watch changes nothing. The exit code is that of rollout wait.`,
 // listed in stop. It returns the rollout's last state. An id of 0 selects the most recent rollout.
 func Follow(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
 	var w *Watcher
-	bar := &downloadBar{out: c.Out}
+	bar := &progressBar{out: c.Out}
 	defer bar.erase()
-	return followWith(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
+	r, err := followWith(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
 		if w == nil || r.ID != id {
 			w, id = &Watcher{c: c, cl: cl, bar: bar}, r.ID
 		}
 		return w.Show(ctx, s, r)
 	})
+	if err == nil && w != nil {
+		w.showResult(r)
+	}
+	return r, err
 }
 
 // errRestarted ends the watch of a rollout that a bench run has started again.
@@ -137,13 +147,19 @@ func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, s
 
 // Watcher prints the changes of a rollout and its robots.
 type Watcher struct {
-	c         *cli.Env
-	cl        *api.Client
-	line      string
-	wait      string            // the last wait that was printed
-	robots    map[string]string // the last text printed for each robot
-	bar       *downloadBar
-	downloads *downloads // nil until a robot downloads
+	c        *cli.Env
+	cl       *api.Client
+	line     string            // the last state of the rollout that was printed
+	lineLast bool              // nothing has been printed after line
+	robots   map[string]string // the last text printed for each robot
+
+	wait      string // the current wait
+	waitSince time.Time
+	waitShown bool
+
+	bar       *progressBar
+	downloads *downloads   // nil until a robot downloads
+	course    *node.Course // nil until a bar is drawn; has no stages if the node does not provide them
 }
 
 // Show prints what has changed since the last call.
@@ -153,11 +169,20 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	if err != nil {
 		return err
 	}
+	if w.line == "" && !r.Final && !w.c.JSON { // start with the line that names the rollout
+		w.showRollout(at, s, r)
+	}
 	w.showRobots(at, all, r)
 	w.showRollout(at, s, r)
-	if !w.c.JSON && !w.c.Quiet {
-		w.showWait(at, s, r)
-		w.showDownloads(ctx, at, all, r)
+	if w.c.JSON || w.c.Quiet || r.Final && len(r.Missing) == 0 {
+		return nil
+	}
+	w.showWait(at, s, r)
+	download := w.downloadProgress(ctx, all, r)
+	if terminalWidth(w.bar.out) > 0 {
+		w.bar.draw(formatProgress(r, w.timeLeft(ctx, s, r), download))
+	} else if line := w.bar.due(all.Time, download); line != "" {
+		w.printf("%s    %s", at, line)
 	}
 	return nil
 }
@@ -166,21 +191,46 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 func (w *Watcher) printf(format string, args ...any) {
 	w.bar.erase()
 	w.c.Print(format, args...)
+	w.lineLast = false
 }
 
-// showDownloads updates the progress bar.
-func (w *Watcher) showDownloads(ctx context.Context, at string, all *node.Nodes, r *node.RolloutView) {
+// showResult makes sure that the output ends with the rollout's result.
+func (w *Watcher) showResult(r *node.RolloutView) {
+	if !w.c.JSON && (!w.lineLast || !strings.Contains(w.line, r.Text)) {
+		w.printRollout(time.Now().Format(time.TimeOnly), r, r.Text)
+	}
+}
+
+// timeLeft returns a lower bound of the rollout's remaining time, or 0 if it is unknown.
+func (w *Watcher) timeLeft(ctx context.Context, s *node.Status, r *node.RolloutView) time.Duration {
+	if r.Status != order.Running.String() {
+		return 0
+	}
+	if w.course == nil {
+		ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+		defer cancel()
+		var err error
+		if w.course, err = w.cl.Course(ctx, r.ID); err != nil {
+			w.course = &node.Course{} // older nodes do not provide the stages
+		}
+	}
+	return soakLeft(w.course.Stages, r, waitOf(s, r.Component).Ends.Sub(s.Time))
+}
+
+// downloadProgress returns the progress of the robots' downloads, or nil if there are none.
+func (w *Watcher) downloadProgress(ctx context.Context, all *node.Nodes, r *node.RolloutView) *downloadProgress {
 	if w.downloads == nil {
 		if !slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool { return downloading(&n, r) }) {
-			return
+			return nil
 		}
 		release, err := fetchRelease(ctx, w.cl, r.Release.Digest)
 		if err != nil && ctx.Err() == nil {
-			w.c.Note("progress is shown without sizes and rate: %v", err)
+			w.bar.erase()
+			w.c.Note("warning: cannot show download sizes and rates: %v", err)
 		}
 		w.downloads = &downloads{release: release}
 	}
-	w.bar.show(all.Time, fmt.Sprintf("%s  #%d   ", at, r.ID), w.downloads.update(all, r))
+	return w.downloads.update(all, r)
 }
 
 // releaseTimeout bounds the wait for a release that the agent must request from another member.
@@ -205,12 +255,14 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	}
 	line += blockedReason(s, r)
 	if n := r.Counts; n != nil {
-		line += "   " + viewmodel.FormatRunning(n.Committed, n.Unknown, n.Robots-n.Apart)
+		if w.c.JSON { // JSON includes the counts, so each change of them is printed
+			line += viewmodel.FormatRunning(n.Committed, n.Unknown, n.Robots-n.Apart)
+		}
 		if n.NotRunning > 0 {
-			line += fmt.Sprintf(", %d not running", n.NotRunning)
+			line += fmt.Sprintf("; program not running on %s", cli.Plural(n.NotRunning, "robot"))
 		}
 		if n.Failed > 0 {
-			line += fmt.Sprintf(", %d failed", n.Failed)
+			line += fmt.Sprintf("; %s failed", cli.Plural(n.Failed, "robot"))
 		}
 	}
 	if line == w.line {
@@ -221,8 +273,14 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 		w.c.PrintJSONLine(NewRolloutResult(r))
 		return
 	}
+	w.printRollout(at, r, line)
+}
+
+// printRollout prints a line about the rollout, in the color of its status.
+func (w *Watcher) printRollout(at string, r *node.RolloutView, line string) {
 	colour := map[string]string{order.Finished.String(): cli.Green, order.Held.String(): cli.Yellow, order.RollingOff.String(): cli.Red, order.Reverted.String(): cli.Red}[r.Status]
-	w.printf("%s  #%d %s", at, r.ID, w.c.Color(colour, line))
+	w.printf("%s  %s", at, w.c.Color(colour, line))
+	w.lineLast = true
 }
 
 // blockedReason returns why a healthy rollout makes no progress, as a suffix for its status line,
@@ -259,22 +317,27 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 			continue
 		}
 		w.robots[string(n.ID)] = text
-		if first && (strings.HasPrefix(text, "runs") || !n.Online() && !slices.Contains(r.Open, string(n.ID))) {
+		if first && (isUpdated(reportOn(n, r)) || !n.Online() && !slices.Contains(r.Open, string(n.ID))) {
 			continue // it was updated before the watch began
 		}
 		if w.c.JSON {
 			w.c.PrintJSONLine(RobotStep{"starling.step/v1", all.Time, r.ID, string(n.ID), text})
 		} else {
-			w.printf("%s  #%d   %s %s", at, r.ID, n.ID, text)
+			w.printf("%s    %s: %s", at, n.ID, text)
 		}
 	}
+}
+
+// isUpdated reports whether a robot has committed the release of its report and runs it.
+func isUpdated(rep *node.ReportView) bool {
+	return rep != nil && rep.Phase == member.Committed.String() && !rep.Stale && rep.DescribeProblem() == ""
 }
 
 // robotText describes a robot's progress with the rollout's release. It returns "" if the robot is
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
-		return "is " + viewmodel.DescribeState(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
+		return viewmodel.DescribeState(n) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
 		return viewmodel.DescribeReport(rep)
@@ -297,11 +360,15 @@ func NewWait(c *cli.Env) *cobra.Command {
 	var states []string
 	cmd := &cobra.Command{
 		Use:   "wait [ID]",
-		Short: "Wait quietly until a rollout is over, or stands as named",
-		Long: `Wait until the rollout is over, or has one of the statuses named by --for. Where it
-then stands is the exit code: 0 done, and every robot runs it; 13 done, and robots
-that are off, held or failed do not run it yet; 3 taken back or given up; 4 held;
-5 still going on when --timeout was over.`,
+		Short: "Wait until a rollout ends or reaches a given status",
+		Long: `Wait until the rollout has ended or has one of the statuses given with --for.
+
+Exit codes:
+  0   completed on all robots
+  13  completed, but offline, locked or failed robots are still pending
+  3   rolled back, aborted, replaced or expired
+  4   held or paused
+  5   still in progress when --timeout expired`,
 		Example: `  starling rollout wait --timeout 2h
   starling rollout wait 3 --for done,reverted,held
   starling rollout wait --for held --json`,
@@ -310,7 +377,7 @@ that are off, held or failed do not run it yet; 3 taken back or given up; 4 held
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, s := range states {
 				if !slices.Contains(rolloutStates, s) {
-					return problem.Usage(fmt.Sprintf("--for %q: want some of %s", s, strings.Join(rolloutStates, ", ")))
+					return problem.Usage(fmt.Sprintf("invalid --for %q: expected one or more of %s", s, strings.Join(rolloutStates, ", ")))
 				}
 			}
 			id, err := cli.ParseRolloutID(args)
@@ -320,7 +387,7 @@ that are off, held or failed do not run it yet; 3 taken back or given up; 4 held
 			return wait(cmd.Context(), c, id, states)
 		},
 	}
-	cmd.Flags().StringSliceVar(&states, "for", []string{"done", "reverted", "held"}, "statuses that end the wait; a rollout that is over always does")
+	cmd.Flags().StringSliceVar(&states, "for", []string{"done", "reverted", "held"}, "stop waiting at these statuses; the end of the rollout always stops the wait")
 	return cmd
 }
 
@@ -333,7 +400,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 		return err
 	}
 	defer cl.Close()
-	last, reached := "nothing was heard of it", false
+	last, reached := "no status received", false
 	r, err := followWith(ctx, cl, id, states, func(_ *node.Status, r *node.RolloutView) error {
 		last, reached = r.Text, r.Final || slices.Contains(states, r.Status)
 		return nil
@@ -355,7 +422,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 // HintNext prints the next step after a rollout has ended.
 func HintNext(c *cli.Env, r *node.RolloutView) {
 	if r.Status != order.Finished.String() {
-		c.Hint("why: starling rollout show %d", r.ID) // "rollout explain" may refer to another rollout
+		c.Hint("for details, run: starling rollout show %d", r.ID) // "rollout explain" may refer to another rollout
 		return
 	}
 	HintMissing(c, r)
@@ -366,11 +433,11 @@ func HintMissing(c *cli.Env, r *node.RolloutView) {
 	switch {
 	case len(r.Missing) == 0:
 	case r.Status == order.Finished.String() && r.Counts != nil && r.Counts.Apart > 0:
-		c.Hint("they keep what they run, for the rollout was for some robots only; to bring it to them: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
+		c.Hint("the pending robots keep their release, because this was a partial rollout; to update them, run: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
 	case r.Status != order.Finished.String():
-		c.Hint("why one does not go back: starling rollout explain %s", r.Missing[0])
+		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", r.Missing[0])
 	default:
-		c.Hint("they follow by themselves when they can; why one does not: starling rollout explain %s", r.Missing[0])
+		c.Hint("pending robots update automatically when they can; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])
 	}
 }
 
@@ -381,7 +448,7 @@ func NewSideWatcher(c *cli.Env, cl *api.Client) *Watcher {
 	if aside.Out, aside.JSON = c.Err, false; c.Quiet {
 		aside.Out = io.Discard
 	}
-	return &Watcher{c: &aside, cl: cl, bar: &downloadBar{out: io.Discard}}
+	return &Watcher{c: &aside, cl: cl, bar: &progressBar{out: io.Discard}}
 }
 
 // RolloutResult is the JSON document of one rollout.

@@ -27,14 +27,14 @@ func TestRobotsThatMissAPartialRolloutDoNotFollow(t *testing.T) {
 	var out bytes.Buffer
 	HintMissing(&cli.Env{Out: &out}, &some)
 	require.Contains(t, out.String(), "starling rollout start app/1.1 --only r01,r02")
-	require.NotContains(t, out.String(), "follow by themselves")
+	require.NotContains(t, out.String(), "update automatically")
 }
 
 // The hint names the rollout, because "rollout explain" may refer to that of another component.
 func TestWhoShippedWhatWasTakenBackIsToldWhere(t *testing.T) {
 	var out bytes.Buffer
 	HintNext(&cli.Env{Out: &out}, &node.RolloutView{ID: 15, Status: "reverted"})
-	require.Equal(t, "→ why: starling rollout show 15\n", out.String())
+	require.Equal(t, "hint: for details, run: starling rollout show 15\n", out.String())
 }
 
 func TestExitCodeOfEachStatus(t *testing.T) {
@@ -54,12 +54,12 @@ func TestEveryStatusHasANextStep(t *testing.T) {
 
 func TestWatchPrintsEachWaitOnce(t *testing.T) {
 	var out bytes.Buffer
-	w := &Watcher{c: &cli.Env{Out: &out}, bar: &downloadBar{out: &out}}
+	w := &Watcher{c: &cli.Env{Out: &out}, bar: &progressBar{out: &out}}
 	now := time.Now()
 	s := &node.Status{Time: now, Waits: []node.Wait{{Component: "maps", Reason: "other"}, {Component: "app", Reason: "soak time", Until: "it is over", Ends: now.Add(time.Minute)}}}
 	for range 2 {
 		w.showWait("12:00:00", s, &node.RolloutView{ID: 3, Component: "app"})
 		s.Time = s.Time.Add(time.Second)
 	}
-	require.Equal(t, "12:00:00  #3   waiting: soak time; until it is over (in about 1m)\n", out.String())
+	require.Equal(t, "12:00:00    waiting: soak time; until it is over (in about 1m)\n", out.String())
 }
