@@ -9,27 +9,25 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// printCost prints the size and duration of the transfer, and suggests a USB stick if that would be
-// faster.
-func printCost(c *cli.Env, x *operator.Cost, star string) {
+// formatDownload describes how much data the robots must download.
+func formatDownload(x *operator.Cost) string {
 	if x.Robots == 0 {
-		c.Print("nothing is to be sent: the robots have it")
-		return
+		return "none, the robots already have the release"
 	}
-	c.Print("to send: %s, before it is compressed and packed: %d robots lack up to %s each%s", human.FormatBytes(x.Total), x.Robots, human.FormatBytes(x.Most), wholeImageNote(x))
-	c.Print("transfer time: %s", formatTransferTime(x))
-	if d, _ := x.Duration(); time.Duration(x.StickSeconds)*time.Second < d {
-		c.Print("%s a USB stick is faster: about %s for a person who goes to %d robots with %s", c.Color(cli.Yellow, "!"),
-			human.FormatDuration(time.Duration(x.StickSeconds)*time.Second), x.Robots, star)
-		c.Hint("on each robot: starling release import %s; then it copies from there what it would fetch", human.ShellQuote(star))
+	text := fmt.Sprintf("%s before compression (%s, up to %s each)", human.FormatBytes(x.Total), cli.Plural(x.Robots, "robot"), human.FormatBytes(x.Most))
+	if x.Whole {
+		text += "; assumes full images, because this node does not have the previous release"
 	}
+	return text
 }
 
-func wholeImageNote(x *operator.Cost) string {
-	if x.Whole {
-		return " (what they run is not known here, so all of it counts)"
+// suggestUSBDrive prints a warning if copying the file star to the robots is faster than the network.
+func suggestUSBDrive(c *cli.Env, x *operator.Cost, star string) {
+	byHand := time.Duration(x.StickSeconds) * time.Second
+	if d, _ := x.Duration(); byHand < d {
+		printWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, cli.Plural(x.Robots, "robot")))
+		c.Hint("to use a USB drive, run on each robot: starling release import %s", human.ShellQuote(star))
 	}
-	return ""
 }
 
 func formatTransferTime(x *operator.Cost) string {
@@ -47,7 +45,7 @@ func formatTransferTime(x *operator.Cost) string {
 	}
 	text := fmt.Sprintf("%s %s %s, at %s/s (measured earlier on %s)", qualifier, cli.FormatEstimate(d), how, human.FormatBytes(x.Rate), cli.Plural(x.Links, "link"))
 	if x.Limit > 0 && x.Limit < x.Rate {
-		text += fmt.Sprintf(", limited to %s/s per machine", human.FormatBytes(x.Limit))
+		text += fmt.Sprintf(", limited to %s/s per node", human.FormatBytes(x.Limit))
 	}
 	return text
 }

@@ -18,23 +18,23 @@ const workingDay = 8 * time.Hour
 func workingDays(d time.Duration) int { return int((d + workingDay - 1) / workingDay) }
 
 // formatEarliest describes the earliest completion of a plan that starts now and has the duration
-// d. An example is "26h46m of work at the earliest: 4 working days of 8 hours". If inUse is set,
+// d. An example is "at least 26h46m of working time (4 working days of 8 hours)". If inUse is set,
 // the plan counts only the time during which robots are working.
 func formatEarliest(d time.Duration, inUse bool, now time.Time) string {
 	switch {
 	case inUse && d <= workingDay:
-		return human.FormatDuration(d) + " of work at the earliest"
+		return "at least " + human.FormatDuration(d) + " of working time"
 	case inUse:
-		return fmt.Sprintf("%s of work at the earliest: %s of 8 hours", human.FormatDuration(d), cli.Plural(workingDays(d), "working day"))
+		return fmt.Sprintf("at least %s of working time (%s of 8 hours)", human.FormatDuration(d), cli.Plural(workingDays(d), "working day"))
 	case d < 24*time.Hour:
-		return human.FormatDuration(d) + " at the earliest"
+		return "at least " + human.FormatDuration(d)
 	}
 	hours := int((d + time.Hour - 1) / time.Hour)
 	words := cli.Plural(hours/24, "day")
 	if hours%24 > 0 {
 		words += " " + cli.Plural(hours%24, "hour")
 	}
-	return fmt.Sprintf("%s at the earliest: %s", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
+	return fmt.Sprintf("at least %s (until %s)", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
 }
 
 // transferCaveat returns a remark to append to the estimated duration d, which excludes the
@@ -65,6 +65,6 @@ func expiryWarning(plan *rollout.Plan, p *rollout.Preview) string {
 	if time.Duration(days)*24*time.Hour <= life {
 		return ""
 	}
-	return fmt.Sprintf("the last robots have their turn after %s of 8 hours at the earliest, and the plan ends after %s: --expires %dd",
+	return fmt.Sprintf("the plan may expire too early: the last robots update after at least %s of 8 hours, but the plan expires after %s; use --expires %dd",
 		cli.Plural(days, "working day"), cli.Plural(int(life/(24*time.Hour)), "day"), 2*days)
 }

@@ -18,13 +18,13 @@ func TestWhenAPlanCanBeDone(t *testing.T) {
 		inUse bool
 		want  string
 	}{
-		{2*time.Minute + 20*time.Second, false, "2m20s at the earliest"},
-		{23 * time.Hour, false, "23h at the earliest"},
-		{24 * time.Hour, false, "1 day at the earliest: Tuesday, 2026-12-22 20:15"},
-		{26*time.Hour + 46*time.Minute, false, "1 day 3 hours at the earliest: Tuesday, 2026-12-22 23:01"},
-		{49 * time.Hour, false, "2 days 1 hour at the earliest: Wednesday, 2026-12-23 21:15"},
-		{8 * time.Hour, true, "8h of work at the earliest"},
-		{26*time.Hour + 46*time.Minute, true, "26h46m of work at the earliest: 4 working days of 8 hours"},
+		{2*time.Minute + 20*time.Second, false, "at least 2m20s"},
+		{23 * time.Hour, false, "at least 23h"},
+		{24 * time.Hour, false, "at least 1 day (until Tuesday, 2026-12-22 20:15)"},
+		{26*time.Hour + 46*time.Minute, false, "at least 1 day 3 hours (until Tuesday, 2026-12-22 23:01)"},
+		{49 * time.Hour, false, "at least 2 days 1 hour (until Wednesday, 2026-12-23 21:15)"},
+		{8 * time.Hour, true, "at least 8h of working time"},
+		{26*time.Hour + 46*time.Minute, true, "at least 26h46m of working time (4 working days of 8 hours)"},
 	} {
 		require.Equal(t, tt.want, formatEarliest(tt.takes, tt.inUse, now))
 	}
@@ -47,7 +47,7 @@ func TestAPlanThatEndsTooSoonForWorkingDays(t *testing.T) {
 		return &rollout.Preview{Stages: []rollout.StagePreview{{Stage: order.Canary}, {Stage: order.Wave, Opens: opens}, {Stage: order.Soak, Opens: 100 * time.Hour}}}
 	}
 	require.Empty(t, expiryWarning(plan, p(31*time.Hour)))
-	require.Equal(t, "the last robots have their turn after 4 working days of 8 hours at the earliest, and the plan ends after 3 days: --expires 8d", expiryWarning(plan, p(33*time.Hour)))
+	require.Equal(t, "the plan may expire too early: the last robots update after at least 4 working days of 8 hours, but the plan expires after 3 days; use --expires 8d", expiryWarning(plan, p(33*time.Hour)))
 	plan.Choice.InUse = false
 	require.Empty(t, expiryWarning(plan, p(33*time.Hour)))
 }

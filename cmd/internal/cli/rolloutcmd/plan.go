@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
@@ -22,8 +24,9 @@ import (
 // A Plan is a draft with the details that only the command line shows.
 type Plan struct {
 	*operator.Draft
-	Built *releasecmd.BuildChange
-	file  string // the .star file, if the release is not published yet
+	Built    *releasecmd.BuildChange
+	file     string       // the .star file, if the release is not published yet
+	signedBy envelope.Key // zero unless the plan was read from a signed file
 }
 
 // allWarnings returns the warnings about the drafted plan and the warnings about the flags.
@@ -32,22 +35,33 @@ func (p *Plan) allWarnings(v *operator.Operator) []string {
 	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
 }
 
+// risks returns the warnings that indicate a risk of this particular plan.
+func (p *Plan) risks(v *operator.Operator) []string {
+	return slices.DeleteFunc(p.allWarnings(v), isDetectionNote)
+}
+
+// isDetectionNote reports whether a warning only states the failure rates that a stage can detect.
+// Every plan has such notes, so they indicate no particular risk.
+func isDetectionNote(warning string) bool { return strings.Contains(warning, "; rarer ") }
+
 func rolloutPlan(c *cli.Env) *cobra.Command {
 	k := &planflags.Flags{}
 	var out, write string
 	cmd := &cobra.Command{
 		Use:   "plan RELEASE",
-		Short: "Show what a rollout would do, in robots and hours, before anything is signed",
-		Long: `Show what a rollout of RELEASE would be in this swarm: which robots, in which
-order, what the checks can show with so few of them, which robots have no room for it, and
-when it could be done at the earliest. A plan that can never be satisfied is refused.
+		Short: "Preview a rollout without starting it",
+		Long: `Show the plan for a rollout of RELEASE: the stages and their robots, the download
+size, the minimum duration, and risks such as robots without enough disk space.
+A plan that cannot succeed is rejected. With -v, the output also shows the
+batches, and the failure rates that each stage can detect.
 
-Which robots go first is drawn by lot for each plan, or yours to say (--canary); those that
-are off come late. -o signs and keeps this very plan, for rollout start --plan FILE.
+Canaries are selected at random for each plan, unless --canary names them.
+Offline robots update late. To keep this exact plan, sign and save it with -o,
+then run "starling rollout start --plan FILE".
 
---write, which needs no RELEASE, puts the flags into a file with a comment on each. Keep it beside
-your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
-		Example: `  starling rollout plan 1.5.0 --canary 10% --watch 4h --max-rate 200KiB/s --only-when charging,still
+--write saves the plan flags to a commented YAML file, and needs no RELEASE. Keep
+the file with your code, and pass it to "starling ship --plan FILE.yaml".`,
+		Example: `  starling rollout plan 1.5.0 --canary 10% --soak 4h --max-rate 200KiB/s --only-when charging,still
   starling rollout plan --careful --write field.yaml
   starling rollout plan models/2026-05 --batch 2 --floor role=fire:2 -o may.plan`,
 		Args: cobra.MaximumNArgs(1),
@@ -57,10 +71,10 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 					return err
 				}
 			} else if len(args) == 0 {
-				return problem.Usage("want: starling rollout plan RELEASE; or --write FILE.yaml, for a plan of your own")
+				return problem.Usage("specify a RELEASE, or create a plan file with --write FILE.yaml")
 			}
 			var save func([]byte) error
-			next := "starling rollout start " + human.ShellQuote(args[0]) + ", with the same flags"
+			next := "to start the rollout, pass the same flags to: starling rollout start " + human.ShellQuote(args[0])
 			if out != "" {
 				save = func(signed []byte) error { return safefile.Write(out, signed, 0o644) }
 				next = "starling rollout start --plan " + human.ShellQuote(out)
@@ -74,8 +88,8 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 	}
 	k.Define(cmd)
 	cmd.Flags().StringVarP(&out, "out", "o", "", "sign the plan and write it to this `file`")
-	cmd.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan")
-	cmd.Flags().StringVar(&write, "write", "", "write the flags, with what each means, to this `FILE.yaml`, for --plan")
+	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`")
+	cmd.Flags().StringVar(&write, "write", "", "write the plan flags with comments to `FILE.yaml`, for use with --plan")
 	return cmd
 }
 
@@ -151,13 +165,13 @@ func OpenPlan(ctx context.Context, c *cli.Env, v *operator.Operator, path string
 		return nil, fmt.Errorf("%s: %w %s ago", path, rollout.ErrExpired, human.FormatAge(int64(-left.Seconds())))
 	}
 	if from := v.Swarm().Active(plan.Component); from != plan.From && plan.Choice.Replaces == 0 {
-		return nil, problem.New(api.Refused, "make a new plan: starling rollout plan "+plan.Release.Version,
-			"%s was made when %s was active, now it is %s", path, plan.From, from)
+		return nil, problem.New(api.Refused, "create a new plan: starling rollout plan "+plan.Release.Version,
+			"%s is outdated: the active release has changed from %s to %s", path, plan.From, from)
 	}
 	p, err := v.Plan(ctx, operator.PlanRequest{Plan: plan, Signed: sealed, Selection: operator.Selection{Replace: k.Replace}})
 	if err != nil {
 		return nil, err
 	}
 	built, err := releasecmd.VerifyBuild(ctx, c, v, p.Release, "", plan.From, &k.Demand)
-	return &Plan{Draft: p, Built: built}, err
+	return &Plan{Draft: p, Built: built, signedBy: sealed.Signatures[0].Key}, err
 }

@@ -2,16 +2,11 @@ package rolloutcmd
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -87,57 +82,6 @@ func (p *Plan) bytes(v *operator.Operator) uint64 {
 	return sum
 }
 
-// PrintPlan prints the stages, the warnings and the cost of a plan.
-func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
-	from := p.Plan.From.Version
-	switch {
-	case from == "" && slices.ContainsFunc(p.Release.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver }):
-		from = "as installed"
-	case from == "" && v.Status.Adopted > 0:
-		from = "their own programs"
-	case from == "":
-		from = "nothing"
-	}
-	c.Print("%s %s → %s   %d robots, %s, %s in all (each robot fetches only what it lacks)",
-		p.Plan.Component, from, p.Plan.Release.Version, p.Preview.Robots, formatConcurrency(p.Preview), human.FormatBytes(int64(p.bytes(v))))
-	releasecmd.PrintBuild(c, p.Built, releasecmd.PlanDependencies)
-	rows := [][]string{{"STAGE", "ROBOTS", "BATCHES", "MAY FAIL", "WATCHED FOR", "OPENS AFTER", "NAMES"}}
-	if p.Plan.Sim {
-		rows = append(rows, []string{"simulation", "-", "-", "-", "-", "", "waits for its result: netsim rehearse, or starling report sign --stage sim"})
-	}
-	for _, s := range p.Preview.Stages {
-		name := viewmodel.StageName(s.Stage.String(), s.Wave)
-		names := human.JoinFirst(v.Roster.Names(s.Robots), 8, " ")
-		if s.Stage == order.Soak {
-			names = "all"
-		}
-		soak := human.FormatDuration(s.Soak)
-		if s.Exposure > 0 {
-			soak += fmt.Sprintf(", %s together", human.FormatDuration(s.Exposure))
-		}
-		rows = append(rows, []string{name, fmt.Sprint(s.Robots.Count()), fmt.Sprint(s.Batches), fmt.Sprint(s.Limit), soak, human.FormatDuration(s.Opens), names})
-	}
-	c.Table(rows)
-	if t := p.Plan.Choice.Together; t.Count() > 0 {
-		c.Print("at one moment, when all are ready: %s", human.JoinFirst(v.Roster.Names(t), 8, " "))
-	}
-	c.Print("done after %s%s; the plan ends %s", formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), transferCaveat(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
-	if !p.Plan.Transfer.IsZero() {
-		c.Print("images, while it is open: %s", p.Plan.Transfer)
-	}
-	if len(p.Plan.Metrics) > 0 {
-		c.Print("%s", formatMetrics(p.Plan))
-	}
-	for _, w := range p.allWarnings(v) {
-		c.Print("%s %s", c.Color(cli.Yellow, "!"), w)
-	}
-	star := p.file
-	if star == "" {
-		star = p.Plan.Component + "-" + p.Plan.Release.Version + ".star"
-	}
-	printCost(c, &p.Cost, star)
-}
-
 // formatConcurrency describes the largest number of robots that switch to the release at once. This
 // number can be lower than the plan's batch size, because a stage may have fewer robots and because
 // voters switch one at a time.
@@ -147,9 +91,9 @@ func formatConcurrency(p *rollout.Preview) string {
 		most = max(most, s.Largest)
 	}
 	if most <= 1 {
-		return "one by one"
+		return "one at a time"
 	}
-	return fmt.Sprintf("%d at once", most)
+	return fmt.Sprintf("up to %d at a time", most)
 }
 
 // deadlineWarning returns a warning if the plan's install deadline is shorter than its silence
@@ -161,7 +105,7 @@ func deadlineWarning(p *rollout.Plan, o *node.OrderView) string {
 	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds || o == nil || o.Level >= rollout.RecoveryLevel {
 		return ""
 	}
-	return fmt.Sprintf("a robot that dies in its switch may be passed by after %s (--install-deadline), and counts as failed only after %s (--silence-deadline): to stop there, make the first no shorter",
+	return fmt.Sprintf("a robot that stops responding during its update may be deferred after %s (--install-deadline), before it counts as failed after %s (--silence-deadline); to catch this failure, set --install-deadline to at least --silence-deadline",
 		human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), human.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
@@ -171,5 +115,5 @@ func formatMetrics(p *rollout.Plan) string {
 	for _, w := range p.Metrics {
 		all = append(all, w.String())
 	}
-	return "compared after each watch time, and held if worse: " + strings.Join(all, ", ")
+	return strings.Join(all, ", ") + " (compared after each soak; a regression holds the rollout)"
 }

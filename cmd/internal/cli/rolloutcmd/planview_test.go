@@ -11,6 +11,6 @@ import (
 
 func TestShortInstallDeadlineWarnsOnlyBelowRecoveryLevel(t *testing.T) {
 	p := &rollout.Plan{InstallDeadlineSeconds: 5, SilenceDeadlineSeconds: 60}
-	require.Contains(t, deadlineWarning(p, &node.OrderView{Level: rollout.RecoveryLevel - 1}), "dies in its switch may be passed by after 5")
+	require.Contains(t, deadlineWarning(p, &node.OrderView{Level: rollout.RecoveryLevel - 1}), "stops responding during its update may be deferred after 5")
 	require.Empty(t, deadlineWarning(p, &node.OrderView{Level: rollout.RecoveryLevel}))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -27,13 +28,14 @@ func NewRetry(c *cli.Env) *cobra.Command {
 	var detach bool
 	cmd := &cobra.Command{
 		Use:   "retry [ROBOT…]",
-		Short: "Try the active release again on robots where it has failed",
-		Long: `Make robots try the active release again after it has failed there for a local reason,
-such as a loose cable. Repair the robot first.
+		Short: "Retry the active release on robots where it failed",
+		Long: `Retry the active release on robots where it failed for a local reason, such as a
+loose cable. Repair the robot first.
 
-The retry is a normal update with a full trial. It waits for the robot's update lock and
-for the voters' permission. It is refused while updates are frozen, for a pinned robot,
-and for a release that is blocked or still rolling out. The command waits for the result.
+The retry is a normal update with a full trial. It waits for the robot's update
+lock and for the voters' permission. It is refused while updates are frozen, for
+a pinned robot, and for a release that is blocked or still rolling out. The
+command waits for the result.
 
 Run it on an operator's laptop, or without ROBOT on the robot itself.`,
 		Example: `  starling node retry r07
@@ -50,7 +52,7 @@ Run it on an operator's laptop, or without ROBOT on the robot itself.`,
 					return err
 				}
 				if len(s.Here) == 0 {
-					return problem.New(api.Usage, "starling node retry ROBOT", "no robot is named, and this machine runs no program")
+					return problem.New(api.Usage, "starling node retry ROBOT", "no robot is specified, and this machine runs no program")
 				}
 				if !s.Joined {
 					return node.ErrNotReady
@@ -183,7 +185,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 			concerned = append(concerned, r)
 		case sc.State == node.RetryCurrent:
 			r.Code, r.Next = api.Refused, sc.Next
-			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, sc.Reason), "; ")
+			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, rollout.Named(sc.Reason, nil)), "; ")
 			others = append(others, r)
 		case sc.State == node.RetryRefused && sc.Phase != member.Reverted.String():
 			others = append(others, r)
@@ -200,18 +202,18 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 // update sets the result from the robot's response.
 func (r *retryResult) update(s node.RetryComponent) {
 	r.Component, r.Release, r.State, r.Next, r.phase, r.answered = s.Component, s.Release, s.State, s.Next, s.Phase, time.Now()
-	release := strings.TrimSpace(s.Component + " " + s.Release)
+	release, reason := strings.TrimSpace(s.Component+" "+s.Release), rollout.Named(s.Reason, nil)
 	switch s.State {
 	case node.RetryUpdating:
 		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s is retrying %s", r.Node, release), "starling node show "+r.Node
 	case node.RetryCurrent:
 		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s has passed the trial and committed %s", r.Node, release), ""
 	case node.RetryWaiting:
-		r.Code, r.Text = api.Missing, fmt.Sprintf("%s is waiting to retry %s: %s", r.Node, release, s.Reason)
+		r.Code, r.Text = api.Missing, fmt.Sprintf("%s is waiting to retry %s: %s", r.Node, release, reason)
 	case node.RetryFailed:
-		r.Code, r.Text = api.Failed, fmt.Sprintf("%s failed again on %s: %s", release, r.Node, s.Reason)
+		r.Code, r.Text = api.Failed, fmt.Sprintf("%s failed again on %s: %s", release, r.Node, reason)
 	default:
-		r.Code, r.Text = api.Refused, fmt.Sprintf("cannot retry %s on %s: %s", release, r.Node, s.Reason)
+		r.Code, r.Text = api.Refused, fmt.Sprintf("cannot retry %s on %s: %s", release, r.Node, reason)
 	}
 }
 

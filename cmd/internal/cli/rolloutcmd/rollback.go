@@ -22,14 +22,18 @@ func NewRollback(c *cli.Env) *cobra.Command {
 	var local, detach bool
 	cmd := &cobra.Command{
 		Use:   "rollback [ID]",
-		Short: "Take a rollout back everywhere, also after it is done; or this robot alone",
-		Long: `Stop the last rollout and send every robot back to what was active before it, or
-after its end to one of its fallbacks (--to). What is taken back is blocked. If the
-last rollout was taken back already, --to takes back what is active before it as well.
-It ends when no robot runs it any more that can go back by itself, as ship does.
+		Short: "Roll back a release on all robots, or on this robot only",
+		Long: `Stop the latest rollout and return all robots to the release that was active
+before it. This also works after the rollout has completed. The release that is
+rolled back is blocked.
 
-With --local, on a robot, only this robot goes back to its last committed slot. That
-needs no key, no agreement and no network.`,
+After a rollout has ended, --to selects one of the release's fallback releases.
+If the latest rollout is already rolled back, --to rolls back the active release.
+
+The command waits until every robot that can roll back automatically has done so.
+
+With --local, on a robot, only that robot returns to its last committed release.
+This needs no key, no quorum and no network.`,
 		Example: `  starling rollback --reason "drifts to the left"
   starling rollback --to 1.4.1 --yes
   starling rollback --local --component app`,
@@ -38,7 +42,7 @@ needs no key, no agreement and no network.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if local {
 				if to != "" || len(args) > 0 {
-					return problem.Usage("--local goes back one step; it takes neither --to nor a rollout")
+					return problem.Usage("--local cannot be used with --to or a rollout ID: it always returns to the previous release")
 				}
 				return rollbackLocal(cmd.Context(), c, component, reason)
 			}
@@ -47,7 +51,7 @@ needs no key, no agreement and no network.`,
 				return err
 			}
 			if strings.HasPrefix(to, "/") || strings.HasSuffix(to, "/") {
-				return problem.Usage("--to " + to + ": want VERSION or COMPONENT/VERSION")
+				return problem.Usage(fmt.Sprintf("invalid --to %q: expected VERSION or COMPONENT/VERSION", to))
 			}
 			q := operator.RollbackRequest{ID: id, Reason: reason}
 			q.Component, q.Version = cli.SplitRelease(to, component)
@@ -57,11 +61,11 @@ needs no key, no agreement and no network.`,
 			return Rollback(cmd.Context(), c, q, detach)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "go back to this version, a fallback of what runs")
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
-	cmd.Flags().BoolVar(&local, "local", false, "this robot only")
-	cmd.Flags().BoolVar(&detach, "detach", false, "end when the swarm has decided it")
-	cmd.Flags().StringVar(&component, "component", "", "with --local: which component (default the only one)")
+	cmd.Flags().StringVar(&to, "to", "", "roll back to this version, which must be a fallback of the running release")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for the rollback, recorded in the history")
+	cmd.Flags().BoolVar(&local, "local", false, "roll back only this robot")
+	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the voters have accepted the rollback, without waiting for robots")
+	cmd.Flags().StringVar(&component, "component", "", "component to roll back with --local (default: the only component)")
 	return cmd
 }
 
@@ -70,15 +74,15 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 		return cl.Rollback(ctx, component, reason)
 	}, func(out *node.ComponentView) {
 		if strings.HasPrefix(out.Reason, "nothing to go back to") {
-			c.Print("%s goes on with %s: nothing else that ran well is left on this robot", out.Name, out.Running)
-			c.Hint("ship a better release: starling ship PATH --version V; back to a program that was adopted: starling adopt UNIT --undo")
+			c.Print("%s stays on %s: this robot has no other healthy release to roll back to", out.Name, out.Running)
+			c.Hint("ship a fixed release with starling ship; to restore an adopted program, run: starling adopt UNIT --undo")
 			return
 		}
 		if out.Stopped != "" {
-			c.Print("%s goes back, and is not started: %s", out.Name, out.Stopped)
+			c.Print("Rolling back %s. The program stays stopped: %s", out.Name, out.Stopped)
 			return
 		}
-		c.Print("%s goes back; it is at phase %s and %s", out.Name, out.Phase, out.Describe())
+		c.Print("Rolling back %s (phase %s): %s", out.Name, out.Phase, out.Describe())
 	})
 }
 
@@ -96,7 +100,7 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 		}
 		if r.Component != q.Component {
 			return problem.New(api.Usage, "starling rollback --to "+q.Component+"/VERSION",
-				"--component %s: rollout %d is of component %s; nothing was rolled back", q.Component, r.ID, r.Component)
+				"--component %s: rollout %d belongs to component %s; nothing was rolled back", q.Component, r.ID, r.Component)
 		}
 		q.Component = ""
 	}
@@ -110,7 +114,9 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	case back.Rollout != nil:
 		return watchRollback(ctx, c, v.Client, back.Rollout)
 	}
-	err = c.Result(v.Status, func() { c.Print("%s %s is active; robots go back to it", back.Component, back.To.Version) })
+	err = c.Result(v.Status, func() {
+		c.Print("%s %s is now the active release. Robots are rolling back to it.", back.Component, back.To.Version)
+	})
 	if err != nil || detach {
 		return err
 	}
@@ -150,10 +156,10 @@ func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component 
 		return err
 	}
 	if len(left) == 0 {
-		c.Note("no robot runs %s any more", was.Version)
+		c.Note("Rollback completed: no robot runs %s any more", was.Version)
 		return nil
 	}
-	c.Note("%d still run %s: %s", len(left), was.Version, strings.Join(left, ", "))
-	c.Hint("why one does not go back: starling rollout explain %s", left[0])
+	c.Note("%s is still running on %s: %s", was.Version, cli.Plural(len(left), "robot"), strings.Join(left, ", "))
+	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
 	return problem.Outcome{Code: api.Missing}
 }

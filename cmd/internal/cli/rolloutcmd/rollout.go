@@ -20,17 +20,17 @@ import (
 
 // NewRollout returns "starling rollout". The command given as watch becomes one of its subcommands.
 func NewRollout(c *cli.Env, watch *cobra.Command) *cobra.Command {
-	return cli.Group("rollout", "Plan, start, watch, hold and explain rollouts",
+	return cli.Group("rollout", "Plan, start, watch and control rollouts",
 		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, watchcmd.NewWait(c),
-		pauseOrResume(c, rollout.VerbPause, "Hold a rollout: nothing new starts until it is resumed"),
-		pauseOrResume(c, rollout.VerbResume, "Let a held rollout go on; robots that stood in its way are excused"),
+		pauseOrResume(c, rollout.VerbPause, "Pause a rollout, so that no further robots start updating"),
+		pauseOrResume(c, rollout.VerbResume, "Resume a rollout, ignoring the robots that caused its hold"),
 		rolloutSkip(c), rolloutExplain(c), NewRollback(c))
 }
 
 func rolloutLs(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
-		Short: "List the rollouts that this machine knows of, the newest first",
+		Short: "List rollouts, newest first",
 		Example: `  starling rollout ls
   starling rollout ls --json
   starling rollout ls --dir ./orchard`,
@@ -48,15 +48,15 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				return cl.Rollouts(ctx)
 			}
 			return cli.Query(cmd.Context(), c, list, func(all *node.Rollouts) {
-				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "WHY"}}
+				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
 					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, viewmodel.StageName(r.Stage, r.Wave), formatReason(r)})
 				}
 				c.Table(rows)
-				c.Print("%d were ever started, as %s knows", all.Started-min(skipped, all.Started), all.SeenBy)
+				c.Print("%s started in total, as seen by %s", cli.Plural(int(all.Started-min(skipped, all.Started)), "rollout"), all.SeenBy)
 				if skipped > 0 {
-					c.Print("this is start %d of the swarm: %s", skipped+1, skipsNumbers)
+					c.Print("The swarm is in generation %d: %s", skipped+1, skipsNumbers)
 				}
 			})
 		},
@@ -74,7 +74,7 @@ func formatReason(r *node.RolloutView) string {
 func rolloutShow(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show [ID]",
-		Short: "Show one rollout and its history; without ID the last",
+		Short: "Show a rollout and its history (default: the latest)",
 		Example: `  starling rollout show
   starling rollout show 3
   starling rollout show 3 --json`,
@@ -89,7 +89,7 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 				c.Table([][]string{
 					{"release", formatRelease(&r.RolloutView)},
 					{"status", r.Status + ", stage " + viewmodel.StageName(r.Stage, r.Wave)},
-					{"switching", cli.OrDash(strings.Join(r.Open, " "))},
+					{"updating", cli.OrDash(strings.Join(r.Open, " "))},
 					{"robots", cli.OrDash(cli.FormatCounts(r.Counts))},
 				})
 				for _, d := range r.Details {
@@ -110,7 +110,11 @@ func formatRelease(r *node.RolloutView) string {
 	if r.Counts == nil {
 		return text
 	}
-	return text + ", before it " + r.From.String()
+	previous := "none"
+	if r.From != nil {
+		previous = r.From.String()
+	}
+	return text + " (previous release: " + previous + ")"
 }
 
 // fetchDetail fetches the rollout that args names, with its history.
@@ -142,7 +146,7 @@ func fetchDetail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutD
 func rolloutExplain(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain [ROBOT]",
-		Short: "Say why the last rollout, or a robot, stands as it does, and what to do",
+		Short: "Explain the state of a rollout or a robot, and what to do",
 		Example: `  starling rollout explain
   starling rollout explain r07
   starling rollout explain r07 --json`,
@@ -192,9 +196,9 @@ func pauseOrResume(c *cli.Env, verb rollout.Verb, short string) *cobra.Command {
 			return Resume(cmd.Context(), c, id, operator.ResumeOptions{Reason: reason, WithoutCanary: unproven})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the rollout's history")
 	if verb == rollout.VerbResume {
-		cmd.Flags().BoolVar(&unproven, "without-canary", false, "go on though no canary has run the release")
+		cmd.Flags().BoolVar(&unproven, "without-canary", false, "continue even though no canary has run the release")
 	}
 	return cmd
 }
@@ -229,7 +233,7 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 		c.Print("%s", r.Text)
 		switch {
 		case r.Status == order.Held.String():
-			c.Hint("to go on: starling rollout resume %d; to take it back: starling rollout rollback %[1]d", r.ID)
+			c.Hint("to continue, run: starling rollout resume %d; to roll back, run: starling rollout rollback %[1]d", r.ID)
 		case !r.Final:
 			c.Hint("starling rollout watch %d", r.ID)
 		}

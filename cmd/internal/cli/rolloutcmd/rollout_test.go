@@ -28,7 +28,7 @@ func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
 	r := &node.RolloutView{Component: "arm", Release: node.ReleaseName{Version: "2.0"}}
 	require.Equal(t, "arm 2.0", formatRelease(r))
 	r.Counts = &node.RolloutCounts{}
-	require.Equal(t, "arm 2.0, before it nothing", formatRelease(r))
+	require.Equal(t, "arm 2.0 (previous release: none)", formatRelease(r))
 }
 
 func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
@@ -70,7 +70,7 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	r, err := (&operator.Operator{Client: cl, Status: &shown}).AwaitIntent(t.Context(), rollout.Intent{Verb: rollout.VerbRollback, Rollout: 12})
 	require.NoError(t, err)
 	require.NoError(t, watchRollback(t.Context(), c, cl, r))
-	require.Equal(t, "no robot runs 1.1 any more\n", errOut.String())
+	require.Equal(t, "Rollback completed: no robot runs 1.1 any more\n", errOut.String())
 	require.Greater(t, looks, 3)
 }
 
@@ -78,7 +78,7 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 func TestHintForAHeldRolloutHasItsID(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, printState(&cli.Env{Out: &out, Err: &out}, &node.RolloutView{ID: 4, Status: "held"}))
-	require.Contains(t, out.String(), "starling rollout resume 4; to take it back: starling rollout rollback 4")
+	require.Contains(t, out.String(), "starling rollout resume 4; to roll back, run: starling rollout rollback 4")
 }
 
 // A stopped robot keeps its release until a person starts its program.

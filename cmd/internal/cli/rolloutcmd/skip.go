@@ -23,9 +23,12 @@ func rolloutSkip(c *cli.Env) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "skip ROBOT…",
-		Short: "Go on without robots that are in repair: they catch up when they are back",
-		Long: `Take robots out of a rollout that is under way: nobody waits for them, and no check counts
-them. They get the release after its end. If a canary is skipped, another robot goes first.`,
+		Short: "Continue a rollout without certain robots",
+		Long: `Remove robots from a rollout in progress, for example while they are being
+repaired. The rollout does not wait for them, and its health checks ignore them.
+They install the release after the rollout has completed.
+
+If a canary is skipped, another robot becomes a canary.`,
 		Example: `  starling rollout skip r09
   starling rollout skip r09 r12 --id 3 --reason "in repair"
   starling rollout skip r09 --json`,
@@ -54,21 +57,21 @@ them. They get the release after its end. If a canary is skipped, another robot 
 				return err
 			}
 			return c.Result(watchcmd.NewRolloutResult(r), func() {
-				c.Print("rollout %d of %s %s goes on without %s", r.ID, r.Component, &r.Release, strings.Join(args, ", "))
+				c.Print("Rollout %d (%s %s): continuing without %s", r.ID, r.Component, &r.Release, strings.Join(args, ", "))
 				c.Hint("starling rollout watch %d", r.ID)
 			})
 		},
 	}
-	cmd.Flags().Uint64Var(&id, "id", 0, "which rollout, if several are open")
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
+	cmd.Flags().Uint64Var(&id, "id", 0, "ID of the rollout, if several are in progress")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the rollout's history")
 	return cmd
 }
 
 // skip excludes robots from an open rollout.
 func skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
 	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
-		return problem.New(api.Refused, fmt.Sprintf("starling rollout resume %d goes on without those that had their time; to be able to skip: %s", r.ID, operator.UpgradeHint),
-			"to skip robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, level)
+		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
+			"skipping robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, level)
 	}
 	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
 }
@@ -86,7 +89,7 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) error {
 	}
 	for _, r := range v.Status.Open() {
 		if err := skip(ctx, c, v, r, member.Set(nil).With(i), "revoked"); err != nil {
-			c.Note("rollout %d may wait for %s until its time is over: %v", r.ID, id, err)
+			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
 		}
 	}
 	return nil
@@ -96,10 +99,10 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) error {
 func robotsToSkip(v *operator.Operator, args []string) (member.Set, error) {
 	sel, err := operator.ParseSelector(strings.Join(args, ","))
 	if err != nil {
-		return nil, problem.Usage("skip " + err.Error())
+		return nil, problem.Usage("invalid robot selection: " + err.Error())
 	}
 	if sel.IsZero() {
-		return nil, problem.Usage("skip: want a label such as site=north, or robots by name: r03,r11")
+		return nil, problem.Usage("no robots to skip: expected a label such as site=north, or robot names such as r03,r11")
 	}
 	return v.Swarm().Select("skip", sel)
 }

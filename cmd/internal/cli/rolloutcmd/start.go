@@ -22,15 +22,16 @@ func rolloutStart(c *cli.Env) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "start [RELEASE | --plan FILE]",
-		Short: "Start a rollout, after showing its plan and asking",
-		Long: `Sign a plan for RELEASE, or take the one that rollout plan -o wrote, and start it.
-Without --yes the plan is shown first, and you are asked. From then on the swarm
-carries it through by itself, also when this laptop is gone.
+		Short: "Show the plan for a release and start its rollout",
+		Long: `Sign a plan for RELEASE and start the rollout, or start a signed plan from
+"rollout plan -o". Without --yes, the command first shows the plan and asks for
+confirmation. The swarm then completes the rollout by itself, even if this laptop
+goes offline.
 
-If RELEASE is already active, --only retries it on the selected robots that do not run it,
-like starling node retry --detach.`,
+If RELEASE is already active, --only retries it on the selected robots that do
+not run it, like "starling node retry --detach".`,
 		Example: `  starling rollout start 1.5.0
-  starling rollout start 1.5.0 --canary 10% --watch 30m --yes
+  starling rollout start 1.5.0 --canary 10% --soak 30m --yes
   starling rollout start --plan may.plan`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,7 +39,7 @@ like starling node retry --detach.`,
 				k.File, file = file, ""
 			}
 			if (len(args) == 1) == (file != "") {
-				return problem.Usage("want either a RELEASE and flags, or --plan FILE without flags of a plan")
+				return problem.Usage("specify either a RELEASE, or a signed plan with --plan FILE")
 			}
 			if h, err := c.Home(); err == nil {
 				c.Keys().OpenAhead(h, trust.RoleOperator)
@@ -60,14 +61,14 @@ like starling node retry --detach.`,
 		},
 	}
 	k.Define(cmd)
-	cmd.Flags().StringVar(&file, "plan", "", "a signed plan, from rollout plan -o `FILE`; or with a RELEASE a FILE.yaml with flags of the plan")
+	cmd.Flags().StringVar(&file, "plan", "", "start the signed plan in `FILE` (from rollout plan -o); with a RELEASE, read plan flags from a .yaml file")
 	return cmd
 }
 
 // NoteFrozen warns, if updates are frozen, that no robot will install the release yet.
 func NoteFrozen(c *cli.Env, v *operator.Operator) {
 	if v.Status.Halted {
-		c.Note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.Status.Halt)
+		c.Note("warning: updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
 	}
 }
 
@@ -86,7 +87,7 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 	NoteFrozen(c, v)
 	r, err := Start(ctx, c, v, p.Draft, operator.StartOptions{Confirm: func() error {
 		if c.Yes {
-			for _, w := range p.allWarnings(v) {
+			for _, w := range p.risks(v) {
 				c.Note("warning: %s", w)
 			}
 		} else if !c.JSON {
@@ -98,7 +99,7 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 		return err
 	}
 	return c.Result(watchcmd.NewRolloutResult(r), func() {
-		c.Print("rollout %d of %s %s has started", r.ID, r.Component, &r.Release)
+		c.Print("Rollout %d (%s %s): started", r.ID, r.Component, &r.Release)
 		c.Hint("starling rollout watch %d", r.ID)
 	})
 }
@@ -115,11 +116,11 @@ func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Dr
 	}
 	r, err := v.Start(ctx, p, o)
 	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && !c.JSON {
-		c.Note("the swarm has started anew since the last rollout: %s", skipsNumbers)
+		c.Note("The swarm was re-bootstrapped after the last rollout: %s", skipsNumbers)
 	}
 	return r, err
 }
 
 // skipsNumbers is the message that explains gaps in rollout numbers: each re-bootstrap of the swarm
 // skips one number.
-const skipsNumbers = "each new start skips a number, so that no command from before it counts after it"
+const skipsNumbers = "each re-bootstrap skips one rollout ID, which invalidates commands that were signed before it"

@@ -17,6 +17,7 @@ type output struct {
 	home   swarmdir.Dir
 	path   string
 	record func() error // nil if the user has named the file
+	quiet  bool         // removed files are not listed
 }
 
 // newOutput returns the file that the flags name, or the default file.
@@ -58,7 +59,9 @@ func (f output) removeObsolete(ctx context.Context, cl *api.Client) {
 	if err == nil {
 		files, err = f.home.RemoveReleaseFiles(files, false)
 		for _, r := range files {
-			f.c.Note("removed obsolete release file %s (%s)", filepath.Base(r.Path), human.FormatBytes(r.Bytes))
+			if !f.quiet {
+				f.c.Note("Removed obsolete release file %s (%s)", filepath.Base(r.Path), human.FormatBytes(r.Bytes))
+			}
 		}
 	}
 	if err != nil {

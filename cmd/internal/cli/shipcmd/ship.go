@@ -30,20 +30,24 @@ func NewShip(c *cli.Env) *cobra.Command {
 	var detach bool
 	cmd := &cobra.Command{
 		Use:   "ship [PATH] --version V",
-		Short: "Build, sign, seed and roll out a directory, and watch it; asks once",
-		Long: `Do in one go what release build, release sign, release import, rollout start and
-rollout watch do. The plan is shown, and you are asked once. It ends when the
-rollout is over or held; Ctrl-C leaves the watch, and the rollout goes on.
+		Short: "Build, sign and roll out a release in one step",
+		Long: `Build a release from PATH, show the rollout plan, and ask for confirmation. Then
+sign the release, roll it out and show the progress. This combines "release
+build", "release sign", "release import", "rollout start" and "rollout watch".
 
-If PATH is a .star file, that release is signed if necessary, imported and rolled out.
-It needs no --version, and flags that would change it are refused.
+The command exits when the rollout has ended or is held. Ctrl-C only stops the
+progress display: the rollout continues.
 
-In a swarm that has not started yet the release becomes what robots run first; where
-robots run programs that were adopted, it waits for the start instead.
+If PATH is a .star file, that release is signed if necessary, imported and rolled
+out. It needs no --version, and flags that would change it are rejected.
 
-With --component agent it updates Starling itself: name its package, or a starlingd,
-for each kind of processor. Programs go on meanwhile.`,
-		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --bench
+If the swarm is not bootstrapped yet, the release becomes its initial release.
+If robots run adopted programs, the command waits for the bootstrap instead.
+
+To update Starling itself, use --component agent and specify a Starling package
+or a starlingd binary for each CPU architecture. The robots' programs keep
+running during that update.`,
+		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --quick
   starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
   starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
 		Args:        cobra.ArbitraryArgs,
@@ -58,9 +62,9 @@ for each kind of processor. Programs go on meanwhile.`,
 	}
 	o.Define(cmd)
 	k.Define(cmd)
-	cmd.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan, kept beside the code; rollout plan --write makes one")
-	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "keep the .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
-	cmd.Flags().BoolVar(&detach, "detach", false, "end when the rollout has started")
+	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
+	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollout has started, without showing its progress")
 	return cmd
 }
 
@@ -113,7 +117,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 			return err
 		}
 		file.written()
-		c.Note("built %s", rel.Describe())
+		c.Note("Built %s", rel.Describe())
 	}
 	built, err := releasecmd.VerifyBuild(ctx, c, v, rel, o.Out, v.Swarm().Active(rel.Component), &k.Demand)
 	if err != nil {
@@ -132,14 +136,14 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		return err
 	}
 	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
-		return problem.New(api.Refused, "run it again, with an --out of its own", "%s was replaced while it was being shipped", o.Out)
+		return problem.New(api.Refused, "run the command again with a different --out file", "%s was overwritten while it was being shipped", o.Out)
 	}
 	if p.Built = built; !c.JSON {
 		rolloutcmd.PrintPlan(c, v, p)
 	}
 	r, err := rolloutcmd.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
-			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.Preview.Robots))
+			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
 		},
 		Publish: func(ctx context.Context) error { return signAndImport(ctx, c, v, o, file, now) },
 	})
@@ -154,6 +158,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if err != nil {
 		return err
 	}
+	file.quiet = !c.Verbose            // the rollout's result stays the last line
 	file.removeObsolete(ctx, v.Client) // the rollback target has changed
 	watchcmd.HintNext(c, r)
 	return watchcmd.OutcomeOf(r)
@@ -199,15 +204,15 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.Build
 	}
 	active := v.Swarm().Active(o.Component)
 	if active == l.Ref {
-		return before, problem.New(api.Refused, "ship the next one under a new --version", "%s %s is what the swarm runs already; robots that missed it catch up", o.Component, o.Version)
+		return before, problem.New(api.Refused, "use a new --version; robots that missed this release catch up automatically", "%s %s is already the active release", o.Component, o.Version)
 	}
 	tried, err := v.IsBlocked(ctx, l.Ref.Digest)
 	if err != nil {
 		return before, err
 	}
 	if tried {
-		return before, problem.New(api.Refused, "build it with a new --version; to let this very one out again: starling rollout start "+o.Version+" --allow-blocked --reason TEXT",
-			"%s %s was taken back before, and is blocked", o.Component, o.Version)
+		return before, problem.New(api.Refused, "use a new --version; to roll out the blocked release anyway, run: starling rollout start "+o.Version+" --allow-blocked --reason TEXT",
+			"%s %s is blocked because it was rolled back earlier", o.Component, o.Version)
 	}
 	if l.Ref.Counter <= active.Counter || (o.Counter != 0 && o.Counter != l.Ref.Counter) {
 		return before, releasecmd.AlreadySigned(o, l.Ref)
@@ -217,7 +222,7 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.Build
 
 // shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
 func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags, file output) error {
-	if err := c.Confirm(fmt.Sprintf("Sign %s %s as what this swarm starts with?", o.Component, o.Version)); err != nil {
+	if err := c.Confirm(fmt.Sprintf("Sign %s %s as the swarm's initial release?", o.Component, o.Version)); err != nil {
 		return err
 	}
 	out, err := file.sign(ctx)
@@ -228,8 +233,8 @@ func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags, file o
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("%s %s is signed and served here: robots install it when they join, and when the swarm has started", o.Component, o.Version)
-		c.Hint("starling invite; for a swarm of fewer than four robots, when they have joined: starling begin")
+		c.Print("%s %s is signed and ready. Robots that join will install it once the swarm is bootstrapped.", o.Component, o.Version)
+		c.Hint("add robots with starling invite; for a swarm of fewer than four robots, then run: starling bootstrap")
 	})
 }
 
@@ -245,11 +250,11 @@ func signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, o *rel
 	if err != nil {
 		return err
 	}
-	c.Note("signed; %s", out.Text)
 	if !out.Published {
-		return problem.New(api.NoQuorum, "when enough deciding robots are on: starling release import "+human.ShellQuote(file.path)+", then starling rollout start "+out.Release.Version,
-			"the release is signed, but the swarm does not have it yet: %s", out.Text)
+		return problem.New(api.NoQuorum, "when the swarm has quorum, run: starling release import "+human.ShellQuote(file.path)+", then starling rollout start "+out.Release.Version,
+			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
 	}
+	c.Note("Signed and published %s %s", o.Component, o.Version)
 	return importFile(ctx, c, file.path)
 }
 
@@ -279,7 +284,7 @@ func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(co
 	if s.Order != nil || s.Adopted == 0 {
 		return nil
 	}
-	c.Note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin; timeout in %s", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
+	c.Note("Waiting for the swarm to bootstrap, so that a canary updates first: %s (timeout in %s)\nhint: if no more robots will join, run: starling bootstrap", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
 	short, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for now, err := range all(short) {
@@ -291,8 +296,8 @@ func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(co
 		}
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return problem.Ended(ctx, "nothing was done")
+		return problem.Ended(ctx, "stopped waiting for the bootstrap; nothing was changed")
 	}
-	return problem.New(api.NoQuorum, "switch on robots that are off, or let more in; for a smaller swarm: starling begin; then run it again",
-		"nothing was done, for the swarm has not started: %s", s.Quorum.Text)
+	return problem.New(api.NoQuorum, "bring more robots online or invite more, or run starling bootstrap for a smaller swarm; then run this command again",
+		"cannot ship, because the swarm is not bootstrapped yet: %s", s.Quorum.Text)
 }
