@@ -56,15 +56,19 @@ func NewBench(c *cli.Env) *cobra.Command {
 	k := &planflags.Flags{}
 	run := &cobra.Command{
 		Use:   "run RELEASE",
-		Short: "Install a release on the bench, force the way back, install it again, and sign the result",
-		Long: `On the robots with label role=hil: install RELEASE, take it back, see the release before
-run again, install it again, and bring the signed result to the swarm. If a step fails, the
-result says why, the rollout is held, and the exit code is 1.
+		Short: "Test a release and its rollback on the bench robots",
+		Long: `Test RELEASE on the bench robots, which are the robots with the label role=hil.
+The test installs the release, rolls it back, checks that the previous release
+runs, and installs the release again. It then signs and submits the result. If a
+step fails, the result states the cause, the rollout is held, and the exit code
+is 1.
 
-A rollout that waits for its bench test (--bench-result) is started again for that, with
-the same plan under the next number, and goes on to its canaries if the bench has passed.
-Without a rollout one is started, by the flags of a plan here, and held after the bench
-until you resume it. Interrupted, it can be typed again.`,
+If a rollout is waiting for a bench test (--bench-result), the test restarts it
+with the same plan and a new ID. The rollout continues to its canaries if the
+test passes. Otherwise, this command starts a rollout from the plan flags, and
+pauses it after the test until you resume it.
+
+If the command is interrupted, run it again to continue the test.`,
 		Example: `  starling bench run 1.5.0
   starling bench run 1.5.0 --plan field.yaml --yes
   starling bench run models/2026-05 --yes --json`,
@@ -81,8 +85,8 @@ until you resume it. Interrupted, it can be typed again.`,
 		},
 	}
 	k.Define(run)
-	run.Flags().StringVar(&k.File, "plan", "", "a `FILE.yaml` with flags of the plan")
-	g := cli.Group("bench", "Try a release, and its way back, on the robots of the bench", run)
+	run.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`")
+	g := cli.Group("bench", "Test releases on the bench robots", run)
 	g.Example = run.Example
 	return g
 }
@@ -115,7 +119,7 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 		return err
 	}
 	if b.r != nil && b.r.Stage != order.HIL.String() && b.r.Stage != order.Verify.String() && !bench.RolledBack(b.r) {
-		return b.c.Result(b.result(), func() { b.c.Print("nothing to do, it has passed its bench test: %s", b.r.Text) })
+		return b.c.Result(b.result(), func() { b.c.Print("The release has already passed its bench test. %s", b.r.Text) })
 	}
 	if err := b.confirm(); err != nil {
 		return err
@@ -134,13 +138,13 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 }
 
 func (b *benchRun) confirm() error {
-	then := "is held until you resume it"
+	then := "is paused until you resume it"
 	if b.draft != nil && !b.c.JSON {
 		rolloutcmd.PrintPlan(b.c, b.v, b.draft)
 	} else if b.draft == nil && !bench.MarkOf(b.plan).Holds {
-		then = "goes on to the other robots if they pass"
+		then = "continues to the other robots if the test passed"
 	}
-	return b.c.Confirm(fmt.Sprintf("Is the bench ready (%s)? They switch between %s and %s; the rollout %s.", b.robotList(), b.plan.From.Version, b.release.Version, then))
+	return b.c.Confirm(fmt.Sprintf("The bench robots (%s) will switch between %s and %s. Afterwards, the rollout %s. Start the bench test?", b.robotList(), b.plan.From.Version, b.release.Version, then))
 }
 
 // runSteps runs the remaining steps, according to the swarm's current state. An error means that
@@ -150,11 +154,11 @@ func (b *benchRun) runSteps(ctx context.Context) error {
 		return err
 	}
 	if bench.MarkOf(b.plan).Second && !bench.RolledBack(b.r) {
-		b.observe(true, "a run before has installed %s, and seen the way back to %s", b.release.Version, b.plan.From.Version)
+		b.observe(true, "an earlier run installed %s and verified the rollback to %s", b.release.Version, b.plan.From.Version)
 		return b.observeInstall(ctx, " again")
 	}
 	if bench.RolledBack(b.r) {
-		b.observe(true, "a run before has installed %s on %s", b.release.Version, b.robotList())
+		b.observe(true, "an earlier run installed %s on %s", b.release.Version, b.robotList())
 	} else {
 		if err := b.observeInstall(ctx, ""); err != nil || !b.record.Passed {
 			return err
@@ -191,7 +195,7 @@ func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 	if err != nil || why == "" {
 		return err
 	}
-	b.c.Note("rollout %d is started again first: %s", b.r.ID, why)
+	b.c.Note("Restarting rollout %d first: %s", b.r.ID, why)
 	if err := b.rollBack(ctx, bench.ReasonRestart); err != nil {
 		return err
 	}
@@ -233,18 +237,18 @@ func (b *benchRun) abort(ctx context.Context, cause error) error {
 	p := problem.Of(cause)
 	again := "starling bench run " + b.name()
 	if ctx.Err() != nil {
-		p = problem.Make(problem.Of(ctx.Err()).Code, "type it again: "+again, "the bench run was given up")
+		p = problem.Make(problem.Of(ctx.Err()).Code, "to continue the test, run: "+again, "the bench test was interrupted")
 	}
 	if !b.blocking {
 		return p
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
 	defer cancel()
-	b.c.Note("starting the rollout again, so that %s does not stay blocked; that takes %s at most", b.release.Version, human.FormatDuration(cli.CallTimeout))
+	b.c.Note("Restarting the rollout to unblock %s (at most %s)", b.release.Version, human.FormatDuration(cli.CallTimeout))
 	if err := b.unblock(ctx); err != nil {
-		return problem.New(p.Code, "type it again, which lifts that: "+again, "%s; %s may be blocked, for its rollout could not be started again: %s", p.Reason, b.release.Version, problem.Of(err).Reason)
+		return problem.New(p.Code, "to unblock the release, run: "+again, "%s; %s may still be blocked, because its rollout could not be restarted: %s", p.Reason, b.release.Version, problem.Of(err).Reason)
 	}
-	return problem.New(p.Code, p.Next, "%s; %s is not blocked, and rollout %d waits for its bench test", p.Reason, b.release.Version, b.r.ID)
+	return problem.New(p.Code, p.Next, "%s; %s is not blocked, and rollout %d is waiting for its bench test", p.Reason, b.release.Version, b.r.ID)
 }
 
 func (b *benchRun) result() Result {
@@ -256,13 +260,13 @@ func (b *benchRun) result() Result {
 func (b *benchRun) printResult() {
 	switch r := b.result(); {
 	case !r.Passed:
-		b.c.Print("bench run: FAILED; rollout %d has the signed result, and is held", r.Rollout)
-		b.c.Hint("if the bench is at fault, mend it and type this again; if the release is: starling rollback %d", r.Rollout)
+		b.c.Print("Bench test FAILED. The signed result was submitted, and rollout %d is held.", r.Rollout)
+		b.c.Hint("if the bench is faulty, repair it and run this command again; if the release is faulty, run: starling rollback %d", r.Rollout)
 	case r.Held:
-		b.c.Print("bench run: passed; rollout %d has the signed result, and is held before its canaries", r.Rollout)
-		b.c.Hint("to let it go on: starling rollout resume %d", r.Rollout)
+		b.c.Print("Bench test passed. The signed result was submitted, and rollout %d is paused before its canary stage.", r.Rollout)
+		b.c.Hint("to continue the rollout, run: starling rollout resume %d", r.Rollout)
 	default:
-		b.c.Print("bench run: passed; rollout %d has the signed result, and goes on", r.Rollout)
+		b.c.Print("Bench test passed. The signed result was submitted, and rollout %d continues.", r.Rollout)
 		b.c.Hint("starling rollout watch %d", r.Rollout)
 	}
 }

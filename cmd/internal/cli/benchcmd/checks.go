@@ -66,7 +66,7 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 		return err
 	}
 	if b.v.Status.Halted {
-		return problem.New(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", b.v.Status.Halt)
+		return problem.New(api.Refused, "to clear the freeze, run: starling freeze --clear", "updates are frozen: %s", b.v.Status.Halt)
 	}
 	h, err := b.c.Home()
 	if err != nil {
@@ -76,7 +76,7 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 		return err
 	}
 	if may := b.v.Trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
-		return problem.New(api.Refused, "have those sign it who may, then: starling report submit FILE", "in this swarm the key here cannot sign the result of a bench test")
+		return problem.New(api.Refused, "have the result signed with an authorized key, then run: starling report submit FILE", "your operator key is not authorized to sign bench test results in this swarm")
 	}
 	return b.v.AwaitQuorum(ctx)
 }
@@ -98,7 +98,7 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 		return false, err
 	}
 	if i >= 0 && bench.RolledBack(&history[i]) { // the release is blocked, but has not failed
-		b.c.Note("the plan of rollout %d, which a bench run took back, is not at hand any more: the flags here make a new one", history[i].ID)
+		b.c.Note("The plan of rollout %d, which an earlier bench test rolled back, is no longer available. Creating a new plan from the flags.", history[i].ID)
 		b.flags.AllowBlocked, b.flags.Reason = true, cmp.Or(b.flags.Reason, "a bench run was interrupted")
 	}
 	return false, b.draftRollout(ctx)
@@ -113,21 +113,21 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 	case r.Status == order.RollingOff.String():
 		return false, problem.New(api.Refused, operator.NextStep(r), "%s", r.Text)
 	case !b.plan.HIL:
-		return false, problem.New(api.Refused, fmt.Sprintf("let it go on; or take it back with starling rollback %d, then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
-			"rollout %d of %s %s was started without --bench-result, and waits for no bench test", r.ID, r.Component, &r.Release)
+		return false, problem.New(api.Refused, fmt.Sprintf("let the rollout continue, or run starling rollback %d and then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
+			"rollout %d (%s %s) is not waiting for a bench test: it was started without --bench-result", r.ID, r.Component, &r.Release)
 	case b.plan.Sim && (stage == order.Sim.String() || stage == order.Verify.String()):
-		return false, problem.New(api.Refused, "starling rollout explain says how to bring that; then type this again", "rollout %d waits for the result of its simulation first", r.ID)
+		return false, problem.New(api.Refused, "submit the simulation result, then run this command again; for instructions, run: starling rollout explain", "rollout %d is still waiting for its simulation result", r.ID)
 	case stage != order.HIL.String() && stage != order.Verify.String():
 		return true, nil
 	case r.Status == order.Held.String() && !bench.IsHeld(r):
-		return false, problem.New(api.Refused, fmt.Sprintf("starling rollout resume %d, then type this again", r.ID), "%s", r.Text)
+		return false, problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d, then run this command again", r.ID), "%s", r.Text)
 	}
 	if err := b.flags.LoadFile(b.flags.File); err != nil {
 		return false, err
 	}
 	for name, ofPlan := range planflags.Names() {
-		if ofPlan && name != "demand" && b.flags.Cmd.Flags().Changed(name) {
-			b.c.Note("rollout %d has its plan already, and keeps it", r.ID)
+		if ofPlan && name != "require-provenance" && b.flags.Cmd.Flags().Changed(name) {
+			b.c.Note("warning: the plan flags are ignored, because rollout %d already has a plan", r.ID)
 			break
 		}
 	}
@@ -139,8 +139,8 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 
 func (b *benchRun) checkCanRollBack() error {
 	if b.plan.From.IsZero() {
-		return problem.New(api.Refused, "roll it out without a bench run; if its rollout waits for a result, try it by hand, then: starling report sign "+b.name()+" --stage bench --by BENCH",
-			"%s is the first release of %s: there is none before it to go back to", b.release.Version, b.component)
+		return problem.New(api.Refused, "skip the bench test; if the rollout is waiting for a result, test the release manually and run: starling report sign "+b.name()+" --stage bench --by BENCH",
+			"cannot test the rollback: %s is the first release of %s", b.release.Version, b.component)
 	}
 	return nil
 }
@@ -158,14 +158,14 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 		return err
 	}
 	if k.AllowBlocked && k.Reason == "" {
-		return problem.Usage("--allow-blocked needs a --reason")
+		return problem.Usage("--allow-blocked requires --reason")
 	}
 	k.Reason = bench.Mark{Holds: true, Reason: k.Reason}.String()
 	if b.draft, err = rolloutcmd.DraftVersion(ctx, b.c, b.v, b.component+"/"+b.release.Version, k); err != nil {
 		return err
 	}
 	if b.plan = b.draft.Plan; b.plan.Sim {
-		return problem.New(api.Refused, "starling rollout start "+b.name()+" --sim --bench-result; bring that result; then type this again", "the plan waits for a simulation before its bench test")
+		return problem.New(api.Refused, "run starling rollout start "+b.name()+" --sim --bench-result, submit the simulation result, then run this command again", "the plan requires a simulation result before the bench test")
 	}
 	return b.checkCanRollBack()
 }
@@ -183,31 +183,31 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		if labelled = append(labelled, id); b.release.For(n.Labels) == nil || len(b.plan.Choice.Only) > 0 && !b.plan.Choice.Only.Has(int(n.Index)) {
 			continue
 		}
-		instead := "; or take it off the bench: starling node label " + id + " role="
+		instead := "; or remove the robot from the bench: starling node label " + id + " role="
 		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
 		case n.State != gossip.Alive.String():
-			return problem.New(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, viewmodel.DescribeState(n))
+			return problem.New(api.Refused, "bring the robot online"+instead, "bench robot %s is %s", id, viewmodel.DescribeState(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
-			return problem.New(api.Refused, "starling pin "+id+" --clear"+instead, "%s of the bench is pinned", id)
+			return problem.New(api.Refused, "unpin the robot: starling pin "+id+" --clear"+instead, "bench robot %s is pinned", id)
 		case n.Held:
-			return problem.New(api.Refused, "open it there; starling lock shows who holds it"+instead, "the update lock of %s of the bench is closed", id)
+			return problem.New(api.Refused, "release the lock on the robot (starling lock shows its holder)"+instead, "the update lock of bench robot %s is locked", id)
 		case runs.IsZero():
-			return problem.New(api.Refused, "wait until it does: starling rollout explain "+id+instead, "%s of the bench has not said that it runs a release of %s", id, b.component)
+			return problem.New(api.Refused, "to see the cause, run: starling rollout explain "+id+instead, "bench robot %s has not reported a running release of %s", id, b.component)
 		}
 		b.robots = append(b.robots, id)
 	}
 	switch {
 	case len(labelled) == 0:
-		return problem.New(api.Refused, "put one there, and type this again: starling node label ROBOT role=hil", "no robot is on the bench")
+		return problem.New(api.Refused, "to add a bench robot, run: starling node label ROBOT role=hil", "the swarm has no bench robots (label role=hil)")
 	case len(b.robots) == 0:
-		return problem.New(api.Refused, "put a robot on the bench that it is for: starling node label ROBOT role=hil",
-			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, human.JoinFirst(labelled, 8, " "))
+		return problem.New(api.Refused, "to add a matching robot to the bench, run: starling node label ROBOT role=hil",
+			"%s has no variant for the bench robots (%s), or the plan excludes them (--only)", b.release.Version, human.JoinFirst(labelled, 8, " "))
 	}
 	for _, v := range b.release.Variants {
 		if !slices.ContainsFunc(all, func(n node.NodeView) bool {
 			return slices.Contains(b.robots, string(n.ID)) && b.release.For(n.Labels).Name == v.Name
 		}) {
-			b.c.Note("warning: no robot of the bench runs variant %s: the result says nothing of it", v.Name)
+			b.c.Note("warning: variant %s will not be tested, because no bench robot uses it", v.Name)
 		}
 	}
 	return nil
@@ -231,13 +231,13 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 		if n.Role != member.Robot.String() || n.Revoked || n.Labels["role"] == "hil" || b.r != nil && slices.Contains(b.r.Opened, id) {
 			continue
 		}
-		next := "try it by hand, and when its rollout waits: starling report sign " + b.name() + " --stage bench --by BENCH"
+		next := "test the release manually, and when its rollout is waiting for the result, run: starling report sign " + b.name() + " --stage bench --by BENCH"
 		i := slices.IndexFunc(n.Reports, func(r node.ReportView) bool { return r.Component == b.component })
 		if i >= 0 && moves[n.Reports[i].Running.Ref().Digest] {
-			return problem.New(api.Refused, next, "%s is not on the bench and runs %s, which the way back would take from it too", id, n.Reports[i].Running)
+			return problem.New(api.Refused, next, "the test's rollback would also affect %s, which is not a bench robot but runs %s", id, n.Reports[i].Running)
 		}
 		if len(n.Reports) == 0 && unsure != "" {
-			return problem.New(api.Refused, "switch it on; or "+next, "%s is not on the bench, is not heard, and may run %s, which the way back would take from it too", id, unsure)
+			return problem.New(api.Refused, "bring the robot online, or "+next, "the test's rollback could also affect %s, which is not a bench robot, has not reported, and may run %s", id, unsure)
 		}
 	}
 	return nil
@@ -247,11 +247,11 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 // robot. It returns "" if the rollout still can, or already has.
 func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
 	if b.r.Status == order.Held.String() && !strings.Contains(b.r.Reason, bench.ReasonOver) {
-		return "it has a failed result, and robots try a release once in a rollout", nil
+		return "its bench test failed, and robots try a release only once per rollout", nil
 	}
 	_, err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {
 		if i := slices.IndexFunc(b.r.Open, func(id string) bool { return !slices.Contains(b.robots, id) }); i >= 0 {
-			why = "it waits for " + b.r.Open[i] + ", which is not on the bench any more"
+			why = "it is waiting for " + b.r.Open[i] + ", which is no longer a bench robot"
 			return true
 		}
 		if b.r.Stage != order.HIL.String() || len(b.r.Open) > 0 && !b.allRun(all, b.release.Ref()) {
@@ -260,7 +260,7 @@ func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
 		for _, id := range b.robots {
 			rep := drill.ReportOf(all, id, b.component)
 			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != member.Trial.String() && !failedWith(rep, b.release.Ref()) {
-				why = id + " has missed its turn"
+				why = id + " missed its batch"
 			}
 		}
 		return true

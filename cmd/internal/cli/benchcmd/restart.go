@@ -19,7 +19,7 @@ import (
 // rollBack rolls back the bench robots. The release stays blocked until restart is called.
 func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	if _, err := b.nextPlan(ctx, false); err != nil {
-		return fmt.Errorf("rollout %d is not taken back, for it could not be started again: %w", b.r.ID, err)
+		return fmt.Errorf("rollout %d was not rolled back, because it could not be restarted afterwards: %w", b.r.ID, err)
 	}
 	if err := b.checkStillWaiting(b.v.Status); err != nil {
 		return err
@@ -31,6 +31,7 @@ func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)
 	defer cancel()
 	b.blocking = true
+	// The reason is stored in the replicated log, so its wording must not change.
 	reason := why + "; if it stays so, type again: starling bench run " + b.name()
 	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: bench.Truncate(reason, bench.MaxReason)}); err != nil {
 		return err
@@ -94,14 +95,14 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, 
 	plan.From, plan.Created, plan.Expires = v.Swarm().Active(b.component), now.Unix(), now.Unix()+b.plan.Expires-b.plan.Created
 	plan.DespiteQuarantine, plan.Reason, plan.Choice.Replaces = true, mark.String(), 0
 	if plan.From != b.plan.From {
-		return nil, problem.New(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "its plan was made when %s was active, now it is %s", b.plan.From, plan.From)
+		return nil, problem.New(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "the active release has changed from %s to %s since the plan was created", b.plan.From, plan.From)
 	}
 	if plan.Sim { // the simulation stage has already passed
 		plan.Sim, plan.Waived = false, fmt.Sprintf("the simulation has passed in rollout %d", b.r.ID)
 	}
 	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)
 	if err == nil && !sameCanaries && second {
-		b.c.Note("warning: the canaries are drawn anew; a swarm keeps them from feature level %d on: %s", rollout.ChoiceLevel, operator.UpgradeHint)
+		b.c.Note("warning: new canaries were selected, because keeping them requires feature level %d; %s", rollout.ChoiceLevel, operator.UpgradeHint)
 	}
 
 	return p, err

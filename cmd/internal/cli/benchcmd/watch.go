@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -53,9 +54,9 @@ func (b *benchRun) checkStillWaiting(s *node.Status) error {
 	r := b.r
 	switch {
 	case s.Halted:
-		return problem.New(api.Refused, "when that is over: starling freeze --clear, and type this again", "the bench run is given up, for updates are frozen: %s", s.Halt)
+		return problem.New(api.Refused, "clear the freeze with starling freeze --clear, then run this command again", "the bench test was aborted because updates are frozen: %s", s.Halt)
 	case r.Final || r.Status == order.RollingOff.String() || r.Status == order.Held.String() && r.Reason != b.heldFor || r.Stage != order.HIL.String() && r.Stage != order.Verify.String():
-		return problem.New(api.Refused, "starling rollout explain", "the bench run is given up, for its rollout does not wait for it any more: %s", r.Text)
+		return problem.New(api.Refused, "starling rollout explain", "the bench test was aborted because the rollout is no longer waiting for it: %s", r.Text)
 	}
 	return nil
 }
@@ -84,9 +85,9 @@ func (b *benchRun) observeInstall(ctx context.Context, again string) error {
 // the end of the rollout, because the rollout ends as soon as the robots start their trial of that
 // release. The plan's deadlines do not apply to this trial.
 func (b *benchRun) observeRollback(ctx context.Context) error {
-	b.c.Note("waiting until the bench has been well on %s for its own min_healthy, a minute unless robot.yaml says otherwise", b.plan.From.Version)
+	b.c.Note("Waiting for the bench robots to stay healthy on %s for min_healthy (1m unless set in robot.yaml)", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
-	return b.observeSwitch(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
+	return b.observeSwitch(ctx, b.plan.From, "rolled back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }
 
 // observeSwitch records whether all bench robots have switched to the given release. It first waits
@@ -112,11 +113,11 @@ func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what stri
 		return err
 	}
 	if b.allRun(last, to) && !overAt.IsZero() {
-		b.observe(true, "the bench (%s) has %s, and is well", b.robotList(), what)
+		b.observe(true, "the bench robots (%s) have %s and are healthy", b.robotList(), what)
 		return nil
 	}
 	if b.allRun(last, to) {
-		return problem.New(api.TimedOut, "starling rollout explain; then type this again", "the bench has %s, and the swarm does not go on: %s", what, b.r.Text)
+		return problem.New(api.TimedOut, "find the cause with starling rollout explain, then run this command again", "the bench robots have %s, but the rollout is not advancing: %s", what, b.r.Text)
 	}
 	for _, id := range b.robots {
 		if rep := drill.ReportOf(last, id, b.component); !hasCommitted(rep, to) {
@@ -150,9 +151,9 @@ func failedWith(rep node.ReportView, release manifest.Ref) bool {
 func formatReport(rep node.ReportView) string {
 	switch {
 	case rep.Phase == "":
-		return "it is off, or not heard"
+		return "the robot is offline or has not reported"
 	case rep.Reason == "":
-		return fmt.Sprintf("it is at phase %s, and runs %s", rep.Phase, rep.Running)
+		return fmt.Sprintf("the robot is in phase %s and runs %s", rep.Phase, rep.Running)
 	}
-	return fmt.Sprintf("%s; it runs %s", rep.Reason, rep.Running)
+	return fmt.Sprintf("%s; the robot runs %s", rollout.Named(rep.Reason, nil), rep.Running)
 }

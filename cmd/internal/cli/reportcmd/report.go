@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,11 +26,13 @@ import (
 func reportSubmit(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "submit FILE",
-		Short: "Bring a result that is signed already to the swarm",
-		Long: `Bring the signed result of a simulation or of a bench test to the swarm: that of netsim
-rehearse, or of a bench that has a key of its own for it. The rollout that waits for it goes
-on if it is good, and is held otherwise. No key is needed here. Where several must sign a
-result, it writes a draft for starling key cosign.`,
+		Short: "Submit a signed simulation or bench test result",
+		Long: `Submit the signed result of a simulation or a bench test, for example from
+"netsim rehearse" or from a test bench that has its own signing key. The rollout
+that waits for the result continues if the test passed, and is held otherwise.
+
+This command needs no key. If the swarm requires several signatures on a result,
+the command writes a draft for "starling key cosign".`,
 		Example: `  starling report submit sim.report
   starling report submit bench.report --json
   starling report submit /media/usb/bench-2.report`,
@@ -41,7 +44,7 @@ result, it writes a draft for starling key cosign.`,
 func submitReport(ctx context.Context, c *cli.Env, path string) error {
 	data, err := bounded.ReadFile(path, "a signed test result", cli.MaxSignedBytes)
 	if err != nil {
-		return fmt.Errorf("read the result: %w", err)
+		return fmt.Errorf("read the test result: %w", err)
 	}
 	v, err := c.Connect(ctx)
 	if err != nil {
@@ -61,7 +64,8 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.Note("%s result by %s on %s: %d of %d runs failed; %s", viewmodel.StageName(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
+	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s by %s: %d of %s failed; %s",
+		viewmodel.StageName(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
 	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err
 	}
@@ -72,31 +76,36 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling rollout explain") })
 }
 
+// releaseName returns the component and version of a release, or its short digest if it is not signed.
+func releaseName(v *operator.Operator, d manifest.Digest) string {
+	for _, l := range v.Trust.Releases() {
+		if l.Ref.Digest == d {
+			return l.Component + " " + l.Ref.Version
+		}
+	}
+	return d.Short()
+}
+
 // checkAwaited returns an error if no rollout is waiting for the test result rep. The voters make
 // the same check, but the error from checkAwaited shows release names instead of digests.
 func checkAwaited(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
-	about := rep.Release.Short()
-	for _, l := range v.Trust.Releases() {
-		if l.Ref.Digest == rep.Release {
-			about = fmt.Sprintf("%s %s", l.Component, l.Ref)
-		}
-	}
+	about := releaseName(v, rep.Release)
 	r, err := v.FindRollout(ctx, 0)
 	switch {
 	case err != nil:
 		return err
 	case r.Final:
-		return problem.New(api.Refused, "starling rollout start", "%s is about %s, and no rollout waits for a result: the last, %d of %s %s, is %s", path, about, r.ID, r.Component, &r.Release, r.Status)
+		return problem.New(api.Refused, "starling rollout start", "%s is a result for %s, but no rollout is waiting for a result: the latest rollout, %d (%s %s), has ended", path, about, r.ID, r.Component, &r.Release)
 	case r.Release.Digest != rep.Release:
-		return problem.New(api.Refused, fmt.Sprintf("bring a result about %s %s", r.Component, r.Release.Version),
-			"%s is about %s, and rollout %d is of %s %s (%s)", path, about, r.ID, r.Component, &r.Release, r.Release.Digest.Short())
+		return problem.New(api.Refused, fmt.Sprintf("submit a result for %s %s", r.Component, r.Release.Version),
+			"%s is a result for %s, but rollout %d is for %s %s", path, about, r.ID, r.Component, &r.Release)
 	}
 	return nil
 }
 
 // NewReport returns "starling report".
 func NewReport(c *cli.Env) *cobra.Command {
-	return cli.Group("report", "Sign the result of a simulation or a bench test, and bring it to the swarm", reportSign(c), reportSubmit(c))
+	return cli.Group("report", "Sign and submit simulation and bench test results", reportSign(c), reportSubmit(c))
 }
 
 // reportOptions are the flags of report sign.
@@ -109,10 +118,13 @@ func reportSign(c *cli.Env) *cobra.Command {
 	var o reportOptions
 	cmd := &cobra.Command{
 		Use:   "sign RELEASE",
-		Short: "Sign the result of a simulation or a bench test",
-		Long: `Sign the result of a simulation or a bench test of RELEASE, and bring it to the swarm.
-The rollout that waits for it goes on if no run failed, and is held otherwise. Where several
-must sign a result, it writes a draft for starling key cosign.`,
+		Short: "Sign and submit a simulation or bench test result",
+		Long: `Sign the result of a simulation or a bench test of RELEASE, and submit it to the
+swarm. The rollout that waits for the result continues if no run failed, and is
+held otherwise.
+
+If the swarm requires several signatures on a result, the command writes a draft
+for "starling key cosign".`,
 		Example: `  starling report sign 1.5.0 --stage sim --by gazebo --runs 200
   starling report sign 1.5.0 --stage bench --by bench-2 --runs 12
   starling report sign 1.5.0 --stage sim --by gazebo --runs 200 --failed 3 --summary "drifts"`,
@@ -120,22 +132,22 @@ must sign a result, it writes a draft for starling key cosign.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runReport(cmd.Context(), c, args[0], &o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.stage, "stage", "sim", "sim or bench")
-	f.StringVar(&o.by, "by", "", "which tool or bench, at most 64 bytes")
-	f.Uint32Var(&o.runs, "runs", 1, "how many runs")
-	f.Uint32Var(&o.failed, "failed", 0, "how many of them failed; any holds the rollout")
-	f.StringVar(&o.summary, "summary", "", "for people")
-	f.StringVar(&o.component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	f.StringVar(&o.stage, "stage", "sim", "kind of test: sim or bench")
+	f.StringVar(&o.by, "by", "", "name of the tool or test bench, at most 64 bytes (required)")
+	f.Uint32Var(&o.runs, "runs", 1, "number of test runs")
+	f.Uint32Var(&o.failed, "failed", 0, "number of failed runs; any failure holds the rollout")
+	f.StringVar(&o.summary, "summary", "", "description of the result, at most 1000 bytes")
+	f.StringVar(&o.component, "component", manifest.DefaultComponent, "component that the release belongs to")
 	return cmd
 }
 
 func runReport(ctx context.Context, c *cli.Env, name string, o *reportOptions) error {
 	stage, ok := map[string]order.Stage{"sim": order.Sim, "bench": order.HIL, "hil": order.HIL}[o.stage]
 	if !ok || o.by == "" || len(o.by) > 64 || o.runs == 0 || o.failed > o.runs || o.runs == math.MaxUint32 {
-		return problem.Usage("want --stage sim or bench, --by NAME of at most 64 bytes, and no more --failed than --runs")
+		return problem.Usage("invalid flags: expected --stage sim or bench, --by NAME of at most 64 bytes, --runs of at least 1, and --failed no higher than --runs")
 	}
 	if len(o.summary) > 1000 {
-		return problem.Usage(fmt.Sprintf("--summary has %d bytes, the limit is 1000", len(o.summary)))
+		return problem.Usage(fmt.Sprintf("--summary is too long: %d bytes, the limit is 1000", len(o.summary)))
 	}
 	v, err := c.Connect(ctx)
 	if err != nil {
