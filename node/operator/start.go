@@ -120,7 +120,7 @@ func (v *Operator) rollBackReplaced(ctx context.Context, p *Draft, wait func(ctx
 		return err
 	}
 	if r := p.mustRollBack(v); r != nil {
-		in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: "another one takes its place"}
+		in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: "another one takes its place"} // stored in the replicated log
 		if err := v.Submit(ctx, in); err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 	return cli.Query(ctx, c, func(cl *api.Client, ctx context.Context) (*node.ComponentView, error) {
 		return cl.Rollback(ctx, component, reason)
 	}, func(out *node.ComponentView) {
-		if strings.HasPrefix(out.Reason, "nothing to go back to") {
+		if strings.HasPrefix(out.Reason, "nothing to go back to") { // nodes of all versions send this text
 			c.Print("%s stays on %s: this robot has no other healthy release to roll back to", out.Name, out.Running)
 			c.Hint("ship a fixed release with starling ship; to restore an adopted program, run: starling adopt UNIT --undo")
 			return
