@@ -76,7 +76,7 @@ func TestAnOlderAgentIsToldAsSuch(t *testing.T) {
 	c := api.Dial("unix:" + socket)
 	defer c.Close()
 	_, err = c.Own(t.Context(), "r01")
-	require.Contains(t, problem(t, api.Refused, err).Reason, "runs an older Starling")
+	require.Contains(t, problem(t, api.Refused, err).Reason, "runs an older version of Starling")
 	_, err = c.Course(t.Context(), 1)
-	require.Contains(t, problem(t, api.Refused, err).Reason, "runs an older Starling")
+	require.Contains(t, problem(t, api.Refused, err).Reason, "runs an older version of Starling")
 }

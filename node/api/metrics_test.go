@@ -62,5 +62,5 @@ func TestMetricsAndFactsOfAnotherMember(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []any{member.ID("op"), 0, 0}, []any{v.Node, len(v.Metrics), len(v.Facts)}, "a node that was not told to measures nothing")
 	_, err = l.Metrics(l.ctx, "r02", false)
-	require.ErrorContains(t, err, "no member of this name")
+	require.ErrorContains(t, err, "no such member")
 }

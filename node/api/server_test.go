@@ -29,7 +29,7 @@ func TestASwarmThroughTheAPI(t *testing.T) {
 	require.Equal(t, "orchard-3", s.Swarm)
 	require.True(t, s.Self.Operator)
 	require.Equal(t, "no_voters", s.Warnings[0].Code)
-	require.Contains(t, s.Quorum.Text, "4 robots that may decide")
+	require.Contains(t, s.Quorum.Text, "4 robots that can vote")
 	x, err := l.Explain(l.ctx, "")
 	require.NoError(t, err)
 	require.Equal(t, "no_voters", x.Code)
@@ -43,7 +43,7 @@ func TestASwarmThroughTheAPI(t *testing.T) {
 	require.Equal(t, 2, s.Quorum.Need)
 	require.Equal(t, uint32(1), s.Order.Generation)
 	_, err = l.Begin(l.ctx, 2)
-	require.Contains(t, problem(t, api.Usage, err).Reason, "has started already")
+	require.Contains(t, problem(t, api.Usage, err).Reason, "is already bootstrapped")
 
 	t.Run("nodes", func(t *testing.T) {
 		all, err := l.Nodes(l.ctx)

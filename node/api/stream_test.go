@@ -73,7 +73,7 @@ func TestEventsArriveWhileWatched(t *testing.T) {
 			_, err := l.Begin(l.ctx, 1)
 			require.NoError(t, err)
 		}
-		if h.Event.Kind == "order" && strings.Contains(h.Event.Text, "decide for the swarm: op") {
+		if h.Event.Kind == "order" && strings.Contains(h.Event.Text, "the voters are now op") {
 			return
 		}
 	}
