@@ -131,7 +131,7 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 			add(s.Self.ID, c.Program)
 		}
 	}
-	var unreported []string
+	var unreported, updating []string
 	for i := range members {
 		m := &members[i]
 		if m.Self || m.Role != member.Robot.String() || presenceOf(m) != online {
@@ -142,6 +142,9 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 		}
 		for j := range m.Reports {
 			add(m.ID, m.Reports[j].Program)
+		}
+		if slices.ContainsFunc(m.Reports, func(r node.ReportView) bool { return r.Phase == member.Trial.String() }) {
+			updating = append(updating, string(m.ID))
 		}
 	}
 	for _, state := range []member.ProgramState{member.ProgramDown, member.ProgramCrashLooping, member.ProgramUnhealthy} {
@@ -154,6 +157,7 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 			h.caveats = append(h.caveats, text+nameList(names))
 		}
 	}
+	caveat("health check in progress on ", updating)
 	caveat("program stopped on ", byState[member.ProgramStopped])
 	caveat("program starting on ", byState[member.ProgramStarting])
 	caveat("program state unknown on ", append(byState[member.ProgramUnknown], byState[""]...)) // older agents send no state
@@ -168,6 +172,9 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 func (h *swarmHealth) headline() (text, color string) {
 	s := h.status
 	swarm, robots := "Swarm "+s.Swarm, fmt.Sprintf("%d of %s online", h.online, cli.Plural(s.Members.Robots, "robot"))
+	if s.Members.Robots == 0 {
+		robots = "no robots have joined"
+	}
 	open := s.Open()
 	switch {
 	case !s.Joined && s.Swarm == "":

@@ -58,7 +58,11 @@ func labelled(label string, texts ...string) (rows [][]string) {
 func swarmRows(h *swarmHealth) [][]string {
 	s := h.status
 	robots := append([]string{fmt.Sprintf("%d of %d online", h.online, s.Members.Robots)}, h.absent...)
-	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", s.Quorum.Text), labelled("Release", describeReleases(s)...))
+	voters := s.Quorum.Text
+	if h.warns("no_voters") { // that warning has the same text
+		voters = "none yet"
+	}
+	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", voters), labelled("Release", describeReleases(s)...))
 	rollouts := s.Beside
 	if s.Rollout != nil {
 		rollouts = append([]node.RolloutView{*s.Rollout}, rollouts...)
@@ -105,7 +109,7 @@ func describeReleases(s *node.Status) (lines []string) {
 // swarm.
 func localRows(s *node.Status) (rows [][]string) {
 	for _, here := range s.Here {
-		text := fmt.Sprintf("%s %s, phase %s", here.Name, here.Describe(), here.Phase)
+		text := fmt.Sprintf("%s %s (phase %s)", here.Name, here.Describe(), here.Phase)
 		switch {
 		case here.Stopped != "":
 			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, here.Stopped)

@@ -97,6 +97,8 @@ func TestStatusHeadline(t *testing.T) {
 		{"program crash-looping", program(member.ProgramCrashLooping), oneProblem},
 		{"program unhealthy", program(member.ProgramUnhealthy), oneProblem},
 		{"own program down", func(s *swarm) { s.Here = []node.ComponentView{{Program: member.ProgramDown}} }, oneProblem},
+		{"trial", func(s *swarm) { s.nodes[2].Reports[0].Phase = "trial" }, "Swarm orchard: " + all + "; health check in progress on r2"},
+		{"no robots", func(s *swarm) { s.Order, s.Members, s.nodes = nil, node.MemberCounts{}, nil }, "Swarm orchard is not bootstrapped yet: no robots have joined"},
 		{"program stopped", program(member.ProgramStopped), "Swarm orchard: " + all + "; program stopped on r2"},
 		{"program starting", program(member.ProgramStarting), "Swarm orchard: " + all + "; program starting on r2"},
 		{"program state unknown", program(member.ProgramUnknown), "Swarm orchard: " + all + "; program state unknown on r2"},
@@ -194,9 +196,9 @@ func TestStatusShowsTheRobotsOwnPrograms(t *testing.T) {
 	runs := release("1.0")
 	for _, joined := range []bool{true, false} {
 		for want, here := range map[string]node.ComponentView{
-			"app runs 1.0, phase committed\nLog +/var/log/app": {Name: "app", Running: runs, Phase: "committed", Reason: "was lost once", Log: "/var/log/app"},
-			"app runs 1.0, phase reverted: it drifts":          {Name: "app", Running: runs, Phase: "reverted", Reason: "it drifts"},
-			"app 1.0 is installed but not running: by hand":    {Name: "app", Running: runs, Phase: "committed", Reason: "by hand", Stopped: "by hand"},
+			`app runs 1.0 \(phase committed\)\nLog +/var/log/app`: {Name: "app", Running: runs, Phase: "committed", Reason: "was lost once", Log: "/var/log/app"},
+			`app runs 1.0 \(phase reverted\): it drifts`:          {Name: "app", Running: runs, Phase: "reverted", Reason: "it drifts"},
+			"app 1.0 is installed but not running: by hand":       {Name: "app", Running: runs, Phase: "committed", Reason: "by hand", Stopped: "by hand"},
 		} {
 			s := swarm{Status: node.Status{Joined: joined, Here: []node.ComponentView{here}}}
 			require.Regexp(t, "\nProgram +"+want+"\n", s.output(&cli.Env{}))
