@@ -50,7 +50,7 @@ func TestListShowsAProgramThatDoesNotRun(t *testing.T) {
 		{ID: "r3", Role: "robot", State: "unheard"},
 	}})
 	require.Regexp(t, `r1 .* 1\.0 +committed \(not running: down\) .*\nr2 .* 1\.0 +committed \(last known\) .*\nr3 .* unknown `, out.String())
-	require.Contains(t, out.String(), "! r1: app has 1.0 installed, but it is down: exit status 3\n")
+	require.Contains(t, out.String(), "! r1: app has 1.0 installed, but the program is down: exit status 3\n")
 }
 
 func TestListShowsAFailingSecondComponent(t *testing.T) {
