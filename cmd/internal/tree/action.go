@@ -35,7 +35,7 @@ type task struct {
 }
 
 // A step is the state of a task. A task first runs without a passphrase, because the key may be
-// unlocked.
+// cached.
 type step int
 
 const (
@@ -69,7 +69,7 @@ func (m *model) prompting() *task {
 // and of the swarm state that is displayed.
 func (m *model) requestFreeze() {
 	if !m.freeze.pending() {
-		m.freeze = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze all updates within reach? It stops no motor."}
+		m.freeze = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze updates on all reachable robots? Motors and programs keep running."}
 	}
 }
 
@@ -82,7 +82,7 @@ func (m *model) pauseOrResume() tea.Cmd {
 	}
 	id := fmt.Sprint(m.rollout.ID)
 	if m.rollout.Status == order.Held.String() {
-		m.control = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
+		m.control = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? It will continue despite any robots that caused the hold."}
 		return nil
 	}
 	m.control = &task{request: action.Request{Kind: action.Pause, Rollout: m.rollout.ID}}
@@ -146,8 +146,8 @@ func (m *model) handlePromptKey(a *task, key tea.KeyPressMsg) tea.Cmd {
 
 // The errors of a task that was abandoned before it ran, and while it was running.
 var (
-	errNotDone = errors.New("nothing was done")
-	errCutOff  = &api.Problem{Schema: api.ProblemSchema, Code: api.Interrupted, Reason: "it was not waited for, and may or may not have been heard", Next: "starling status"}
+	errNotDone = errors.New("cancelled")
+	errCutOff  = &api.Problem{Schema: api.ProblemSchema, Code: api.Interrupted, Reason: "interrupted; the command may or may not have taken effect", Next: "starling status"}
 )
 
 // write appends text to the passphrase, if a passphrase prompt is open.
@@ -177,7 +177,7 @@ func (m *model) note(a *task, most int) (lines []string) {
 	case a.err != nil && a.err != errNotDone:
 		p := api.ProblemOf(a.err)
 		lines = st.wrap(red, st.shape(viewmodel.Failed)+" ", a.request.String()+": "+p.Reason, m.width, most)
-		return append(lines, st.wrap(bold, "  → ", p.Next, m.width, most)...)
+		return append(lines, st.wrap(bold, "  "+hintPrefix, p.Next, m.width, most)...)
 	case m.now().Sub(a.endedAt) > noteTime && !a.endedAt.IsZero():
 	case a.err != nil:
 		return st.wrap(plain, st.shape(viewmodel.Idle)+" ", a.request.String()+": "+a.err.Error(), m.width, 1)
@@ -198,11 +198,11 @@ func (m *model) prompt(a *task) []string {
 	}
 	var lines []string
 	if a.wrong {
-		lines = st.wrap(red, st.shape(viewmodel.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
+		lines = st.wrap(red, st.shape(viewmodel.Failed)+" ", "wrong passphrase, try again", m.width, 1)
 	}
 	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.request.String()+" (not shown):", m.width, 2)...)
 	if a == m.freeze {
-		return append(lines, m.keys("enter sign", "esc do nothing"))
+		return append(lines, m.keys("enter sign", "esc cancel"))
 	}
-	return append(lines, m.keys("enter sign", "esc do nothing", "esc,h freeze"))
+	return append(lines, m.keys("enter sign", "esc cancel", "esc,h freeze"))
 }

@@ -66,7 +66,7 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 		for _, d := range details {
 			lines = append(lines, st.wrap(plain, "  - ", d, s.width, unlimited)...)
 		}
-		lines = append(lines, st.wrap(bold, "→ ", next, s.width, unlimited)...)
+		lines = append(lines, st.wrap(bold, hintPrefix, next, s.width, unlimited)...)
 	}
 	switch {
 	case p.robot == "":
@@ -74,19 +74,23 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 		for _, w := range s.warnings() {
 			lines = append(lines, "")
 			lines = append(lines, st.wrap(yellow, "! ", w.Text, s.width, unlimited)...)
-			lines = append(lines, st.wrap(bold, "→ ", w.Next, s.width, unlimited)...)
+			lines = append(lines, st.wrap(bold, hintPrefix, w.Next, s.width, unlimited)...)
 		}
 	case p.err != nil:
 		problem := api.ProblemOf(p.err)
-		add(p.robot+" cannot be explained: "+problem.Reason, nil, problem.Next)
+		add("cannot explain the state of "+p.robot+": "+problem.Reason, nil, problem.Next)
 	case p.answer == nil:
-		add("asking about "+p.robot+"…", nil, "")
+		add("loading the state of "+p.robot+"…", nil, "")
 	default:
 		details := p.answer.Details
 		if p.answer.Until != "" {
 			details = append([]string{"until " + p.answer.Until}, details...)
 		}
-		add(p.answer.Text, details, p.answer.Next)
+		next := p.answer.Next
+		if next == "nothing" { // no action is needed
+			next = ""
+		}
+		add(p.answer.Text, details, next)
 		lines = append(lines, st.wrap(faint, "", p.robot+" as seen by "+string(p.answer.SeenBy)+" at "+clock(p.answer.Time), s.width, unlimited)...)
 	}
 	return lines

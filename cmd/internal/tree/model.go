@@ -136,7 +136,7 @@ func (m *model) lines() []string {
 	case m.rollout == nil && m.scene.Frame != nil && m.scene.Frame.Head.StaleReason != "":
 		return m.fill(m.banners(), foot)
 	case m.rollout == nil:
-		return m.fill([]string{m.style.draw("asking the node…")}, foot)
+		return m.fill([]string{m.style.draw("connecting to the node…")}, foot)
 	case m.panel != nil:
 		return m.explanation(m.panel, foot)
 	default:
@@ -153,9 +153,9 @@ func (m *model) footer() []string {
 	}
 	switch {
 	case m.left || m.over:
-		return append(lines, m.keys("h freeze", "ctrl-c leave before that is done"))
+		return append(lines, m.keys("h freeze", "ctrl-c quit without waiting"))
 	case m.rollout == nil:
-		return append(lines, m.keys("h freeze", "q leave"))
+		return append(lines, m.keys("h freeze", "q quit"))
 	}
 	keys := []string{"h freeze"}
 	switch m.rollout.Status {
@@ -166,13 +166,13 @@ func (m *model) footer() []string {
 	}
 	switch {
 	case m.panel != nil:
-		keys = append(keys, "esc back", "q leave", "j/k scroll")
+		keys = append(keys, "esc back", "q quit", "j/k scroll")
 	case m.selected == rowID{}:
-		keys = append(keys, "e explain", "q leave (it goes on)", "j/k select")
+		keys = append(keys, "e explain", "q stop watching", "j/k select")
 	case m.unfolded[m.selected.branch]:
-		keys = append(keys, "e explain", "q leave", "enter fold", "j/k select")
+		keys = append(keys, "e explain", "q quit", "enter collapse", "j/k select")
 	default:
-		keys = append(keys, "e explain", "q leave", "enter unfold", "j/k select")
+		keys = append(keys, "e explain", "q quit", "enter expand", "j/k select")
 	}
 	return append(lines, m.keys(keys...))
 }

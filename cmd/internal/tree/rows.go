@@ -115,8 +115,8 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 	}
 	at := rowID{branch: b.name}
 	head := lines(fork) + mark + " " + s.name(at, attrs, b.name, col.stage) + fmt.Sprintf("  %*s", col.count, b.count())
-	if left := s.watchLeft(b); left > 0 {
-		head += "  " + st.paint(bold, "watch "+countdown(left)+" left")
+	if left := s.soakLeft(b); left > 0 {
+		head += "  " + st.paint(bold, "soaking, "+countdown(left)+" left")
 	}
 	counted := len(folded) > 0 && (len(shown) > 0 || b.open()) // they get a summary row
 	if !counted {
@@ -170,7 +170,7 @@ func (s *screen) name(at rowID, attrs ansi.Style, name string, width int) string
 	return s.style.paint(attrs, s.style.fit(s.style.sanitize(name), width))
 }
 
-func (s *screen) watchLeft(b *branch) time.Duration {
+func (s *screen) soakLeft(b *branch) time.Duration {
 	if b.stage == nil || b.stage.SoakEnds.IsZero() {
 		return 0
 	}
@@ -183,7 +183,7 @@ func (s *screen) robotText(r *robot) string {
 	case r.fetching:
 		return s.style.bar(r.progress, min(20, s.width/6)) + "  " + text
 	case !r.since.IsZero():
-		return text + " (" + age(s.seenAt().Sub(r.since)) + " so far)"
+		return text + " (for " + age(s.seenAt().Sub(r.since)) + ")"
 	}
 	return text
 }
@@ -198,7 +198,7 @@ func (s *screen) tally(robots []*robot, width int) string {
 	var long, short []string
 	for _, m := range byUrgency {
 		if n[m] > 0 {
-			long = append(long, fmt.Sprintf("%s %s %d", s.style.mark(m), marks[m].words, n[m]))
+			long = append(long, fmt.Sprintf("%s %d %s", s.style.mark(m), n[m], marks[m].words))
 			short = append(short, fmt.Sprintf("%s %d", s.style.mark(m), n[m]))
 		}
 	}

@@ -97,7 +97,7 @@ func (v *View) Run(ctx context.Context) (Result, error) {
 	stop()
 	feeding.Wait()
 	if err != nil {
-		return end, fmt.Errorf("show the tree: %w", err)
+		return end, fmt.Errorf("display the rollout: %w", err)
 	}
 	return end, nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-var update = flag.Bool("update", false, "write the screens in testdata anew")
+var update = flag.Bool("update", false, "write the screens in testdata")
 
 // A rig is a view in a terminal emulator. The test supplies the results of its actions.
 type rig struct {
@@ -45,14 +45,14 @@ func newRig(t *testing.T, style Style, width, height int) *rig {
 		r.calls <- c
 		select {
 		case err := <-c.answer:
-			return action.Result{Text: "all have heard it"}, err
+			return action.Result{Text: "confirmed by all members"}, err
 		case <-ctx.Done():
 			return action.Result{}, ctx.Err()
 		}
 	}
 	v.Explain = func(_ context.Context, robot string) (*node.Explanation, error) {
 		return &node.Explanation{
-			Time: noon, SeenBy: "laptop", Node: member.ID(robot), Text: robot + " has thrown 1.4.2 out, and runs 1.4.1 again",
+			Time: noon, SeenBy: "laptop", Node: member.ID(robot), Text: robot + " has rolled back from 1.4.2 and runs 1.4.1 again",
 			Details: []string{"its program ended three times within a minute, the last time with exit status 139, after it had run for 4 s"}, Next: "starling logs " + robot + " --program",
 		}, nil
 	}
@@ -165,10 +165,10 @@ func TestThePassphraseIsAskedForAndNotShown(t *testing.T) {
 	r.Shows(`^Passphrase for starling rollout pause 18`)
 	r.Type("zzz\x15q hp ÄÖ\x7f\r")
 	r.runs("rollout pause 18", "q hp Ä") <- ErrPassphrase
-	r.Shows(`not the passphrase`)
+	r.Shows(`wrong passphrase`)
 	r.Type("\x1b[200~zzz pasted\n\x1b[201~\r")
-	r.runs("rollout pause 18", "zzz pasted") <- &api.Problem{Reason: "too few deciding robots are on", Next: "switch on r01"}
-	r.Shows(`^✘ starling rollout pause 18: too few deciding robots are on\n  → switch on r01$`)
+	r.runs("rollout pause 18", "zzz pasted") <- &api.Problem{Reason: "too few voters are online", Next: "switch on r01"}
+	r.Shows(`^✘ starling rollout pause 18: too few voters are online\n  hint: switch on r01$`)
 	require.NotRegexp(t, "zz|Ä", r.Written())
 }
 
@@ -177,14 +177,14 @@ func TestAHaltWaitsForNothing(t *testing.T) {
 	r.Shows(`^\[h\] freeze`)
 	r.Type("hy") // before the first scene
 	r.runs("freeze", "") <- nil
-	r.Shows(`^✔ starling freeze\n  all have heard it$`)
+	r.Shows(`^✔ starling freeze\n  confirmed by all members$`)
 
 	r.scenes <- small()
 	r.Shows(`\[p\] pause`)
 	r.Type("p")
 	pause := r.runs("rollout pause 18", "")
 	r.Type("h")
-	r.Shows(`^Freeze all updates`)
+	r.Shows(`^Freeze updates on all`)
 	pause <- ErrLocked // its prompt does not replace the freeze prompt
 	r.Type("y")
 	r.runs("freeze", "") <- ErrLocked
@@ -201,7 +201,7 @@ func TestNothingIsDoneWithoutAYes(t *testing.T) {
 	r.scenes <- held()
 	r.Shows(`\[p\] resume`)
 	r.Type("\x1b[200~hy\x1b[201~hh\rpp")
-	r.Shows(`resume 18: nothing was done\n.*freeze: nothing was done`)
+	r.Shows(`resume 18: cancelled\n.*freeze: cancelled`)
 	r.Type("py")
 	r.runs("rollout resume 18", "") <- nil
 	require.Empty(t, r.calls)
@@ -220,11 +220,11 @@ func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 	r.Shows(`^#18 `)
 	r.Type("ret\r")
 	halt := r.runs("freeze", "secret")
-	r.Shows(`leave before that is done`)
+	r.Shows(`quit without waiting`)
 	halt <- nil
 	end := receive(t, r.ended)
 	require.False(t, end.Quit || end.Interrupted)
-	require.Equal(t, []string{"✔ starling freeze", "  all have heard it"}, end.Notes)
+	require.Equal(t, []string{"✔ starling freeze", "  confirmed by all members"}, end.Notes)
 	r.Restored()
 }
 
@@ -236,6 +236,6 @@ func TestCtrlCSaysWhatItCutsOff(t *testing.T) {
 	r.Type("q\x03")
 	end := receive(t, r.ended)
 	require.True(t, end.Interrupted)
-	require.Contains(t, end.Notes[0], "may or may not have been heard")
+	require.Contains(t, end.Notes[0], "may or may not have taken effect")
 	r.Restored()
 }

@@ -31,18 +31,18 @@ func swarm(robots int) Scene {
 		if i < (canaries+half)/2 {
 			stands(f, name, viewmodel.Done, "committed", "runs 1.4.2")
 		} else {
-			stands(f, name, viewmodel.Waiting, "staged", "staged 1.4.2")
+			stands(f, name, viewmodel.Waiting, "staged", "is ready to activate 1.4.2")
 		}
 	}
 	stages := []viewmodel.Stage{
-		{Name: "canary", Mark: viewmodel.Done, Robots: names[:canaries], Run: canaries, Rule: "each well for 2h, 20h together, none may fail"},
-		{Name: "wave 1", Mark: viewmodel.Busy, Open: true, Robots: names[canaries:half], Run: (canaries+half)/2 - canaries, Rule: "each well for 30m, while at work, 1 may fail"},
-		{Name: "wave 2", Mark: viewmodel.Idle, Robots: names[half:], Rule: "each well for 30m, 2 may fail"},
-		{Name: "final watch", Mark: viewmodel.Idle, Robots: names, Run: (canaries + half) / 2, All: true, Rule: "each well for 1h, 2 may fail"},
+		{Name: "canary", Mark: viewmodel.Done, Robots: names[:canaries], Run: canaries, Rule: "soak 2h each, 20h total, no failures allowed"},
+		{Name: "wave 1", Mark: viewmodel.Busy, Open: true, Robots: names[canaries:half], Run: (canaries+half)/2 - canaries, Rule: "soak 30m each, while in use, 1 failure allowed"},
+		{Name: "wave 2", Mark: viewmodel.Idle, Robots: names[half:], Rule: "soak 30m each, 2 failures allowed"},
+		{Name: "final soak", Mark: viewmodel.Idle, Robots: names, Run: (canaries + half) / 2, All: true, Rule: "soak 1h each, 2 failures allowed"},
 	}
-	f.Head = &viewmodel.Head{Swarm: "orchard.ab64ka", SeenBy: "laptop", Quorum: "4 of 4 deciding robots are there", Rollouts: []viewmodel.Rollout{{
+	f.Head = &viewmodel.Head{Swarm: "orchard.ab64ka", SeenBy: "laptop", Quorum: "4 of 4 voters online, leader r001", Rollouts: []viewmodel.Rollout{{
 		ID: 18, Component: "nav", From: "1.4.1", To: "1.4.2", Status: "running", Mark: viewmodel.Busy, Stages: stages,
-		Text: "rollout 18 of nav 1.4.2 is in wave 1", Next: "starling watch", Details: []string{"the canaries have passed"},
+		Text: "Rollout 18 (nav 1.4.2): wave 1", Next: "starling watch", Details: []string{"the canaries have passed"},
 		Robots: robots, Fetched: robots - 1, Run: (canaries + half) / 2,
 	}}}
 	return Scene{Frame: f, Rollout: 18}
@@ -56,12 +56,12 @@ func stands(f *viewmodel.Frame, name string, mark viewmodel.Mark, phase, text st
 
 func goesAway(f *viewmodel.Frame, name string) {
 	m := f.Member(name)
-	m.Mark, m.Text, m.Since = viewmodel.Offline, "is out of reach", noon.Add(-3*time.Minute)
+	m.Mark, m.Text, m.Since = viewmodel.Offline, "is unreachable", noon.Add(-3*time.Minute)
 }
 
 func small() Scene {
 	s := swarm(5)
-	stands(s.Frame, "r03", viewmodel.Busy, "fetching", "fetching 1.4.2").Progress = 615
+	stands(s.Frame, "r03", viewmodel.Busy, "fetching", "is downloading 1.4.2").Progress = 615
 	s.Frame.Rollout(18).Stages[1].SoakEnds = noon.Add(72 * time.Second)
 	goesAway(s.Frame, "r05")
 	return s
@@ -72,13 +72,13 @@ func large() Scene {
 	f, r := s.Frame, s.Frame.Rollout(18)
 	r.Stages[1].Batch = r.Stages[1].Robots[40:60]
 	for i, name := range r.Stages[1].Batch {
-		if stands(f, name, viewmodel.Busy, "trial", "trial 1.4.2"); i%2 == 0 {
-			stands(f, name, viewmodel.Busy, "fetching", "fetching 1.4.2").Progress = uint16(i * 50)
+		if stands(f, name, viewmodel.Busy, "trial", "has 1.4.2 on trial"); i%2 == 0 {
+			stands(f, name, viewmodel.Busy, "fetching", "is downloading 1.4.2").Progress = uint16(i * 50)
 		}
 	}
-	stands(f, "r007", viewmodel.Failed, "committed", "runs 1.4.2 and is not well: probe heartbeat fails")
-	stands(f, "r079", viewmodel.Failed, "reverted", "failed with 1.4.2, runs 1.4.1: it ended three times within a minute")
-	stands(f, "r080", viewmodel.Waiting, "staged", "staged 1.4.2; its update lock is closed")
+	stands(f, "r007", viewmodel.Failed, "committed", "runs 1.4.2, which is unhealthy: probe heartbeat fails")
+	stands(f, "r079", viewmodel.Failed, "reverted", "failed to update to 1.4.2 and runs 1.4.1: exited three times within a minute")
+	stands(f, "r080", viewmodel.Waiting, "staged", "is ready to activate 1.4.2; the update lock is locked")
 	for _, name := range []string{"r078", "r150", "r151"} {
 		goesAway(f, name)
 	}
@@ -91,10 +91,10 @@ func held() Scene {
 	s := large()
 	h, r := s.Frame.Head, s.Frame.Rollout(18)
 	r.Status, r.Mark, r.Stages[1].Mark = "held", viewmodel.Waiting, viewmodel.Waiting
-	r.Text = "rollout 18 of nav 1.4.2 is held in wave 1: r007 and r079 have failed, and 1 may"
+	r.Text = "Rollout 18 (nav 1.4.2): held in wave 1: r007 and r079 failed (1 allowed)"
 	h.Frozen, h.FreezeReason = true, "smoke in hall 2"
 	h.Warnings = append(h.Warnings, node.Warning{Code: "halted", Text: "updates are frozen", Next: "when it is safe: starling freeze --clear"})
-	s.Frame = viewmodel.MarkStale(s.Frame, noon.Add(14*time.Second), "no agent answers")
+	s.Frame = viewmodel.MarkStale(s.Frame, noon.Add(14*time.Second), "the agent does not respond")
 	return s
 }
 
@@ -111,7 +111,7 @@ func done() Scene {
 	s := swarm(200)
 	r := s.Frame.Rollout(18)
 	r.Status, r.Mark, r.Final, r.Run, r.Next = "done", viewmodel.Done, true, 198, ""
-	r.Text = "rollout 18 of nav 1.4.2 has passed; 2 of 200 robots do not run it yet: r150, r199"
+	r.Text = "Rollout 18 (nav 1.4.2): completed with 2 robots pending (r150, r199)"
 	for i := range r.Stages {
 		st := &r.Stages[i]
 		if st.Mark, st.Open, st.Run = viewmodel.Done, false, len(st.Robots); slices.Contains(st.Robots, "r150") {
@@ -122,7 +122,7 @@ func done() Scene {
 		}
 	}
 	goesAway(s.Frame, "r150")
-	stands(s.Frame, "r199", viewmodel.Waiting, "staged", "staged 1.4.2: mission")
+	stands(s.Frame, "r199", viewmodel.Waiting, "staged", "is ready to activate 1.4.2: mission")
 	s.Missing = []string{"r150", "r199"}
 	return s
 }

@@ -28,6 +28,8 @@ const (
 	minRows = 4
 	// paddedHeight is the minimum screen height for blank lines around the tree.
 	paddedHeight = 24
+	// hintPrefix introduces the suggested next step, as in the output of other commands.
+	hintPrefix = "hint: "
 )
 
 // Render renders a scene as static text for a terminal of the given size, without key hints or
@@ -67,7 +69,7 @@ func (s *screen) header() []string {
 	if r.From != "" {
 		release = r.From + " → " + r.To
 	}
-	status := "  " + st.mark(r.Mark) + " " + st.sanitize(r.Status)
+	status := "  " + st.mark(r.Mark) + " " + st.sanitize(viewmodel.StatusName(r.Status))
 	if r.Robots > 0 {
 		status += "  " + viewmodel.FormatRunning(r.Run, r.Unknown, r.Robots)
 	}
@@ -77,7 +79,7 @@ func (s *screen) header() []string {
 		seen += ", " + age(s.scene.Frame.Time.Sub(h.StaleSince)) + " ago"
 	}
 	if !r.Final && r.Fetched > r.Run {
-		seen += fmt.Sprintf("; %d have the image", r.Fetched)
+		seen += fmt.Sprintf("; downloaded by %d", r.Fetched)
 	}
 	if all := seen + "; swarm " + h.Swarm; widthOf(all) <= s.width {
 		seen = all
@@ -96,7 +98,7 @@ func (s *screen) warnings() []node.Warning {
 func (s *screen) banners() (lines []string) {
 	st, h := s.style, s.scene.Frame.Head
 	if h.StaleReason != "" {
-		lines = st.wrap(alarm, "? ", "nothing new is seen: "+h.StaleReason, s.width, 2)
+		lines = st.wrap(alarm, "? ", "data is out of date: "+h.StaleReason, s.width, 2)
 	}
 	if h.Frozen {
 		lines = append(lines, st.wrap(alarm, "! ", strings.TrimSuffix("UPDATES FROZEN: "+h.FreezeReason, ": "), s.width, 2)...)
@@ -111,11 +113,11 @@ func (s *screen) alerts() []string {
 	warnings, room := s.warnings(), max(2, s.height/8)
 	for i, w := range warnings {
 		if i == room-1 && len(warnings) > room {
-			return append(lines, st.wrap(yellow, "! ", fmt.Sprintf("%d more warnings → starling status", len(warnings)-i), s.width, 1)...)
+			return append(lines, st.wrap(yellow, "! ", fmt.Sprintf("%d more warnings; to see all, run: starling status", len(warnings)-i), s.width, 1)...)
 		}
 		text := w.Text
 		if w.Next != "" {
-			text += " → " + w.Next
+			text += "; " + hintPrefix + w.Next
 		}
 		lines = append(lines, st.wrap(yellow, "! ", text, s.width, max(1, room/len(warnings)))...)
 	}
@@ -126,7 +128,7 @@ func (s *screen) alerts() []string {
 // maximum number of lines for each.
 func (s *screen) verdict(most int) []string {
 	lines := s.style.wrap(plain, "", s.rollout.Text, s.width, most)
-	return append(lines, s.style.wrap(bold, "→ ", s.next(), s.width, most)...)
+	return append(lines, s.style.wrap(bold, hintPrefix, s.next(), s.width, most)...)
 }
 
 func (s *screen) next() string {

@@ -71,7 +71,7 @@ func TestTheSelectionStaysWithItsRobot(t *testing.T) {
 	m.presses("jjjjj")
 	require.Equal(t, "r079", m.selected.robot)
 	m.Update(swarm(200)) // a scene in which the robot needs no attention
-	require.Regexp(t, `(?m)^›.* r079 +staged`, strings.Join(m.lines(), "\n"))
+	require.Regexp(t, `(?m)^›.* r079 +is ready`, strings.Join(m.lines(), "\n"))
 }
 
 func TestARolloutThatLeavesTheFramesStays(t *testing.T) {

@@ -44,12 +44,12 @@ var marks = map[viewmodel.Mark]struct {
 	shape, ascii, words string
 	attrs               ansi.Style
 }{
-	viewmodel.Done:    {"✔", "+", "runs it", green},
-	viewmodel.Busy:    {"◐", "*", "on its way", cyan},
-	viewmodel.Waiting: {"‖", "=", "waits", yellow},
+	viewmodel.Done:    {"✔", "+", "updated", green},
+	viewmodel.Busy:    {"◐", "*", "updating", cyan},
+	viewmodel.Waiting: {"‖", "=", "waiting", yellow},
 	viewmodel.Failed:  {"✘", "x", "failed", red},
-	viewmodel.Offline: {"?", "?", "away", magenta},
-	viewmodel.Idle:    {"○", "o", "keeps its release", plain},
+	viewmodel.Offline: {"?", "?", "offline", magenta},
+	viewmodel.Idle:    {"○", "o", "not updated", plain},
 }
 
 // byUrgency lists the marks, most urgent first.
@@ -162,7 +162,7 @@ func (s Style) wrap(attrs ansi.Style, lead, text string, width, lines int) []str
 func (s Style) bar(permille, width int) string {
 	permille = min(permille, 1000)
 	full := permille * width / 1000
-	return s.paint(cyan, s.draw(strings.Repeat("█", full))) + s.paint(faint, s.draw(strings.Repeat("░", width-full))) + fmt.Sprintf(" %3d %%", permille/10)
+	return s.paint(cyan, s.draw(strings.Repeat("█", full))) + s.paint(faint, s.draw(strings.Repeat("░", width-full))) + fmt.Sprintf(" %3d%%", permille/10)
 }
 
 // countdown formats d, rounded up to whole seconds. It shows units, because "1:12" could mean

@@ -93,16 +93,16 @@ func DeriveEvents(before, f *Frame) (out []Event) {
 	switch {
 	case was.SeenBy == "":
 	case is.StaleReason != "" && was.StaleReason == "":
-		emit(KindGap, "", Offline, "nothing is seen from here on: %s", is.StaleReason)
+		emit(KindGap, "", Offline, "no data from this point: %s", is.StaleReason)
 	case is.StaleReason == "" && was.StaleReason != "":
-		emit(KindGap, "", Offline, "seen again, by %s, after %s", is.SeenBy, formatSeconds(uint64(max(0, f.Time.Sub(was.StaleSince)/time.Second))))
+		emit(KindGap, "", Offline, "receiving data from %s after a gap of %s", is.SeenBy, formatSeconds(uint64(max(0, f.Time.Sub(was.StaleSince)/time.Second))))
 	case is.SeenBy != was.SeenBy:
-		emit(KindGap, "", Offline, "seen by %s from here on, in place of %s", is.SeenBy, was.SeenBy)
+		emit(KindGap, "", Offline, "receiving data from %s instead of %s", is.SeenBy, was.SeenBy)
 	}
 	if is.Frozen && !was.Frozen {
 		emit(KindFreeze, "", Failed, "updates are frozen: %s", cmp.Or(is.FreezeReason, "no reason was given"))
 	} else if was.Frozen && !is.Frozen {
-		emit(KindFreeze, "", Done, "updates go on")
+		emit(KindFreeze, "", Done, "the freeze was cleared")
 	}
 	were := byName(before.Members)
 	for _, m := range f.Members {
@@ -115,7 +115,7 @@ func DeriveEvents(before, f *Frame) (out []Event) {
 		case m.Mark == Offline && old.Mark != Offline:
 			emit(KindPresence, m.Name, Offline, "%s %s", m.Name, m.Text)
 		case m.Mark != Offline && old.Mark == Offline:
-			emit(KindPresence, m.Name, Idle, "%s is there", m.Name)
+			emit(KindPresence, m.Name, Idle, "%s is online", m.Name)
 		}
 		for _, p := range m.Programs {
 			if q := old.Program(p.Component); q == nil || q.Text != p.Text && !isArmRetry(q, &p) {

@@ -110,8 +110,8 @@ func releases(all *node.Releases) []Release {
 func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
 	name := string(w.ID)
 	m := &Member{
-		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: DescribeRole(w), Labels: w.Labels,
-		Presence: DescribeState(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
+		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: Role(w), Labels: w.Labels,
+		Presence: Presence(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
 	}
 	if !w.Self && w.State != "unheard" {
 		m.Since = ago(l.Nodes.Time, w.SinceSeconds)
@@ -128,7 +128,7 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 	}
 	m.Mark, m.Text = Idle, "runs no program"
 	if m.Robot {
-		m.Text = string(l.Status.Self.ID) + " hears no reports of it"
+		m.Text = "has not reported to " + string(l.Status.Self.ID)
 	}
 	for i, p := range m.Programs {
 		if i == 0 || slices.Index(marks, p.Mark) > slices.Index(marks, m.Mark) {
@@ -139,9 +139,6 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 	}
 	if !w.Self && (w.Leaving || w.State != gossip.Alive.String() && w.State != gossip.Suspect.String()) {
 		m.Mark, m.Text = Offline, "is "+m.Presence
-		if w.State == gossip.Dead.String() && !w.Leaving {
-			m.Text = "is out of reach"
-		}
 	}
 	return m
 }
@@ -177,7 +174,7 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 	case rep.Result == member.Deferred.String():
 		p.Mark = Waiting
 	case rep.Held && turn && p.Mark != Done && p.Phase != member.Trial.String():
-		p.Mark, p.Text = Waiting, p.Text+"; its update lock is closed"
+		p.Mark, p.Text = Waiting, p.Text+"; the update lock is locked"
 	}
 	return p
 }
@@ -188,11 +185,11 @@ func (l *Responses) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView)
 		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "has " + cmp.Or(o.Running, "nothing") + " installed", ReportedAt: own.Time}
 		p.Mark = l.markOf(&p, rolloutOf(rollouts, o.Component))
 		if p.Mark == Busy || p.Mark == Waiting {
-			p.Text += ", at phase " + o.Phase
+			p.Text += " (update: " + PhaseName(o.Phase) + ")"
 		}
 		for _, probe := range o.Probes {
 			if probe.Result == "fails" {
-				p.Mark, p.Text = Failed, "has "+o.Running+" installed, and its probe "+probe.Name+" fails"
+				p.Mark, p.Text = Failed, "has "+o.Running+" installed, but probe "+probe.Name+" is failing"
 			}
 		}
 		out = append(out, p)

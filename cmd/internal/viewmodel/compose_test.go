@@ -54,14 +54,14 @@ func TestMarksOfRobots(t *testing.T) {
 	}{
 		"runs it":                {says("1.1", "committed", "1.1"), "alive", Done, "runs 1.1"},
 		"has not had its turn":   {says("1.0", "committed", "1.0"), "alive", Idle, "runs 1.0"},
-		"on trial":               {says("1.1", "trial", "1.1"), "alive", Busy, "trial 1.1"},
-		"ready":                  {says("1.0", "staged", "1.1"), "alive", Waiting, "staged 1.1"},
-		"deferred":               {with(says("1.0", "fetching", "1.1"), "deferred"), "alive", Waiting, "fetching 1.1"},
-		"failed with it":         {with(says("1.0", "reverted", "1.1"), "failed"), "alive", Failed, "failed with 1.1, runs 1.0"},
-		"failed with an earlier": {with(says("1.0", "reverted", "0.9"), "failed"), "alive", Idle, "failed with 0.9, runs 1.0"},
-		"ill with its own":       {with(says("1.0", "committed", "1.0"), "failed"), "alive", Failed, "runs 1.0 and is not well"},
-		"dead":                   {says("1.1", "committed", "1.1"), "dead", Offline, "is out of reach"},
-		"off":                    {says("1.1", "committed", "1.1"), "left", Offline, "is switched off"},
+		"on trial":               {says("1.1", "trial", "1.1"), "alive", Busy, "has 1.1 on trial"},
+		"ready":                  {says("1.0", "staged", "1.1"), "alive", Waiting, "is ready to activate 1.1"},
+		"deferred":               {with(says("1.0", "fetching", "1.1"), "deferred"), "alive", Waiting, "is downloading 1.1"},
+		"failed with it":         {with(says("1.0", "reverted", "1.1"), "failed"), "alive", Failed, "failed to update to 1.1 and runs 1.0"},
+		"failed with an earlier": {with(says("1.0", "reverted", "0.9"), "failed"), "alive", Idle, "failed to update to 0.9 and runs 1.0"},
+		"ill with its own":       {with(says("1.0", "committed", "1.0"), "failed"), "alive", Failed, "runs 1.0, which is unhealthy"},
+		"dead":                   {says("1.1", "committed", "1.1"), "dead", Offline, "is unreachable"},
+		"off":                    {says("1.1", "committed", "1.1"), "left", Offline, "is shut down"},
 	} {
 		l := lookAt(0, c.report)
 		l.Nodes.Nodes[0].State = c.state
@@ -88,7 +88,7 @@ func TestStagesAndTheirWatch(t *testing.T) {
 	r := BuildFrame(l, nil).Head.Rollouts[0]
 	require.Equal(t, []int{4, 4, 3}, []int{r.Robots, r.Fetched, r.Run})
 	require.Equal(t, []Mark{Done, Busy, Idle}, []Mark{r.Stages[0].Mark, r.Stages[1].Mark, r.Stages[2].Mark})
-	require.Equal(t, "each well for 1h, 1h30m together, none may fail", r.Stages[0].Rule)
+	require.Equal(t, "soak 1h each, 1h30m total, no failures allowed", r.Stages[0].Rule)
 	require.Equal(t, noon.Add(40*time.Second), r.Stages[1].SoakEnds, "b had been well for 20 s at noon")
 
 	course.Stages[1].ExposureSeconds = 260
@@ -102,6 +102,8 @@ func TestAnExplanationOfAnEarlierStepIsLeftOut(t *testing.T) {
 	l := lookAt(0)
 	l.Explain = &node.Explanation{Rollout: 2, Text: "it goes", Details: []string{"a is on trial"}}
 	require.Equal(t, []string{"a is on trial"}, BuildFrame(l, nil).Head.Rollouts[0].Details)
+	l.Status.Rollout.Text = "it goes (2 of 6 updated)"
+	require.NotEmpty(t, BuildFrame(l, nil).Head.Rollouts[0].Details, "progress within a step keeps the explanation")
 	l.Status.Rollout.Text = "it is done"
 	require.Empty(t, BuildFrame(l, nil).Head.Rollouts[0].Details)
 }
@@ -118,7 +120,7 @@ func TestOnlyWhatHasChangedIsSaidAgain(t *testing.T) {
 	change := Diff(second, third)
 	require.Equal(t, third.Members[1:], change.Members)
 	require.Equal(t, third, change.Apply(second))
-	require.Equal(t, []Event{{Time: third.Time, Kind: KindRobot, Member: "b", Mark: Busy, Text: "b fetching 1.1"}}, DeriveEvents(second, third))
+	require.Equal(t, []Event{{Time: third.Time, Kind: KindRobot, Member: "b", Mark: Busy, Text: "b is downloading 1.1"}}, DeriveEvents(second, third))
 
 	revoked := lookAt(7, old, old)
 	revoked.Nodes.Nodes[0].Revoked = true
@@ -131,8 +133,8 @@ func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
 	seen := BuildFrame(lookAt(0), nil)
 	lost := MarkStale(MarkStale(seen, noon.Add(time.Second), "no agent"), noon.Add(time.Minute), "no agent")
 	require.Equal(t, noon, lost.Head.StaleSince)
-	require.Equal(t, "nothing is seen from here on: no agent", DeriveEvents(seen, lost)[0].Text)
-	require.Equal(t, "seen again, by laptop, after 1m30s", DeriveEvents(lost, BuildFrame(lookAt(90), lost))[0].Text)
+	require.Equal(t, "no data from this point: no agent", DeriveEvents(seen, lost)[0].Text)
+	require.Equal(t, "receiving data from laptop after a gap of 1m30s", DeriveEvents(lost, BuildFrame(lookAt(90), lost))[0].Text)
 }
 
 func TestWhoIsAskedNext(t *testing.T) {
@@ -182,7 +184,7 @@ func TestOnlyRunningProgramsAreCounted(t *testing.T) {
 	l.Nodes.Nodes[2].Reports, l.Status.Rollout.Counts.Unknown = nil, 1
 	f := BuildFrame(l, nil)
 	r := f.Head.Rollouts[0]
-	require.Equal(t, "1/2 run it, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
+	require.Equal(t, "1/2 updated, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
 	require.Equal(t, Failed, f.Members[1].Mark)
-	require.Equal(t, "has 1.1 installed, but it is crash-looping: exit status 3", f.Members[1].Text)
+	require.Equal(t, "has 1.1 installed, but the program is crash-looping: exit status 3", f.Members[1].Text)
 }

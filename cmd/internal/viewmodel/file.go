@@ -20,9 +20,9 @@ const syncEvery = 2 * time.Second
 
 var (
 	// ErrInUse is returned if another process is recording to the file.
-	ErrInUse = errors.New("is being recorded to")
+	ErrInUse = errors.New("is in use by another recording")
 	// ErrOtherSwarm is returned on an attempt to append to the recording of a different swarm.
-	ErrOtherSwarm = errors.New("is the recording of another swarm")
+	ErrOtherSwarm = errors.New("is a recording of a different swarm")
 )
 
 // A File is a recording that is open for writing.
@@ -66,7 +66,7 @@ func (f *File) rewrite(old *os.File) error {
 		if err != nil {
 			return err
 		} else if !info.Mode().IsRegular() {
-			return fmt.Errorf("%w: it is no file", ErrNotRecording)
+			return fmt.Errorf("%w: not a regular file", ErrNotRecording)
 		}
 		before, err := lock(f.path)
 		if err != nil {
@@ -153,11 +153,11 @@ func (f *File) Record(ctx context.Context, w *Watcher, also func(*Change) error)
 
 func (f *File) add(c *Change) error {
 	if was := f.LastFrame; was != nil && c.Head != nil && was.Head.Swarm != "" && c.Head.Swarm != "" && c.Head.Swarm != was.Head.Swarm {
-		return fmt.Errorf("%w, %q", ErrOtherSwarm, was.Head.Swarm)
+		return fmt.Errorf("%w (%s)", ErrOtherSwarm, was.Head.Swarm)
 	}
 	var err error
 	if c.KeyFrame && f.LastFrame != nil {
-		lost := MarkStale(f.LastFrame, f.LastFrame.Time.Add(time.Millisecond), "nothing was recorded")
+		lost := MarkStale(f.LastFrame, f.LastFrame.Time.Add(time.Millisecond), "the recording was stopped")
 		gap := Diff(f.LastFrame, lost)
 		gap.Events = DeriveEvents(f.LastFrame, lost)
 		err = f.recorder.Add(gap)

@@ -36,7 +36,7 @@ type Band struct {
 }
 
 // ErrNotForecast is returned for a file that was not written by "netsim rehearse --forecast".
-var ErrNotForecast = errors.New("is no forecast")
+var ErrNotForecast = errors.New("is not a forecast file")
 
 // ReadForecast reads and validates a forecast file.
 func ReadForecast(path string) (*Forecast, error) {
@@ -56,7 +56,7 @@ func ReadForecast(path string) (*Forecast, error) {
 
 func (f *Forecast) check() error {
 	if f.Schema != ForecastSchema || f.Plan == "" || len(f.Points) == 0 || len(f.Points) > MaxForecastPoints {
-		return fmt.Errorf("want the schema %s, a plan, and 1 to %d points", ForecastSchema, MaxForecastPoints)
+		return fmt.Errorf("expected the schema %s, a plan, and 1 to %d points", ForecastSchema, MaxForecastPoints)
 	}
 	for i, p := range f.Points {
 		if i > 0 && p.Seconds <= f.Points[i-1].Seconds || p.Low < 0 || p.Low > p.Median || p.Median > p.High || p.High > 1 {

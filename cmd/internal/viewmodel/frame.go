@@ -89,7 +89,7 @@ type Rollout struct {
 
 // A Stage is one stage of a rollout.
 type Stage struct {
-	Name string `json:"name"` // "canary", "wave 2", "final watch"
+	Name string `json:"name"` // "canary", "wave 2", "final soak"
 	Mark Mark   `json:"mark"`
 	Open bool   `json:"open"` // the rollout is in this stage, or ended in it
 	// Robots lists the robots that switch in this stage, and Run counts those that run the release.
@@ -114,10 +114,10 @@ type Member struct {
 	Robot  bool              `json:"robot"`
 	Voter  bool              `json:"voter"`
 	Leader bool              `json:"leader"`
-	Role   string            `json:"role"` // display text, such as "robot, leads"
+	Role   string            `json:"role"` // display text, such as "robot, leader"
 	Labels map[string]string `json:"labels"`
-	// Presence is the member's state as seen by the observing node, such as "alive" or "switched
-	// off". Since is when it last changed.
+	// Presence is the member's state as seen by the observing node, such as "online" or "shut
+	// down". Since is when it last changed.
 	Presence string    `json:"presence"`
 	Since    time.Time `json:"since,omitzero"`
 	// Mark and Text describe the member's absence, or else the program that needs the most

@@ -59,7 +59,7 @@ func (h *History) Add(c *Change) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.now == nil && !c.KeyFrame {
-		return errors.New("the first change is not whole")
+		return errors.New("the first change is not a key frame")
 	}
 	f := c.Apply(h.now)
 	if h.now != nil && f.Time.Before(h.now.Time) {
@@ -99,7 +99,7 @@ func (h *History) seal() error {
 		err = errors.Join(err, lines.Encode(c))
 	}
 	if err = errors.Join(err, z.Close()); err != nil {
-		return fmt.Errorf("pack frames: %w", err)
+		return fmt.Errorf("compress frames: %w", err)
 	}
 	h.blocks, h.bytes = append(h.blocks, block{h.open[0].Time, bytes.Clone(packed.Bytes())}), h.bytes+packed.Len()
 	h.open, h.members = nil, 0
@@ -201,7 +201,7 @@ func (b block) unpack() (all []*Change, err error) {
 		if err := lines.Decode(c); err == io.EOF {
 			return all, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("unpack frames: %w", err)
+			return nil, fmt.Errorf("decompress frames: %w", err)
 		}
 		all = append(all, c)
 	}

@@ -58,7 +58,7 @@ func TestAHistoryHasTheFrameOfEachMoment(t *testing.T) {
 	found, total := h.Search("STEP a", noon.Add(1000*time.Second), 3)
 	require.Equal(t, 10, total)
 	require.Len(t, found, 3)
-	require.Equal(t, "a fetching 1.1: step 10", found[0].Text)
+	require.Equal(t, "a is downloading 1.1: step 10", found[0].Text)
 
 	points := h.Curves(2).Points
 	require.LessOrEqual(t, len(points), maxPoints)
@@ -171,8 +171,8 @@ func TestAFileGoesOnAfterAPowerCut(t *testing.T) {
 	got, err := read(data)
 	require.NoError(t, err)
 	require.Equal(t, story(4), got[:4])
-	require.Equal(t, "nothing is seen from here on: nothing was recorded", got[4].Events[0].Text)
-	require.Equal(t, "no node runs yet", got[5].Head.StaleReason)
+	require.Equal(t, "no data from this point: the recording was stopped", got[4].Events[0].Text)
+	require.Equal(t, "no node is running yet", got[5].Head.StaleReason)
 }
 
 func TestAFileReplacesNothingElse(t *testing.T) {

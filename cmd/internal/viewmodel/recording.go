@@ -28,10 +28,10 @@ const (
 
 var (
 	// ErrNotRecording is returned for a file that does not start with a recording header.
-	ErrNotRecording = errors.New("is no recording")
+	ErrNotRecording = errors.New("is not a recording")
 	// ErrTruncated is returned for a truncated or damaged recording. The changes before the damage are
 	// valid.
-	ErrTruncated = errors.New("is cut off")
+	ErrTruncated = errors.New("is truncated or damaged")
 )
 
 type recordingHead struct {
@@ -128,9 +128,9 @@ func Read(file io.Reader, take func(*Change) error) error {
 func (c *Change) check(before *Frame) error {
 	switch {
 	case c.Time.IsZero() || c.KeyFrame && c.Head == nil || slices.Contains(c.Members, nil):
-		return errors.New("a part is missing")
+		return errors.New("a required field is missing")
 	case before == nil && !c.KeyFrame:
-		return errors.New("the first frame is not whole")
+		return errors.New("the first frame is not a key frame")
 	case len(c.Members) > maxMembers || before != nil && len(before.Members) > maxMembers:
 		return fmt.Errorf("more than %d members", maxMembers)
 	case c.Forecast != nil:

@@ -2,6 +2,7 @@ package viewmodel
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -35,7 +36,7 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.StaleReason == "":
 		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, r.Text) || x.Code == "alarm") { // otherwise the explanation is stale
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, withoutProgress(r.Text)) || x.Code == "alarm") { // otherwise the explanation is stale
 		out.Details, out.Next = nonNil(x.Details), x.Next
 	}
 	if n := r.Counts; n != nil {
@@ -64,6 +65,12 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	}
 	return out
 }
+
+var progressSuffix = regexp.MustCompile(` \(\d+ of \d+ updated\)$`)
+
+// withoutProgress removes the count of updated robots from a rollout's text. The rest changes only
+// with the rollout's state, so an explanation stays valid as long as the rest is the same.
+func withoutProgress(text string) string { return progressSuffix.ReplaceAllString(text, "") }
 
 func statusMark(status string) Mark {
 	switch status {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -25,10 +26,73 @@ func StageName(stage string, wave uint8) string {
 var stageNames = map[string]string{
 	order.Sim.String():  "simulation",
 	order.HIL.String():  "bench test",
-	order.Soak.String(): "final watch",
+	order.Soak.String(): "final soak",
 }
 
-// DescribeState returns the display text for a member's presence.
+// StatusName returns the display name of a rollout's status.
+func StatusName(status string) string { return cmp.Or(statusNames[status], status) }
+
+// statusNames holds the display names that differ from the API's. The web page has the same table.
+var statusNames = map[string]string{
+	order.Running.String():    "in progress",
+	order.RollingOff.String(): "rolling back",
+	order.Finished.String():   "completed",
+	order.Reverted.String():   "rolled back",
+	order.Superseded.String(): "replaced",
+}
+
+// PhaseName returns the display name of a phase of a robot's update.
+func PhaseName(phase string) string { return cmp.Or(phases[phase].name, phase) }
+
+// phases holds each phase's display name, and its description with a placeholder for the release.
+var phases = map[string]struct{ name, format string }{
+	member.Fetching.String():  {"downloading", "is downloading %s"},
+	member.Fetched.String():   {"downloaded", "has downloaded %s"},
+	member.Staging.String():   {"staging", "is staging %s"},
+	member.Staged.String():    {"ready", "is ready to activate %s"},
+	member.Armed.String():     {"preparing to activate", "is preparing to activate %s"},
+	member.Trial.String():     {"on trial", "has %s on trial"},
+	member.Reverting.String(): {"rolling back", "is rolling back from %s"},
+	member.Reverted.String():  {"rolled back", "has rolled back from %s"},
+}
+
+// Presence describes whether a member is online. The result fits after "NAME is".
+func Presence(w *node.NodeView) string {
+	switch {
+	case w.Revoked:
+		return "revoked"
+	case w.Self:
+		return "online"
+	case w.State == gossip.Left.String() || w.Leaving:
+		return "shut down"
+	}
+	return cmp.Or(presenceNames[w.State], w.State)
+}
+
+var presenceNames = map[string]string{
+	gossip.Alive.String():   "online",
+	gossip.Suspect.String(): "possibly unreachable",
+	gossip.Dead.String():    "unreachable",
+	"unheard":               "not seen yet",
+}
+
+// Role describes a member's role, and whether its update lock is locked.
+func Role(w *node.NodeView) string {
+	text := w.Role
+	switch {
+	case w.Leader:
+		text += ", leader"
+	case w.Voter:
+		text += ", voter"
+	}
+	if w.Held {
+		text += ", update lock held"
+	}
+	return text
+}
+
+// DescribeState returns the STATE column of "node ls". Scripts match its values, so they must not
+// change. Other output uses [Presence].
 func DescribeState(w *node.NodeView) string {
 	switch {
 	case w.Revoked:
@@ -43,7 +107,8 @@ func DescribeState(w *node.NodeView) string {
 	return w.State
 }
 
-// DescribeRole returns the display text for a member's role.
+// DescribeRole returns the ROLE column of "node ls". Scripts match its values, so they must not
+// change. Other output uses [Role].
 func DescribeRole(w *node.NodeView) string {
 	text := w.Role
 	switch {
@@ -62,7 +127,7 @@ func DescribeRole(w *node.NodeView) string {
 func DescribeReport(rep *node.ReportView) string {
 	why := ""
 	if rep.Reason != "" {
-		why = ": " + rep.Reason
+		why = ": " + rollout.Named(rep.Reason, nil)
 	}
 	switch {
 	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.Phase != member.Trial.String() && rep.Phase != member.Reverting.String(),
@@ -71,51 +136,60 @@ func DescribeReport(rep *node.ReportView) string {
 	case rep.Release == nil, rep.Stale && rep.Release.Ref() == rep.Running.Ref():
 		return rep.Describe() + why
 	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest && !rep.Program.NotRunning():
-		return fmt.Sprintf("runs %s and is not well%s", rep.Running, why)
+		return fmt.Sprintf("runs %s, which is unhealthy%s", rep.Running, why)
 	case rep.Result == member.Failed.String():
-		return fmt.Sprintf("failed with %s, %s%s", rep.Release, rep.Describe(), why)
+		return fmt.Sprintf("failed to update to %s and %s%s", rep.Release, rep.Describe(), why)
 	case rep.Phase == member.Committed.String():
 		return rep.Describe()
 	case rep.Phase == member.Idle.String():
-		return fmt.Sprintf("keeps %s%s", rep.Running, why)
+		return fmt.Sprintf("stays on %s%s", rep.Running, why)
 	}
-	return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
+	if p, ok := phases[rep.Phase]; ok {
+		return fmt.Sprintf(p.format, rep.Release) + why
+	}
+	return fmt.Sprintf("is in phase %s of %s%s", rep.Phase, rep.Release, why)
 }
 
-// FormatRunning returns a short count of the robots that run a release, such as "3/4 run it". Robots
+// FormatRunning returns a short count of the robots that run a release, such as "3/4 updated". Robots
 // without a report are counted apart, because they may run it too.
 func FormatRunning(running, unknown, robots int) string {
 	switch {
 	case unknown == 0:
-		return fmt.Sprintf("%d/%d run it", running, robots)
+		return fmt.Sprintf("%d/%d updated", running, robots)
 	case unknown >= robots:
 		return "no reports yet"
 	}
-	return fmt.Sprintf("%d/%d run it, %d unknown", running, robots-unknown, unknown)
+	return fmt.Sprintf("%d/%d updated, %d unknown", running, robots-unknown, unknown)
 }
 
 // describeGate describes the conditions that a stage must meet before the rollout continues.
 func describeGate(s *node.CourseStage, inUse bool) string {
 	switch s.Stage {
 	case order.Sim.String():
-		return "waits for the signed result of a simulation"
+		return "requires a signed simulation result"
 	case order.HIL.String():
-		return "waits for the signed result of the bench"
+		return "requires a signed bench test result"
 	}
 	var rule []string
 	if s.SoakSeconds > 0 {
-		rule = append(rule, "each well for "+formatSeconds(uint64(s.SoakSeconds)))
+		rule = append(rule, formatSeconds(uint64(s.SoakSeconds))+" each")
 	}
 	if s.ExposureSeconds > 0 {
-		rule = append(rule, formatSeconds(s.ExposureSeconds)+" together")
+		rule = append(rule, formatSeconds(s.ExposureSeconds)+" total")
 	}
-	if len(rule) > 0 && inUse {
-		rule = append(rule, "while at work")
+	if len(rule) > 0 {
+		rule[0] = "soak " + rule[0]
+		if inUse {
+			rule = append(rule, "while in use")
+		}
 	}
 	if s.MayFail == 0 {
-		return strings.Join(append(rule, "none may fail"), ", ")
+		return strings.Join(append(rule, "no failures allowed"), ", ")
 	}
-	return strings.Join(append(rule, fmt.Sprintf("%d may fail", s.MayFail)), ", ")
+	if s.MayFail == 1 {
+		return strings.Join(append(rule, "1 failure allowed"), ", ")
+	}
+	return strings.Join(append(rule, fmt.Sprintf("%d failures allowed", s.MayFail)), ", ")
 }
 
 // formatSeconds formats a duration without trailing zero units: 1h, 1m30s.

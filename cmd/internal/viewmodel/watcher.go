@@ -168,7 +168,7 @@ func (w *Watcher) queryAnyNode(ctx context.Context) (status *node.Status, nodes 
 	case chosen != nil:
 		return status, nodes, nil
 	case err == nil:
-		err = errors.New("no node runs yet")
+		err = errors.New("no node is running yet")
 	}
 	return nil, nil, err
 }
@@ -218,7 +218,7 @@ func (w *Watcher) followEvents(ctx context.Context) error {
 				break
 			}
 			if h.Gap != nil {
-				w.queueEvent(Event{Time: time.Now().UTC(), Kind: KindGap, Mark: Offline, Text: "some events of " + by + " are lost"})
+				w.queueEvent(Event{Time: time.Now().UTC(), Kind: KindGap, Mark: Offline, Text: "some events from " + by + " were missed"})
 				continue
 			}
 			if number = h.Event.Number; h.Event.Time.After(since) {

@@ -63,7 +63,7 @@ func (w *Watcher) explain(ctx context.Context) error {
 		}
 		var texts []string
 		for _, r := range f.Head.Rollouts {
-			texts = append(texts, r.Text)
+			texts = append(texts, withoutProgress(r.Text))
 		}
 		texts = append(texts, f.Head.SeenBy, f.Head.FreezeReason)
 		every := w.intervals().explain
