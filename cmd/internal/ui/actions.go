@@ -38,7 +38,7 @@ type ActionHandler struct {
 }
 
 // ErrPassphrase is the error of an action whose passphrase is wrong.
-var ErrPassphrase = problem(api.Refused, "type it again", "that is not the passphrase of the operator's key")
+var ErrPassphrase = problem(api.Refused, "enter the passphrase again", "wrong passphrase for the operator key")
 
 // A Wish is the request body of an action.
 type Wish struct {
@@ -64,9 +64,9 @@ func (p *Page) readOnly(d *Listener) string {
 	case p.Actions == nil:
 		return p.ReadOnly
 	case d.unencrypted:
-		return "This address is for looking only. To freeze all updates, on the laptop: starling freeze. For an address that can: starling ui --phone --act"
+		return `This page is read-only. To freeze all updates, run "starling freeze" on the laptop. To allow actions from a phone, run "starling ui --phone --act".`
 	case d.remote && d.wrong.Load() >= maxWrong:
-		return "The passphrase was wrong too often. On the laptop, starling ui --phone --act gives a new address."
+		return "Actions are disabled after too many wrong passphrases. To get a new URL, run on the laptop: starling ui --phone --act"
 	}
 	return ""
 }
@@ -79,11 +79,11 @@ func (p *Page) act(life context.Context, d *Listener, r *http.Request) (*Done, e
 	body := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 8<<10))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&w); err != nil {
-		return nil, problem(api.Usage, "load the page again", "the request is not understood: %v", err)
+		return nil, problem(api.Usage, "reload the page", "invalid request: %v", err)
 	}
 	kind, h := action.Kind(r.PathValue("name")), p.Actions
 	if w.Passphrase == "" && (kind != action.Freeze || d.remote || !h.Unlocked()) {
-		return nil, problem(api.Usage, "type it", "this needs the passphrase of the operator's key")
+		return nil, problem(api.Usage, "enter the passphrase", "this action requires the passphrase of the operator key")
 	}
 	if kind == action.Freeze {
 		h.freezeMu.Lock()
@@ -91,7 +91,7 @@ func (p *Page) act(life context.Context, d *Listener, r *http.Request) (*Done, e
 	} else if h.rolloutMu.TryLock() {
 		defer h.rolloutMu.Unlock()
 	} else {
-		return nil, problem(api.Locked, "try again when it is over; a freeze works meanwhile", "another action of this page is under way")
+		return nil, problem(api.Locked, "try again when that action has finished; you can freeze updates at any time", "another action is in progress")
 	}
 	if why := p.readOnly(d); why != "" { // may have changed while waiting for the lock
 		return nil, problem(api.Refused, "", "%s", why)
@@ -117,16 +117,16 @@ func (h *ActionHandler) do(ctx context.Context, kind action.Kind, w *Wish) (*Don
 		q.Rollout, q.Reason = w.Rollout, w.Reason
 	case action.Plan:
 		if !slices.Contains([]string{"", "bench", "careful"}, w.Preset) {
-			return nil, problem(api.Usage, "", "no preset %q: want bench, careful or none", w.Preset)
+			return nil, problem(api.Usage, "", `invalid preset %q: expected "bench", "careful" or ""`, w.Preset)
 		}
 		q.Release, q.Preset = w.Release, w.Preset
 	case action.Start:
 		if h.plan == nil || w.Plan != h.planID {
-			return nil, problem(api.Refused, "have the plan shown again", "another plan was shown since this one")
+			return nil, problem(api.Refused, "show the plan again, then start it", "this plan is out of date: another plan was shown after it")
 		}
 		q.Plan = h.plan
 	default:
-		return nil, problem(api.Usage, "load the page again", "no action %q", kind)
+		return nil, problem(api.Usage, "reload the page", "unknown action %q", kind)
 	}
 	result, err := h.Run(ctx, []byte(w.Passphrase), q)
 	done := &Done{Text: result.Text}

@@ -99,19 +99,19 @@ func (d *Listener) guard(routes, files http.Handler) http.Handler {
 			w.Header().Set(name, value)
 		}
 		refuse := func(status int, next, reason string) { send(w, status, problem(api.Refused, next, "%s", reason)) }
-		const again = "open the whole address that starling has printed, with what follows the #"
+		const again = "open the complete URL that starling printed, including the part after #"
 		origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
 		switch {
 		case !d.isAllowedHost(r.Host):
-			refuse(http.StatusMisdirectedRequest, again, "this page is not served under that name")
+			refuse(http.StatusMisdirectedRequest, again, "the page is not served under this host name")
 		case !strings.HasPrefix(r.URL.Path, "/api/"):
 			files.ServeHTTP(w, r)
 		case origin != "" && origin != d.scheme+"://"+r.Host || site != "" && site != "same-origin":
-			refuse(http.StatusForbidden, again, "another site has asked for this")
+			refuse(http.StatusForbidden, again, "requests from other websites are not allowed")
 		case subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+d.token)) != 1:
-			refuse(http.StatusUnauthorized, again, "the address has no token, or that of an earlier run")
+			refuse(http.StatusUnauthorized, again, "the access token in the URL is missing or belongs to an earlier run")
 		case !d.until.IsZero() && time.Now().Round(0).After(d.until): // timers do not advance while a laptop sleeps
-			refuse(http.StatusUnauthorized, "on the laptop: starling ui --phone", "this address has had its hour")
+			refuse(http.StatusUnauthorized, "to get a new URL, run on the laptop: starling ui --phone", "this URL has expired")
 		default:
 			routes.ServeHTTP(w, r)
 		}

@@ -32,7 +32,7 @@ func ListenRemote(at netip.Addr, acts bool, life time.Duration) (*Listener, erro
 	}
 	cert, err := certificate(at, d.until)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make a certificate: %w", err), d.Close())
+		return nil, errors.Join(fmt.Errorf("create a TLS certificate: %w", err), d.Close())
 	}
 	d.scheme, d.listener = "https", tls.NewListener(d.listener, &tls.Config{Certificates: []tls.Certificate{cert}})
 	d.Fingerprint = fmt.Sprintf("% X", sha256.Sum256(cert.Certificate[0]))

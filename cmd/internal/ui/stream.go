@@ -37,7 +37,7 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 		}
 		speed, err := strconv.Atoi(cmp.Or(r.FormValue("speed"), "0"))
 		if err != nil || speed < 0 || speed > maxSpeed {
-			fail(w, problem(api.Usage, "", "speed %q: want 0 to %d", r.FormValue("speed"), maxSpeed))
+			fail(w, problem(api.Usage, "", "invalid speed %q: expected 0 to %d", r.FormValue("speed"), maxSpeed))
 			return
 		}
 		frames = p.play(r.Context(), at, speed)

@@ -90,13 +90,13 @@ func (p *Page) handler(life context.Context, d *Listener) http.Handler {
 	})
 	handle("GET /api/members/{name}/logs", func(r *http.Request) (any, error) {
 		if d.unencrypted {
-			return nil, problem(api.Refused, "on the laptop: starling logs "+r.PathValue("name"), "logs may hold secrets, and this address is not encrypted")
+			return nil, problem(api.Refused, "on the laptop, run: starling logs "+r.PathValue("name"), "logs are hidden because they may contain secrets and this connection is not encrypted")
 		}
 		return logs(r)
 	})
 	handle("POST /api/actions/{name}", func(r *http.Request) (any, error) { return p.act(life, d, r) })
 	handle("/api/", func(r *http.Request) (any, error) {
-		return nil, problem(api.Usage, "load the page again", "no %s %s", r.Method, r.URL.Path)
+		return nil, problem(api.Usage, "reload the page", "unknown route %s %s", r.Method, r.URL.Path)
 	})
 	routes.HandleFunc("GET /api/stream", p.stream)
 	files, err := fs.Sub(dist, "dist")
@@ -131,18 +131,18 @@ func (p *Page) curves(r *http.Request) (any, error) {
 	if c := p.History.Curves(id); err == nil && c != nil {
 		return c, nil
 	}
-	return nil, problem(api.Usage, "starling rollout ls", "rollout %q was not seen here", r.PathValue("id"))
+	return nil, problem(api.Usage, "starling rollout ls", "no data was recorded for rollout %q", r.PathValue("id"))
 }
 
 // ofMember returns a handler that runs a query about a member of the live swarm.
 func (p *Page) ofMember(ask func(context.Context, *api.Client, member.ID) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if p.Watcher == nil {
-			return nil, problem(api.Usage, "for the living swarm: starling ui", "a recording has only what was seen then")
+			return nil, problem(api.Usage, "to see the live swarm, run: starling ui", "cannot query members in a recording")
 		}
 		cl := p.Watcher.Client()
 		if cl == nil {
-			return nil, problem(api.Unreachable, "starling status", "no node answers on this machine")
+			return nil, problem(api.Unreachable, "starling status", "the node on this machine does not respond")
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
 		defer cancel()
@@ -154,7 +154,7 @@ func (p *Page) ofMember(ask func(context.Context, *api.Client, member.ID) (any, 
 func parseMillis(text string) (time.Time, error) {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return time.Time{}, problem(api.Usage, "", "%q is no time: want milliseconds since 1970", text)
+		return time.Time{}, problem(api.Usage, "", "invalid time %q: expected Unix time in milliseconds", text)
 	}
 	return time.UnixMilli(ms).UTC(), nil
 }

@@ -160,21 +160,21 @@ func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
 func TestAPhone(t *testing.T) {
 	looks := phone(t, false, time.Hour)
 	for _, action := range actions {
-		require.Contains(t, looks.ask("/api/actions/"+action, signed).Body.String(), "for looking only")
+		require.Contains(t, looks.ask("/api/actions/"+action, signed).Body.String(), "is read-only")
 	}
 	require.Contains(t, looks.ask("/api/members/a/logs", "").Body.String(), "not encrypted")
 	require.Empty(t, looks.ran)
 
 	acts, here := phone(t, true, time.Hour), local(t)
 	for range maxWrong {
-		require.Contains(t, acts.ask("/api/actions/pause", `{"passphrase": "guess"}`).Body.String(), "not the passphrase")
+		require.Contains(t, acts.ask("/api/actions/pause", `{"passphrase": "guess"}`).Body.String(), "wrong passphrase for")
 		here.ask("/api/actions/pause", `{"passphrase": "guess"}`)
 	}
-	require.Contains(t, acts.ask("/api/actions/pause", signed).Body.String(), "wrong too often")
+	require.Contains(t, acts.ask("/api/actions/pause", signed).Body.String(), "too many wrong passphrases")
 	require.Equal(t, 200, here.ask("/api/actions/freeze", signed).Code, "nobody is locked out of a freeze on the laptop")
 
 	late := phone(t, false, -time.Second)
-	require.Contains(t, late.ask("/api/hello", "").Body.String(), "has had its hour")
+	require.Contains(t, late.ask("/api/hello", "").Body.String(), "has expired")
 	require.NoError(t, late.door.Serve(t.Context(), late.page))
 }
 

@@ -29,7 +29,7 @@ func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (
 	if len(passphrase) > 0 {
 		sub.Keys().Passphrase = passphrase
 		h, err := sub.Home()
-		if err == nil { // it must be correct even while the key is unlocked
+		if err == nil { // it must be correct even while the key is cached
 			_, err = sub.Keys().Unseal(h, trust.RoleOperator)
 		}
 		if errors.Is(err, trust.ErrPassphrase) {
@@ -51,7 +51,7 @@ func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (
 // perform runs the operation that q requests. For action.Plan, it returns the signed plan.
 func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, err error) {
 	if q.Rollout == 0 && (q.Kind == action.Pause || q.Kind == action.Resume || q.Kind == action.Rollback) {
-		return nil, problem.Usage(`rollout "0": want its number, as in starling rollout ls`)
+		return nil, problem.Usage(`invalid rollout 0: expected an ID from "starling rollout ls"`)
 	}
 	if q.Kind != action.Rollback { // like the command, a rollback has no time limit
 		var cancel context.CancelFunc
@@ -81,7 +81,7 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 			return rolloutcmd.OpenPlan(ctx, c, v, "the plan", q.Plan, planflags.Preset(""))
 		})
 	}
-	return nil, problem.Usage(fmt.Sprintf("no action %q", q.Kind))
+	return nil, problem.Usage(fmt.Sprintf("unknown action %q", q.Kind))
 }
 
 // Actions returns the function that performs actions requested from the web page or from the tree

@@ -24,10 +24,12 @@ func NewRecord(c *cli.Env) *cobra.Command {
 	var forecast string
 	cmd := &cobra.Command{
 		Use:   "record FILE",
-		Short: "Write down all that the page would show, to play it later",
-		Long: `Write down all that starling ui would show, until Ctrl-C or --timeout. starling ui FILE
-plays it, on any machine. A recording that is there already goes on; a power cut costs
-its last two seconds. It has no logs and no keys.`,
+		Short: "Record the swarm's activity for playback in the web page",
+		Long: `Record the data that "starling ui" shows, until you press Ctrl-C or --timeout
+expires. To play the recording on any machine, run "starling ui FILE".
+
+If FILE is an existing recording, new data is appended. After a power failure,
+the last two seconds may be missing. A recording contains no logs and no keys.`,
 		Example: `  starling record field.rec
   starling record field.rec --timeout 8h
   starling record field.rec --forecast may.forecast`,
@@ -43,9 +45,9 @@ its last two seconds. It has no logs and no keys.`,
 				return problem.Recording(err)
 			}
 			if file.LastFrame != nil {
-				c.Note("%s goes on after %s; Ctrl-C ends it", args[0], file.LastFrame.Time.Local().Format(time.DateTime))
+				c.Note("Appending to %s, which ends at %s. Press Ctrl-C to stop.", args[0], file.LastFrame.Time.Local().Format(time.DateTime))
 			} else {
-				c.Note("recording to %s; Ctrl-C ends it", args[0])
+				c.Note("Recording to %s. Press Ctrl-C to stop.", args[0])
 			}
 			done, began := RecordResult{Schema: "starling.recorded/v1", File: args[0]}, time.Now()
 			err = file.Record(cmd.Context(), w, func(change *viewmodel.Change) error {
@@ -62,11 +64,11 @@ its last two seconds. It has no logs and no keys.`,
 			}
 			done.Seconds = int64(time.Since(began) / time.Second)
 			return c.Result(done, func() {
-				c.Print("recorded %s, %d events", human.FormatAge(done.Seconds), done.Events)
-				c.Hint("starling ui %s", human.ShellQuote(args[0]))
+				c.Print("Recorded %s in %s", cli.Plural(done.Events, "event"), human.FormatAge(done.Seconds))
+				c.Hint("to play the recording, run: starling ui %s", human.ShellQuote(args[0]))
 			})
 		},
 	}
-	cmd.Flags().StringVar(&forecast, "forecast", "", "keep a `file` of netsim rehearse --forecast with it")
+	cmd.Flags().StringVar(&forecast, "forecast", "", "include this forecast `file`, written by \"netsim rehearse --forecast\"")
 	return cmd
 }

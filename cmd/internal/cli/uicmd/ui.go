@@ -57,15 +57,20 @@ func NewUI(c *cli.Env) *cobra.Command {
 	var o uiOptions
 	cmd := &cobra.Command{
 		Use:   "ui [FILE]",
-		Short: "Show the swarm, or a recording of it, as a page in the browser",
-		Long: `Serve the page of this swarm until Ctrl-C, and print its address: who is there, how a
-rollout goes, why a robot waits. It needs no internet and no account. Where the operator's
-key is, the page can start, pause, take back and freeze, and asks for the passphrase each time.
+		Short: "Show the swarm or a recording in a web browser",
+		Long: `Serve a web page for the swarm and print its URL. The page shows which members
+are online, the progress of rollouts, and why a robot is waiting. It needs no
+internet connection and no account. Press Ctrl-C to stop.
 
-FILE is a recording, of starling record or netsim run --record; a slider plays it.
+If the operator key is on this machine, you can also start, pause and roll back
+rollouts and freeze updates. Each action requires the passphrase, except a
+freeze while the key is cached.
 
---phone prints a code to scan: the same page for a phone on this machine's network, for an
-hour, to look at. With --act it can do all that the laptop's can.`,
+With FILE, the page plays a recording from "starling record" or
+"netsim run --record".
+
+--phone prints a QR code for a phone on the same network. The phone's URL is
+valid for one hour. Its page is read-only unless you add --act.`,
 		Example: `  starling ui
   starling ui --phone
   starling ui field.rec`,
@@ -74,7 +79,7 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.phone = o.phone || o.phoneAt != ""
 			if o.act && !o.phone {
-				return problem.Usage("--act is for --phone; on this machine the page acts wherever the operator's key is")
+				return problem.Usage("--act requires --phone; the local page already allows actions if the operator key is on this machine")
 			}
 			var page *ui.Page
 			var status *node.Status
@@ -88,18 +93,18 @@ hour, to look at. With --act it can do all that the laptop's can.`,
 				return err
 			}
 			if o.act && page.Actions == nil {
-				return problem.New(api.Refused, "leave --act out", "this page can do nothing. %s", page.ReadOnly)
+				return problem.New(api.Refused, "omit --act", "cannot use --act with a read-only page. %s", page.ReadOnly)
 			}
 			return servePage(cmd.Context(), c, page, status, o)
 		},
 	}
 	f := cmd.Flags()
-	f.Uint16Var(&o.port, "port", 0, "the port on 127.0.0.1, as for ssh -L (default any that is free)")
-	f.BoolVar(&o.readOnly, "read-only", false, "let the page do nothing, though the operator's key is here")
-	f.BoolVar(&o.phone, "phone", false, "also serve it on this machine's network for an hour, and print a code to scan")
-	f.StringVar(&o.phoneAt, "phone-at", "", "as --phone, at this `address` of this machine (default the one that robots know)")
-	f.BoolVar(&o.act, "act", false, "with --phone: encrypt, and let the phone act with the passphrase")
-	f.StringVar(&o.forecast, "forecast", "", "draw a `file` of netsim rehearse --forecast under the rollout of its plan")
+	f.Uint16Var(&o.port, "port", 0, "`port` to listen on at 127.0.0.1, for example for ssh -L (default: any free port)")
+	f.BoolVar(&o.readOnly, "read-only", false, "disable all actions, even if the operator key is on this machine")
+	f.BoolVar(&o.phone, "phone", false, "also serve the page on the local network for one hour, and print a QR code")
+	f.StringVar(&o.phoneAt, "phone-at", "", "like --phone, but listen on this IP `address` (default: the address that robots connect to)")
+	f.BoolVar(&o.act, "act", false, "with --phone, use HTTPS and allow actions from the phone (requires the passphrase)")
+	f.StringVar(&o.forecast, "forecast", "", "compare a rollout's progress with this `file` from \"netsim rehearse --forecast\"")
 	return cmd
 }
 
@@ -131,7 +136,7 @@ func readForecast(path string) (*viewmodel.Forecast, error) {
 	}
 	f, err := viewmodel.ReadForecast(path)
 	if errors.Is(err, viewmodel.ErrNotForecast) {
-		return nil, problem.New(api.Usage, "netsim rehearse --forecast FILE writes one", "%v", err)
+		return nil, problem.New(api.Usage, "to create a forecast, run: netsim rehearse --forecast FILE", "%v", err)
 	}
 	return f, err
 }
@@ -144,9 +149,9 @@ func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Sta
 	page := &ui.Page{History: viewmodel.NewHistory(LiveHistoryBytes), Watcher: w}
 	switch h, err := c.Home(); {
 	case o.readOnly:
-		page.ReadOnly = "This page was started with --read-only. In a terminal, to freeze all updates: starling freeze"
+		page.ReadOnly = "This page was started with --read-only. To freeze all updates, run in a terminal: starling freeze"
 	case err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)):
-		page.ReadOnly = "The operator's key is not on this machine. With a stick that was prepared, sudo starling freeze --from FILE freezes all updates from here."
+		page.ReadOnly = "The operator key is not on this machine. To freeze all updates with a prepared freeze file, run: sudo starling freeze --from FILE"
 	default:
 		page.Actions = &ui.ActionHandler{Run: Actions(c), Unlocked: func() bool {
 			_, unlocked := keystore.UnlockedUntil(h, trust.RoleOperator)
@@ -171,15 +176,15 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 	last, _ := history.Latest()
 	switch {
 	case last != nil && errors.Is(err, viewmodel.ErrTruncated):
-		c.Note("%s is still being recorded, or was cut off: it is shown up to %s", path, last.Time.Local().Format(time.DateTime))
+		c.Note("%s is still being recorded or is truncated. Playback ends at %s.", path, last.Time.Local().Format(time.DateTime))
 	case errors.Is(err, viewmodel.ErrNotRecording):
-		return nil, problem.New(api.Usage, "starling record FILE and netsim run --record FILE write one", "%s %v", path, err)
+		return nil, problem.New(api.Usage, `create a recording with "starling record FILE" or "netsim run --record FILE"`, "%s %v", path, err)
 	case last == nil && (err == nil || errors.Is(err, viewmodel.ErrTruncated)):
-		return nil, problem.New(api.Usage, "starling record FILE", "%s has ended before its first frame", path)
+		return nil, problem.New(api.Usage, "to create a recording, run: starling record FILE", "the recording %s is empty", path)
 	case err != nil:
 		return nil, err
 	}
-	page := &ui.Page{History: history, Name: filepath.Base(path), ReadOnly: "This is a recording. For the living swarm: starling ui, or to freeze all updates: starling freeze"}
+	page := &ui.Page{History: history, Name: filepath.Base(path), ReadOnly: `This is a recording. To see the live swarm, run "starling ui". To freeze all updates, run "starling freeze".`}
 	return page, history.Add(&viewmodel.Change{Time: last.Time, Forecast: expected})
 }
 
@@ -188,9 +193,9 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Status, o uiOptions) error {
 	local, err := ui.ListenLocal(o.port)
 	if err != nil {
-		return problem.New(api.Usage, "leave --port out, or name another", "the page cannot be served: %v", err)
+		return problem.New(api.Usage, "choose another --port, or omit the flag to use any free port", "cannot serve the web page: %v", err)
 	}
-	doc, doors, code := PageResult{Schema: "starling.page/v1", URL: local.URL(), ReadOnly: page.Actions == nil}, []*ui.Listener{local}, ""
+	doc, listeners, code := PageResult{Schema: "starling.page/v1", URL: local.URL(), ReadOnly: page.Actions == nil}, []*ui.Listener{local}, ""
 	if o.phone {
 		phone, err := listenForPhone(status, o)
 		if err == nil {
@@ -199,10 +204,10 @@ func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Stat
 		if err != nil {
 			return errors.Join(err, local.Close())
 		}
-		doors, doc.PhoneURL, doc.PhoneUntil, doc.Fingerprint = append(doors, phone), phone.URL(), phone.Expires(), phone.Fingerprint
+		listeners, doc.PhoneURL, doc.PhoneUntil, doc.Fingerprint = append(listeners, phone), phone.URL(), phone.Expires(), phone.Fingerprint
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	for _, d := range doors {
+	for _, d := range listeners {
 		g.Go(func() error { return d.Serve(ctx, page) })
 	}
 	if page.Watcher != nil {
@@ -217,35 +222,35 @@ func servePage(ctx context.Context, c *cli.Env, page *ui.Page, status *node.Stat
 }
 
 func printPage(c *cli.Env, doc PageResult, code string) {
-	c.Print("open %s", doc.URL)
+	c.Print("Open in your browser: %s", doc.URL)
 	if doc.PhoneURL != "" {
-		c.Print("\n%son a phone in this network, until %s: %s", plain.Safe(code), doc.PhoneUntil.Local().Format("15:04"), doc.PhoneURL)
+		c.Print("\n%sOpen on a phone in this network (valid until %s): %s", plain.Safe(code), doc.PhoneUntil.Local().Format("15:04"), doc.PhoneURL)
 		if doc.Fingerprint == "" {
-			c.Print("It only looks, without logs, and is not encrypted: others in this network may read along.")
+			c.Print("The phone's page is read-only and shows no logs. It is not encrypted, so others on this network can read it.")
 		} else {
-			c.Print("The phone will not know its certificate. Type the passphrase only if its SHA-256 fingerprint is\n%s", doc.Fingerprint)
+			c.Print("The phone will warn about a self-signed certificate.\nEnter the passphrase only if the certificate has this SHA-256 fingerprint:\n%s", doc.Fingerprint)
 		}
 	}
-	c.Note("Ctrl-C ends the page, and nothing else")
+	c.Note("Press Ctrl-C to stop serving the page. The swarm is not affected.")
 }
 
 // listenForPhone listens on the address in --phone-at, or else on the address at which robots reach
 // this machine.
 func listenForPhone(status *node.Status, o uiOptions) (*ui.Listener, error) {
-	const next = "starling ui --phone-at ADDRESS, with one that ip -brief address shows"
+	const next = `choose an address from "ip -brief address", then run: starling ui --phone-at ADDRESS`
 	at, err := netip.ParseAddr(o.phoneAt)
 	if o.phoneAt == "" && status != nil {
 		at, err = netip.ParseAddr(status.Self.Address)
 	}
 	switch {
 	case o.phoneAt == "" && (err != nil || at.IsLoopback()):
-		return nil, problem.New(api.Usage, next, "no address of this machine is known that a phone could reach")
+		return nil, problem.New(api.Usage, next, "cannot find an address of this machine that a phone can reach")
 	case err != nil || at.IsUnspecified() || at.Zone() != "":
-		return nil, problem.New(api.Usage, next, "--phone-at %q: want one IP address, without a port", o.phoneAt)
+		return nil, problem.New(api.Usage, next, "invalid --phone-at %q: expected an IP address without a port", o.phoneAt)
 	}
 	d, err := ui.ListenRemote(at.Unmap(), o.act, phoneAccessTime)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return nil, problem.New(api.Usage, next, "%s is no address of this machine", at)
+		return nil, problem.New(api.Usage, next, "%s is not an address of this machine", at)
 	} else if err != nil {
 		return nil, fmt.Errorf("serve the page at %s: %w", at, err)
 	}

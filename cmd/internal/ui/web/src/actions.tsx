@@ -9,12 +9,12 @@ export type Action = keyof typeof actions;
 export type Act = (action: Action, rollout?: Rollout) => void;
 
 const actions = {
-  freeze: { title: "Freeze all updates", about: "No robot that hears it fetches or starts anything new. Nobody has to agree. It stops no motor: what runs goes on.", reason: true },
-  unfreeze: { title: "Let updates go on", about: "Robots fetch and switch again, from where they stood.", reason: false },
-  pause: { title: "Pause", about: "No further robot gets its turn until somebody resumes.", reason: true },
-  resume: { title: "Resume", about: "The rollout goes on, also past what has held it.", reason: true },
-  rollback: { title: "Take back", about: "Robots go back to the release before, and this one is blocked.", reason: true },
-  plan: { title: "Ship a release", about: "The plan is shown before anything starts.", reason: false },
+  freeze: { title: "Freeze all updates", about: "Robots that receive the freeze do not download or activate new releases. No quorum is needed. This is not an emergency stop: motors and programs keep running.", reason: true },
+  unfreeze: { title: "Clear the freeze", about: "Robots resume their downloads and updates.", reason: false },
+  pause: { title: "Pause", about: "No more robots are updated until you resume the rollout.", reason: true },
+  resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", reason: true },
+  rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", reason: true },
+  plan: { title: "Ship a release", about: "You can review the plan before the rollout starts.", reason: false },
 };
 
 // The result replaces the form that had the focus, so it takes the focus.
@@ -23,11 +23,11 @@ const takeFocus = (answer: HTMLElement | null) => answer?.focus();
 export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello; head?: Head; close: () => void }) {
   const words = actions[p.action];
   const [state, set] = useState<{ busy?: boolean; plan?: Done; done?: Done; problem?: Problem }>({});
-  const title = words.title + (p.rollout ? ` rollout ${p.rollout.id} of ${p.rollout.component} ${p.rollout.to}` : "");
+  const title = words.title + (p.rollout ? ` rollout ${p.rollout.id} (${p.rollout.component} ${p.rollout.to})` : "");
   const fresh = (p.head?.releases ?? []).filter((r) => r.standing === "new").reverse();
   const shipping = p.action === "plan";
   const free = p.action === "freeze" && p.hello.unlocked;
-  const cannot = p.hello.read_only ?? (shipping && !fresh.length && !state.plan && !state.done ? "No release is signed that is newer than what runs. starling ship PATH --version V builds, signs and starts one." : "");
+  const cannot = p.hello.read_only ?? (shipping && !fresh.length && !state.plan && !state.done ? "There is no new signed release to ship. To build, sign and ship a release, run: starling ship PATH --version V" : "");
 
   async function submit(e: SubmitEvent) {
     e.preventDefault();
@@ -40,7 +40,7 @@ export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello
       set(done.plan ? { plan: done } : { done });
     } catch (thrown) {
       const problem = problemOf(thrown);
-      set({ plan, problem: problem.schema ? problem : { ...problem, reason: "it is not known whether this was done: " + problem.reason, next: "in a terminal: starling " + (p.action === "freeze" ? "freeze" : "status") } });
+      set({ plan, problem: problem.schema ? problem : { ...problem, reason: "the action may or may not have taken effect: " + problem.reason, next: "in a terminal, run: starling " + (p.action === "freeze" ? "freeze" : "status") } });
     }
   }
 
@@ -55,7 +55,7 @@ export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello
       ) : (
         <form onSubmit={submit}>
           <p>{words.about}</p>
-          {p.head?.frozen && (shipping || p.action === "resume") && <p class="trouble">Updates are frozen: no robot fetches or switches until that is ended.</p>}
+          {p.head?.frozen && (shipping || p.action === "resume") && <p class="trouble">Updates are frozen: robots do not download or activate releases until the freeze is cleared.</p>}
           {shipping && (
             <div class="choices" onChange={() => set({})}>
               <label>
@@ -67,29 +67,29 @@ export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello
                 </select>
               </label>
               <label>
-                Pace
+                Preset
                 <select name="preset" disabled={state.busy}>
-                  <option value="">as usual</option>
-                  <option value="careful">careful: days, and your word after the canaries</option>
-                  <option value="bench">bench: minutes, for tries</option>
+                  <option value="">Default</option>
+                  <option value="careful">Careful: takes days, needs approval after the canaries</option>
+                  <option value="bench">Quick: takes minutes, for testing</option>
                 </select>
               </label>
             </div>
           )}
           {!free && (
             <label>
-              Passphrase of the operator's key
+              Passphrase of the operator key
               <input name="passphrase" type="password" autocomplete="off" required data-first />
             </label>
           )}
           {words.reason && (
             <label>
-              Why, if you like
+              Reason (optional)
               <input name="reason" maxLength={100} autocomplete="off" data-first />
             </label>
           )}
           {state.plan && (
-            <pre class="plan" tabIndex={0} role="status" aria-label="The plan">
+            <pre class="plan" tabIndex={0} role="status" aria-label="Rollout plan">
               {state.plan.text}
             </pre>
           )}

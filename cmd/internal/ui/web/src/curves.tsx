@@ -35,20 +35,20 @@ function Progress(p: { rollout: Rollout; points: Point[]; seconds: number[]; cur
   const real = (of: (point: Point) => number) => along(seconds, p.seconds, points.map(of), false);
   const expected = (of: (b: Band) => number) => along(seconds, bands.map((b) => b.seconds), bands.map((b) => of(b) * r.robots), true);
   const lines: Line[] = [
-    { kind: "fetched", label: "have the image", values: real((x) => x.fetched) },
-    { kind: "new", label: `run ${r.to}`, values: real((x) => x.run) },
+    { kind: "fetched", label: "downloaded", values: real((x) => x.fetched) },
+    { kind: "new", label: `updated to ${r.to}`, values: real((x) => x.run) },
   ];
-  if (forecast) lines.unshift({ kind: "forecast", label: "rehearsal", values: expected((b) => b.median), low: expected((b) => b.low), high: expected((b) => b.high) });
+  if (forecast) lines.unshift({ kind: "forecast", label: "forecast", values: expected((b) => b.median), low: expected((b) => b.low), high: expected((b) => b.high) });
   const source = forecast
-    ? `Robots as ${p.seenBy} heard them. The band holds eight in ten of ${count(forecast.runs, "rehearsed run")}.`
-    : `Robots as ${p.seenBy} heard them. No rehearsal of this plan is here: netsim rehearse --forecast FILE, then starling ui --forecast FILE.`;
+    ? `Number of robots, as seen by ${p.seenBy}. The band shows the 10th to 90th percentile of ${count(forecast.runs, "simulated run")}.`
+    : `Number of robots, as seen by ${p.seenBy}. To add a forecast, run "netsim rehearse --forecast FILE" and then "starling ui --forecast FILE".`;
   const last = points.at(-1);
   return (
     <Panel name="progress" title="Progress" source={source}>
       {points.length > 1 || forecast ? (
-        <Plot about={`Robots over time: ${last?.fetched ?? 0} have the image, ${last?.run ?? 0} of ${r.robots} run it`} seconds={seconds} lines={lines} top={Math.max(1, r.robots)} height={190} />
+        <Plot about={`Robots over time: ${last?.fetched ?? 0} downloaded, ${last?.run ?? 0} of ${r.robots} updated`} seconds={seconds} lines={lines} top={Math.max(1, r.robots)} height={190} />
       ) : (
-        <p class="empty">{r.final ? "This rollout was over before anybody looked." : "Nothing is seen yet."}</p>
+        <p class="empty">{r.final ? "This rollout ended before the page started collecting data." : "No data yet."}</p>
       )}
     </Panel>
   );
@@ -75,14 +75,14 @@ function Metrics(p: { rollout: Rollout; points: Point[]; seconds: number[] }) {
   const others = [...new Set(p.points.flatMap((x) => Object.keys(x.metrics ?? {})))].filter((name) => !watched.includes(name)).sort();
   const extra = others.includes(chosen) ? chosen : watched.length ? "" : (others[0] ?? "");
   return (
-    <Panel name="metrics" title={`${r.to} against the others`} source="Medians, and from lowest to highest, of what robots last told. The plan's check takes samples of its own.">
-      {watched.length + others.length === 0 && <p class="empty">No robot has told a metric. starling metrics shows what one measures.</p>}
+    <Panel name="metrics" title={`Metrics: ${r.to} vs. other releases`} source="Median and range of the latest values that robots reported. The rollout's metric check uses separate samples.">
+      {watched.length + others.length === 0 && <p class="empty">No robot has reported a metric. To list a robot's metrics, run: starling metrics</p>}
       {[...watched, ...(extra ? [extra] : [])].map((name) => (
         <Metric key={name} name={name} {...p} />
       ))}
       {others.length > 0 && (
         <label class="inline">
-          {watched.length ? "One more metric" : "Metric"}
+          {watched.length ? "Additional metric" : "Metric"}
           <select value={extra} onChange={(e) => choose(e.currentTarget.value)}>
             {watched.length > 0 && <option value="">none</option>}
             {others.map((name) => (
@@ -101,14 +101,14 @@ function Metric(p: { name: string; rollout: Rollout; points: Point[]; seconds: n
     const all = p.points.map((x) => x.metrics?.[p.name]?.[kind]);
     const of = (part: keyof Spread) => all.map((s) => s?.[part] ?? null);
     const now = all.at(-1);
-    return { kind, label: now ? `${now.robots} ${who}: ${number(now.median)}` : `none ${who}`, values: of("median"), low: of("low"), high: of("high") };
+    return { kind, label: now ? `${count(now.robots, "robot")} ${who}: ${number(now.median)}` : `no data ${who}`, values: of("median"), low: of("low"), high: of("high") };
   };
   const lines = [line("new", `on ${p.rollout.to}`), line("others", "on other releases")];
   return (
     <div class="metric">
       <h3>
         {p.name}{" "}
-        <span class="faint">{rule ? `may ${rule.limit_permille < 0 ? "fall" : "rise"} by ${Math.abs(rule.limit_permille) / 10} %` : "the plan does not watch it"}</span>
+        <span class="faint">{rule ? `allowed ${rule.limit_permille < 0 ? "decrease" : "increase"}: ${Math.abs(rule.limit_permille) / 10}%` : "not checked by this rollout"}</span>
       </h3>
       {rule?.finding && (
         <p>

@@ -36,21 +36,21 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
         {m.programs.map((x) => (
           <Fact name={x.component}>
             {x.text}
-            {x.well_seconds > 0 && `; well for ${span(x.well_seconds)}`}
+            {x.well_seconds > 0 && `; healthy for ${span(x.well_seconds)}`}
             {x.crashes > 0 && `; crashes: ${x.crashes}`}
             {x.probe_failures > 0 && `; failed probes: ${x.probe_failures}`}
-            {x.batch && `; in batch ${x.batch}`} <span class="faint">(heard {ago(frame.now, x.heard)})</span>
+            {x.batch && `; in batch ${x.batch}`} <span class="faint">(reported {ago(frame.now, x.heard)})</span>
           </Fact>
         ))}
       </dl>
-      {m.unsaid && <p class="empty">It has not told more: {m.unsaid}</p>}
+      {m.unsaid && <p class="empty">Cannot get details from {m.name}: {m.unsaid}</p>}
       {m.own && <Own own={m.own} now={frame.now} />}
       <Metrics all={metrics?.metrics ?? m.own?.metrics ?? []} told={metrics?.time ?? m.own?.time} now={frame.now} />
       {metrics && [...metrics.breached, ...metrics.failing].map((t) => <p><Sign mark="failed" /> {t.name}: {t.words}</p>)}
       {metrics && <dl>{Object.entries(metrics.facts ?? {}).map(([key, value]) => <Fact name={key}>{value}</Fact>)}</dl>}
       <h3>Logs</h3>
-      {!p.present && <p class="empty">Logs are not recorded. A robot keeps them: starling logs {m.name}</p>}
-      {p.present && m.mark === "away" && !logs.value && <p class="empty">It cannot be asked while it is away.</p>}
+      {!p.present && <p class="empty">Logs are not recorded. To read them from the robot, run: starling logs {m.name}</p>}
+      {p.present && m.mark === "away" && !logs.value && <p class="empty">Logs are unavailable while {m.name} is offline.</p>}
       {p.present && logs.problem && <Trouble problem={logs.problem} />}
       {p.present &&
         logs.value?.logs.map((log) => (
@@ -61,7 +61,7 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
                 <pre>{log.lines.map((l) => (l.unix_ms ? clock(l.unix_ms) + " " : "") + l.text).join("\n")}</pre>
               </div>
             ) : (
-              <p class="empty">{log.unread ?? "It has printed nothing."}</p>
+              <p class="empty">{log.unread ?? "The log is empty."}</p>
             )}
           </div>
         ))}
@@ -80,23 +80,23 @@ function Own({ own, now }: { own: OwnView; now: number }) {
   return (
     <>
       <h3>
-        In its own words <span class="faint">{ago(now, own.time)}</span>
+        Reported by {own.node} <span class="faint">{ago(now, own.time)}</span>
       </h3>
       <dl>
         {own.programs.map((x) => (
           <>
-            <Fact name={`Update lock of ${x.component}`}>{x.lock ? `closed: ${x.lock}` : "open"}</Fact>
+            <Fact name={`Update lock of ${x.component}`}>{x.lock ? `locked: ${x.lock}` : "unlocked"}</Fact>
             {x.probes.map((probe) => (
               <Fact name={`Probe ${probe.name}`}>
                 <Sign mark={probe.result === "passes" ? "done" : probe.result === "fails" ? "failed" : "idle"} /> {probe.result}
                 {probe.text && `: ${probe.text}`}
-                {probe.age_seconds > 1 && <span class="faint"> ({span(probe.age_seconds)} before)</span>}
+                {probe.age_seconds > 1 && <span class="faint"> ({span(probe.age_seconds)} before this report)</span>}
               </Fact>
             ))}
           </>
         ))}
         {own.disk_bytes > 0 && <Fact name="Disk">{`${bytes(own.free_bytes)} free of ${bytes(own.disk_bytes)}`}</Fact>}
-        <Fact name="Hears">{count(own.hears, "other member")}</Fact>
+        <Fact name="Sees">{count(own.hears, "other member")}</Fact>
       </dl>
       {own.links.length > 0 && (
         <table>
@@ -104,8 +104,8 @@ function Own({ own, now }: { own: OwnView; now: number }) {
             <tr>
               <th>Link to</th>
               <th>Round trip</th>
-              <th>Sends</th>
-              <th>Gets</th>
+              <th>Upload</th>
+              <th>Download</th>
             </tr>
           </thead>
           <tbody>
@@ -136,7 +136,7 @@ function Metrics(p: { all: MetricView[]; told?: string; now: number }) {
           <tr>
             <th class="long">Name</th>
             <th>Value</th>
-            <th class="long">Last day</th>
+            <th class="long">Last 24 hours</th>
           </tr>
         </thead>
         <tbody>

@@ -25,7 +25,7 @@ export function MapPanel(p: { frame: Frame; chosen?: string; choose: Choose }) {
   const size = Math.max(0.55, Math.min(1.15, Math.sqrt((width * height) / Math.max(1, members.length)) / 62));
   const picture = useMemo(
     () => (
-      <svg width={width} height={height} role="img" aria-label="A map of the swarm. The table Members has the same.">
+      <svg width={width} height={height} role="img" aria-label="Map of the swarm. The Members table lists the same members.">
         {Object.entries(lines).map(([kind, d]) => (
           <path key={kind} class={"link " + kind} d={d} />
         ))}
@@ -38,9 +38,9 @@ export function MapPanel(p: { frame: Frame; chosen?: string; choose: Choose }) {
     [lines, size],
   );
   const source = [
-    placed ? `Places as robots report them; the map is ${number(metres)} m across${unplaced ? ", and who reports none stands in the last row" : ""}.` : "Near is who answers soon.",
-    said.n ? `Links as ${count(said.n, "member")} told them, the oldest ${ago(now, said.oldest)}.` : "No member has told its links.",
-    `Marks as ${head.seen_by} hears them.`,
+    placed ? `Positions are reported by the robots. The map is ${number(metres)} m wide.${unplaced ? " Members without a position are in the bottom row." : ""}` : "Distance shows latency.",
+    said.n ? `Links reported by ${count(said.n, "member")} (oldest report: ${ago(now, said.oldest)}).` : "No member has reported its links.",
+    `Status as seen by ${head.seen_by}.`,
   ];
   return (
     <Panel name="map" title="Swarm" source={source.join(" ")}>
@@ -50,15 +50,15 @@ export function MapPanel(p: { frame: Frame; chosen?: string; choose: Choose }) {
       <ul class="legend">
         {marks.map((mark) => {
           const n = members.filter((m) => m.robot && m.mark === mark).length;
-          return n > 0 && <li key={mark}><Sign mark={mark} /> {n} {n === 1 ? markWords[mark] : markWords[mark].replace(/^(run|wait|keep)s/, "$1").replace("its", "their")}</li>;
+          return n > 0 && <li key={mark}><Sign mark={mark} /> {n} {markWords[mark]}</li>;
         })}
       </ul>
       <ul class="legend faint">
-        <li><i class="key ring" /> decides</li>
-        <li><i class="key ring leader" /> leads</li>
-        <li><i class="key near" /> hears</li>
-        <li><i class="key slow" /> slowly</li>
-        <li><i class="key carries" /> sends an image</li>
+        <li><i class="key ring" /> voter</li>
+        <li><i class="key ring leader" /> leader</li>
+        <li><i class="key near" /> link</li>
+        <li><i class="key slow" /> slow link</li>
+        <li><i class="key carries" /> image transfer</li>
       </ul>
     </Panel>
   );

@@ -21,16 +21,16 @@ export function MembersPanel(p: { frame: Frame; choose: Choose }) {
     return members.filter(has).sort((a, b) => needsALook(b) - needsALook(a));
   }, [members, query]);
   return (
-    <Panel name="members" title="Members" source={`${found.length} of ${members.length}, as ${head.seen_by} hears them. ${head.quorum}`}>
+    <Panel name="members" title="Members" source={`${found.length} of ${members.length} members, as seen by ${head.seen_by}${head.quorum && `; ${head.quorum}`}`}>
       <input type="search" aria-label="Find members" placeholder="Find: r07, failed, model=mk2" value={query} onInput={(e) => ask(e.currentTarget.value)} />
       <div class="scroll">
         <table>
           <thead>
             <tr>
               <th class="name">Name</th>
-              <th>Stands</th>
+              <th>Status</th>
               <th class="wide">Role</th>
-              <th class="when">Heard</th>
+              <th class="when">Reported</th>
             </tr>
           </thead>
           <tbody>

@@ -16,7 +16,7 @@ import { useAnswer } from "./server";
 import { ThemeNow, useTheme } from "./theme";
 import { Slider, TimelinePanel } from "./timeline";
 import type { Hello, Problem, Rollout } from "./types";
-import { ago, clock } from "./words";
+import { ago, clock, statusName } from "./words";
 
 const newest: Position = { speed: 0 };
 
@@ -65,13 +65,13 @@ function Page() {
             <Panels frame={frame} hello={hello} position={position} go={go} chosen={chosen} choose={choose} act={hands} />
           </>
         ) : (
-          <div class="notice">{(refused ?? broken) ? <Trouble problem={(refused ?? broken)!} /> : "Asking the swarm…"}</div>
+          <div class="notice">{(refused ?? broken) ? <Trouble problem={(refused ?? broken)!} /> : "Loading…"}</div>
         )}
         <p class="credits faint">
           <button class="narrow" onClick={switchTheme}>
             {theme === "dark" ? "Light" : "Dark"}
           </button>{" "}
-          {hello?.until && `This address counts until ${clock(hello.until)}. `}
+          {hello?.until && `This URL is valid until ${clock(hello.until)}. `}
           <a href="licences.txt">Licences</a>
         </p>
       </main>
@@ -83,7 +83,7 @@ function Page() {
 
 function seenWords({ head, now }: Frame, hello: Hello, live: boolean): string {
   const what = hello.recording ? `${hello.recording}${head.simulated ? ", simulated" : ""}: ` : "";
-  if (!head.seen_by) return what + "not seen yet";
+  if (!head.seen_by) return what + "no data yet";
   return `${what}as seen by ${head.seen_by} ${live && !head.lost ? "just now" : "at " + clock(head.lost_at ?? now)}`;
 }
 
@@ -96,7 +96,7 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
           <Sign mark="away" />
           <div>
             <p>
-              <strong>This is how it was at {clock(now)}:</strong> {p.broken.reason}
+              <strong>Disconnected. Showing the state at {clock(now)}:</strong> {p.broken.reason}
             </p>
             <Next text={p.broken.next} />
           </div>
@@ -106,16 +106,16 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
         <div class="notice waiting">
           <Sign mark="waiting" />
           <p>
-            <strong>This is the past.</strong> The swarm goes on meanwhile.
+            <strong>You are viewing history.</strong> The swarm keeps running.
           </p>
-          <button onClick={p.past}>Back to now</button>
+          <button onClick={p.past}>Back to live view</button>
         </div>
       )}
       {head.lost && (
         <div class="notice away">
           <Sign mark="away" />
           <p>
-            <strong>Nothing new is known{head.seen_by && `; this is from ${ago(now, head.lost_at ?? now)}`}:</strong> {head.lost}
+            <strong>No current data{head.seen_by && ` (last update ${ago(now, head.lost_at ?? now)})`}:</strong> {head.lost}
           </p>
         </div>
       )}
@@ -123,9 +123,9 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
         <div class="notice failed">
           <Sign mark="failed" />
           <p>
-            <strong>Updates are frozen{head.freeze_reason && `: ${head.freeze_reason}`}.</strong> What runs goes on.
+            <strong>Updates are frozen{head.freeze_reason && `: ${head.freeze_reason}`}.</strong> Motors and programs keep running.
           </p>
-          {p.act && <button onClick={() => p.act!("unfreeze")}>Let updates go on</button>}
+          {p.act && <button onClick={() => p.act!("unfreeze")}>Clear the freeze</button>}
         </div>
       )}
       {head.warnings
@@ -151,7 +151,7 @@ function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Po
   if (fault) {
     return (
       <div class="notice failed" role="alert">
-        <p>This moment cannot be drawn: {String(fault)}</p>
+        <p>Cannot display the swarm at this point in time: {String(fault)}</p>
         <button onClick={tryAgain}>Try again</button>
       </div>
     );
@@ -165,7 +165,7 @@ function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Po
         <p class="buttons">
           {all.map((r) => (
             <button key={r.id} aria-pressed={r === rollout} onClick={() => pick(r.id)}>
-              <Sign mark={r.mark} label={r.status} /> {r.component} {r.to}
+              <Sign mark={r.mark} label={statusName(r.status)} /> {r.component} {r.to}
             </button>
           ))}
         </p>
@@ -175,7 +175,7 @@ function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Po
           <RolloutPanel frame={frame} rollout={rollout} choose={choose} act={p.act} />
         ) : (
           <Panel name="rollout" title="Rollout">
-            <p class="empty">{frame.head.anew ? "None since the swarm was started anew, which ends any that is open. Earlier ones: starling rollout ls" : "None was started yet."}</p>
+            <p class="empty">{frame.head.anew ? "No rollout since the swarm was re-bootstrapped, which ends any rollout in progress. To list earlier rollouts, run: starling rollout ls" : "No rollout has been started yet."}</p>
             <Next text="starling ship PATH --version V" />
           </Panel>
         )}

@@ -4,12 +4,12 @@ import type { Mark, Member, Problem } from "./types";
 
 /** The status marks in legend order, with their descriptions. */
 export const markWords: Record<Mark, string> = {
-  done: "runs it",
-  busy: "on its way",
-  waiting: "waits",
-  idle: "keeps its release",
+  done: "updated",
+  busy: "updating",
+  waiting: "waiting",
+  idle: "not updated",
   failed: "failed",
-  away: "away",
+  away: "offline",
 };
 export const marks = Object.keys(markWords) as Mark[];
 
@@ -62,7 +62,7 @@ export function Panel(p: { name: string; title: string; source?: ComponentChildr
 export const Next = ({ text }: { text?: string }) =>
   text && text !== "nothing" && text !== "starling watch" ? (
     <p class="next">
-      → <code>{text}</code>
+      hint: <code>{text}</code>
     </p>
   ) : null;
 

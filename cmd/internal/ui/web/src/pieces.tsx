@@ -43,9 +43,9 @@ export function PiecesPanel(p: { frame: Frame; rollout: Rollout; choose: Choose 
   const said = saidBetween(rows.map((row) => row.member));
   const rowAt = (e: MouseEvent) => Math.min(rows.length - 1, Math.max(0, Math.floor((e.offsetY / canvas.current!.clientHeight) * rows.length)));
   const at = pointed === undefined ? undefined : rows[pointed];
-  const summary = `${whole} of ${count(rows.length, "robot")} have told that they have all of ${r.to}`;
+  const summary = `${whole} of ${count(rows.length, "robot")} reported a complete download of ${r.to}`;
   return (
-    <Panel name="pieces" title="Pieces" source={said.n ? `As ${count(said.n, "robot")} told it, the oldest ${ago(frame.now, said.oldest)}. A row is a robot, from the start of its image to the end.` : "No robot has told its pieces."}>
+    <Panel name="pieces" title="Downloaded pieces" source={said.n ? `Each row shows one robot's image from start to end. Reported by ${count(said.n, "robot")} (oldest report: ${ago(frame.now, said.oldest)}).` : "No robot has reported its download progress."}>
       <div class="heat">
         {rows.length <= namedRows && (
           <div aria-hidden="true">
@@ -70,7 +70,7 @@ export function PiecesPanel(p: { frame: Frame; rollout: Rollout; choose: Choose 
       <ul class="legend">
         <li><i class="key block has" /> verified</li>
         <li><i class="key block" /> missing</li>
-        {rows.some((row) => !row.parts) && <li><i class="key untold" /> not told</li>}
+        {rows.some((row) => !row.parts) && <li><i class="key untold" /> no report</li>}
         <li>{at ? `${at.member.name} ${at.member.text}` : summary}</li>
       </ul>
     </Panel>

@@ -4,9 +4,9 @@ import type { Act } from "./actions";
 import { byName, type Frame } from "./frames";
 import { Chip, type Choose, Next, Panel, programOf, Sign } from "./parts";
 import type { Mark, Member, Rollout, Stage } from "./types";
-import { ago, count, span } from "./words";
+import { ago, count, span, statusName } from "./words";
 
-const stageWords: Record<Mark, string> = { done: "passed", busy: "under way", waiting: "held", idle: "to come", failed: "ended here", away: "" };
+const stageWords: Record<Mark, string> = { done: "passed", busy: "in progress", waiting: "held", idle: "not started", failed: "stopped in this stage", away: "" };
 const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
 // The maximum number of robots in the current stage that get a line of their own.
 const lines = 6;
@@ -16,8 +16,8 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
   const members = new Map(frame.members.map((m) => [m.name, m]));
   const frozen = frame.head.frozen && r.status === "running";
   const source = [
-    `Robots as ${frame.head.seen_by} hears them.`,
-    r.stages_by ? `Stages as ${r.stages_by} has them.` : "No deciding robot has told the stages to come.",
+    `Robot status as seen by ${frame.head.seen_by}.`,
+    r.stages_by ? `Stages reported by ${r.stages_by}.` : "Only the current stage is shown, because no voter has reported the other stages.",
     r.started ? `Started ${ago(frame.now, r.started)}.` : "",
   ];
   return (
@@ -28,7 +28,7 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
           {r.to}
         </strong>
         <span class={"status " + (frozen ? "waiting" : r.mark)}>
-          <Sign mark={frozen ? "waiting" : r.mark} /> {frozen ? "frozen" : r.status}
+          <Sign mark={frozen ? "waiting" : r.mark} /> {frozen ? "frozen" : statusName(r.status)}
         </span>
         <span>{running(r)}</span>
       </p>
@@ -36,7 +36,7 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
         <p class="buttons">
           {r.status === "running" && <button onClick={() => act("pause", r)}>Pause</button>}
           {r.status === "held" && <button onClick={() => act("resume", r)}>Resume</button>}
-          {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", r)}>Take back</button>}
+          {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", r)}>Roll back</button>}
         </p>
       )}
       <p class="verdict" role="status">
@@ -86,19 +86,19 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
         </p>
         {left > 0 && (
           <p class="watch">
-            <progress max={Math.max(s.watch_seconds, left)} value={Math.max(0, s.watch_seconds - left)} aria-label="watch time" />
-            watched for {span(left)} more, at least
+            <progress max={Math.max(s.watch_seconds, left)} value={Math.max(0, s.watch_seconds - left)} aria-label="soak time" />
+            soaking, at least {span(left)} left
           </p>
         )}
         {s.batch.length > 0 && (
           <p class="faint">
-            batch{batch && ` ${batch}`}: {count(s.batch.length, "robot")} {p.frozen ? "may switch when updates go on" : "may switch now"}
+            batch{batch && ` ${batch}`}: {count(s.batch.length, "robot")} {p.frozen ? "waiting until the freeze is cleared" : "allowed to update now"}
           </p>
         )}
         {told.map((x) => (
           <p key={x.name} class="step">
             <Chip name={x.name} mark={x.mark} choose={p.choose} />
-            {x.mark === "busy" && x.program?.phase === "fetching" && <progress max={1000} value={x.program.progress_permille} aria-label={`image on ${x.name}`} />}
+            {x.mark === "busy" && x.program?.phase === "fetching" && <progress max={1000} value={x.program.progress_permille} aria-label={`download progress of ${x.name}`} />}
             <span>{x.text}</span>
           </p>
         ))}
@@ -109,7 +109,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
             ))}
             {rest.length > named && (
               <button class="chip" aria-expanded={all} onClick={() => showAll(!all)}>
-                {all ? "fewer" : `and ${rest.length - named} more`}
+                {all ? "show fewer" : `and ${rest.length - named} more`}
               </button>
             )}
           </p>
@@ -123,5 +123,5 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
 function running(r: { run: number; robots: number; unknown?: number }): string {
   const unknown = r.unknown ?? 0;
   if (unknown > 0 && unknown >= r.robots) return "no reports yet";
-  return `${r.run} of ${count(r.robots - unknown, "robot")} run it` + (unknown > 0 ? `, ${unknown} unknown` : "");
+  return `${r.run} of ${count(r.robots - unknown, "robot")} updated` + (unknown > 0 ? `, ${unknown} unknown` : "");
 }

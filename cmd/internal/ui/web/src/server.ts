@@ -19,7 +19,7 @@ addEventListener("hashchange", () => location.reload());
 const silent: Problem = {
   schema: "",
   code: "unreachable",
-  reason: "the command that serves this page has ended, or cannot be reached",
+  reason: "the starling command that serves this page has exited or is unreachable",
   next: "starling ui",
 };
 

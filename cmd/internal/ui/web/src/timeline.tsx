@@ -21,7 +21,7 @@ export function TimelinePanel(p: { frame: Frame; position: Position; living: boo
           seen.set(key, (seen.get(key) ?? 0) + 1);
           return (
             <li key={key + seen.get(key)}>
-              <button class="time" title="Show the swarm at this moment" onClick={() => p.go({ at: Date.parse(e.shown ?? e.time), speed: 0 })}>
+              <button class="time" title="Show the swarm at this time" onClick={() => p.go({ at: Date.parse(e.shown ?? e.time), speed: 0 })}>
                 {day(e.time) === today ? "" : day(e.time).slice(5) + " "}
                 {clock(e.time)}
               </button>
@@ -35,7 +35,7 @@ export function TimelinePanel(p: { frame: Frame; position: Position; living: boo
   }, [value, today]);
   const listed = value && value.total > value.events.length ? `The newest ${value.events.length} of ` : "";
   return (
-    <Panel name="timeline" title="Time line" source={value && `${listed}${count(value.total, "event")}, at the times at which they were seen, by this browser's time zone.`}>
+    <Panel name="timeline" title="Timeline" source={value && `${listed}${count(value.total, "event")}. Times show when each event was observed, in your time zone.`}>
       <input type="search" aria-label="Search events" placeholder="Search: r07, failed, frozen" value={query} onInput={(e) => ask(e.currentTarget.value)} />
       {problem && !value && <Trouble problem={problem} />}
       {list}
@@ -56,7 +56,7 @@ export function Slider(p: { frame: Frame; hello: Hello; position: Position; go: 
   const seconds = Math.ceil((to - from) / 1000);
   return (
     <footer>
-      <button onClick={() => go(moving ? { at: frame.now, speed: 0 } : { at: at >= to ? from : at, speed })}>{moving ? "Stand still" : "Play"}</button>
+      <button onClick={() => go(moving ? { at: frame.now, speed: 0 } : { at: at >= to ? from : at, speed })}>{moving ? "Pause view" : "Play"}</button>
       <input
         type="range"
         aria-label="Time"

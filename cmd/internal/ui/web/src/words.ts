@@ -25,6 +25,12 @@ export const number = (n: number): string => String(Math.abs(n) >= 1000 ? Math.r
 
 export const count = (n: number, thing: string): string => `${n} ${thing}${n === 1 ? "" : "s"}`;
 
+// The same names as viewmodel.StatusName.
+const statusNames: Record<string, string> = { running: "in progress", reverting: "rolling back", done: "completed", reverted: "rolled back", superseded: "replaced" };
+
+/** Returns the display name of a rollout's status. */
+export const statusName = (status: string): string => statusNames[status] ?? status;
+
 const two = (n: number) => String(n).padStart(2, "0");
 
 export function clock(time: string | number): string {

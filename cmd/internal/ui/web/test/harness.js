@@ -83,7 +83,7 @@ export async function accessible(page) {
 
 /** Searches the timeline, and jumps to the oldest result that matches a pattern. */
 export async function goTo(page, query, like = /./) {
-  const timeline = panel(page, "Time line");
+  const timeline = panel(page, "Timeline");
   const answered = page.waitForResponse((r) => r.url().includes("events?q=" + encodeURIComponent(query)));
   await timeline.getByRole("searchbox").fill(query);
   const oldest = (await (await answered).json()).events.findLast((e) => like.test(e.text));

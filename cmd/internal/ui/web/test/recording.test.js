@@ -12,11 +12,11 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
   await sees(page.getByRole("banner"), "simulated");
   const slider = page.getByRole("slider", { name: "Time" });
   assert.ok(Number(await slider.getAttribute("max")) >= 23 * 3600);
-  await sees(panel(page, "Swarm"), "Places as robots report them");
+  await sees(panel(page, "Swarm"), "Positions are reported by the robots");
 
   await goTo(page, "rollout held");
-  await sees(panel(page, /against the others/), "worse by");
-  await panel(page, "Members").getByRole("button", { name: /runs it$/ }).first().click();
+  await sees(panel(page, /vs\. other releases/), "worse by");
+  await panel(page, "Members").getByRole("button", { name: /, updated$/ }).first().click();
   await sees(page.getByRole("dialog"), "Logs are not recorded");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "day.png") });
@@ -29,7 +29,7 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
   await page.locator(".notices").getByText("Updates are frozen").waitFor({ state: "detached" });
 
   await slider.press("Home");
-  await sees(page, "None was started yet");
+  await sees(page, "No rollout has been started yet");
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "This is a recording");
   assert.deepEqual(page.faults, []);

@@ -21,15 +21,15 @@ test("the demo's page follows its story, also while the operator's node is kille
   const meanwhile = (seen) => Promise.race([seen, demo.ended.then(({ code, said }) => assert.equal(code, 0, said)).then(() => seen)]);
   await meanwhile(sees(page.getByRole("banner"), /as seen by r\d\d just now/));
   demo.signal("SIGPIPE"); // as after a write to a browser that has disconnected
-  await meanwhile(sees(panel(page, "Time line"), /rollout 2 .*taken back/));
+  await meanwhile(sees(panel(page, "Timeline"), /Rollout 2 .*rolled back/));
   await button(page, "Freeze updates").click();
-  await sees(page.getByRole("dialog"), "The demo steers this swarm");
+  await sees(page.getByRole("dialog"), "the demo controls the swarm");
   const { code, said } = await demo.ended;
   assert.equal(code, 0, said);
   dir = said.match(/--stop (\S+)/)[1];
   env = { STARLING_HOME: join(dir, "home") };
   atEnd.push(() => run(["demo", "--stop", dir]));
-  await sees(page, "the command that serves this page has ended");
+  await sees(page, "the starling command that serves this page has exited");
   assert.deepEqual(page.faults, []);
   await page.close();
 });
@@ -40,8 +40,8 @@ test("pictures of its three moments", async () => {
   const rollout = panel(page, /^Rollout \d/);
   const moments = {
     canary: ["robot runs 1.2.1", /runs 1.2.1/, () => sees(rollout.locator(".open"), "canary")],
-    wave: ["out of reach", /^r\d/, () => sees(rollout.locator(".open"), /wave \d/).then(() => sees(panel(page, "Swarm"), "1 away"))],
-    "thrown-back": ["rollout 2 back", /was taken/, () => sees(rollout, /was taken back.*navigation lost its heartbeat/)],
+    wave: ["presence unreachable", /^r\d/, () => sees(rollout.locator(".open"), /wave \d/).then(() => sees(panel(page, "Swarm"), "1 offline"))],
+    "thrown-back": ["rollout 2 back", /^Rollout 2 .*\): rolled back/, () => sees(rollout, /rolled back: .*navigation lost its heartbeat/)],
   };
   for (const [moment, [query, like, shows]] of Object.entries(moments)) {
     await page.setViewportSize(wide);
@@ -69,9 +69,9 @@ test("a rehearsal lies as a band under the rollout of its plan, and of no other"
   writeFileSync(join(scratch, "forecast"), JSON.stringify({ schema: "starling.forecast/v1", plan, runs: 20, points }));
   const page = await open((await serve(["ui", recording, "--forecast", join(scratch, "forecast")])).url);
   const progress = panel(page, "Progress");
-  await sees(progress, "No rehearsal of this plan");
-  await goTo(page, "rollout 1 done");
-  await sees(progress, "20 rehearsed runs");
+  await sees(progress, "To add a forecast");
+  await goTo(page, "rollout 1 completed");
+  await sees(progress, "20 simulated runs");
   await progress.screenshot({ path: join(pictures, "forecast.png") });
   assert.deepEqual(page.faults, []);
   await page.close();
@@ -112,7 +112,7 @@ test("another site's page can do nothing, even with the token and the passphrase
   const after = await status();
   assert.deepEqual([after.halted, after.rollout.id], [false, before.rollout.id]);
   await page.goto(address + "#guessed");
-  await sees(page, "the address has no token");
+  await sees(page, "the access token in the URL is missing");
   await page.close();
 });
 
@@ -135,28 +135,28 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
 
   await button(page, "Ship").click();
   await sheet.getByLabel("Release").selectOption("app/1.3");
-  await sheet.getByLabel("Pace").selectOption("bench");
+  await sheet.getByLabel("Preset").selectOption("bench");
   await sign("not the one", "Show the plan");
-  await sees(sheet, "that is not the passphrase");
+  await sees(sheet, "wrong passphrase");
   await sign(passphrase, "Show the plan");
   await sees(sheet, "app 1.1 → 1.3");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "ship.png") });
   assert.equal((await status()).rollout.id, 3, "it has started before anybody said so");
   await button(sheet, "Start this plan").click();
-  await sees(sheet, "rollout 4 of app 1.3 has started");
+  await sees(sheet, "Rollout 4 (app 1.3): started");
   await button(sheet, "Close").click();
 
   const rollout = panel(page, "Rollout 4");
-  await sees(rollout, /watched for .* more/);
+  await sees(rollout, /soaking, at least .* left/);
   await button(rollout, "Pause").click();
-  await sheet.getByLabel("Why").fill(markup);
+  await sheet.getByLabel("Reason").fill(markup);
   await sign(passphrase, "Pause now");
   await button(rollout, "Resume").waitFor();
   assert.equal((await status()).rollout.status, "held");
   await button(sheet, "Close").click();
 
-  await rollout.getByRole("button", { name: /runs it$/ }).first().click();
+  await rollout.getByRole("button", { name: /, updated$/ }).first().click();
   for (const text of ["Probe health", "free of", "Update lock of app", "Round trip", markup]) await sees(sheet, text);
   await sees(rollout, markup);
   assert.equal(await page.locator("img, b").count(), 0, "text has become markup");
@@ -166,14 +166,14 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   // Half of the voters go offline while the drawer is open.
   const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
   for (const voter of (await status()).quorum.voters.slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
-  await sees(page.locator(".notices"), /deciding robots/);
+  await sees(page.locator(".notices"), /voters/);
   assert.equal((await status()).quorum.ok, false);
   await button(page, "Freeze updates").click();
   const halt = page.getByRole("dialog", { name: "Freeze all updates" });
   await halt.getByLabel("Passphrase").fill(passphrase);
-  await halt.getByLabel("Why").fill("smoke in hall 2");
+  await halt.getByLabel("Reason").fill("smoke in hall 2");
   await button(halt, "Freeze all updates now").click();
-  await sees(halt, /UPDATES FROZEN: \d+ members have heard it/);
+  await sees(halt, /UPDATES FROZEN: confirmed by \d+ members/);
   await sees(page, "Updates are frozen: smoke in hall 2");
   assert.equal((await status()).halted, true);
   assert.deepEqual(page.faults, []);
@@ -197,7 +197,7 @@ test("and by the keyboard alone", async () => {
     await page.keyboard.press("Escape");
     await page.getByRole("dialog").waitFor({ state: "detached" });
   };
-  await button(page, "Let updates go on").waitFor();
+  await button(page, "Clear the freeze").waitFor();
   await tabTo(/^r\d\d, /);
   const robot = await focused();
   await page.keyboard.press("Enter");
@@ -206,10 +206,10 @@ test("and by the keyboard alone", async () => {
   await page.getByRole("dialog").waitFor({ state: "detached" });
   assert.equal(await focused(), robot);
   await page.reload();
-  await button(page, "Let updates go on").waitFor();
-  await tabTo(/^Let updates go on$/);
+  await button(page, "Clear the freeze").waitFor();
+  await tabTo(/^Clear the freeze$/);
   await page.keyboard.press("Enter");
-  await sign(/updates go on: \d+ members/);
+  await sign(/Freeze cleared: confirmed by \d+ members/);
   assert.equal((await status()).halted, false);
   await page.keyboard.press("Shift+H");
   await sign("UPDATES FROZEN");
