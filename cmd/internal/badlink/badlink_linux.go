@@ -57,7 +57,7 @@ func ReexecInNamespace(ctx context.Context) (int, error) {
 		return exit.ExitCode(), nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("this system gives no network of its own: %w", err)
+		return 0, fmt.Errorf("create a network namespace: %w", err)
 	}
 	return 0, nil
 }
@@ -66,7 +66,7 @@ func ReexecInNamespace(ctx context.Context) (int, error) {
 // ends. It fails outside a namespace created by ReexecInNamespace.
 func Open(ctx context.Context, members int, l Link) error {
 	if !InNamespace() || members > MaxMembers {
-		return fmt.Errorf("bad links for %d members: not inside, or more than %d", members, MaxMembers)
+		return fmt.Errorf("cannot emulate links for %d members: a private network namespace is required, and the limit is %d members", members, MaxMembers)
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -78,7 +78,7 @@ func Open(ctx context.Context, members int, l Link) error {
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, req)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("make a device: %w", err), unix.Close(fd))
+		return errors.Join(fmt.Errorf("create a TUN device: %w", err), unix.Close(fd))
 	}
 	tun := os.NewFile(uintptr(fd), "air")
 	var commands strings.Builder

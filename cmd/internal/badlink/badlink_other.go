@@ -12,7 +12,7 @@ func InNamespace() bool { return false }
 
 // ReexecInNamespace returns an error, because network namespaces require Linux.
 func ReexecInNamespace(context.Context) (int, error) {
-	return 0, errors.New("only Linux gives a program a network of its own")
+	return 0, errors.New("network namespaces are available only on Linux")
 }
 
 // Open returns an error, because network namespaces require Linux.

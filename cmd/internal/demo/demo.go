@@ -41,7 +41,7 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 		return Stop(o.Stop, out)
 	}
 	if o.Robots < 6 || o.Robots > 40 {
-		return problem.Usage(fmt.Sprintf("--robots %d: want 6 to 40, so that there are canaries, two waves and four deciding robots", o.Robots))
+		return problem.Usage(fmt.Sprintf("invalid --robots %d: expected 6 to 40 (the demo needs canaries, two waves and four voters)", o.Robots))
 	}
 	if o.Keep = o.Keep || o.Prometheus; o.Prometheus {
 		if err := enablePrometheus(); err != nil {
@@ -50,11 +50,11 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 	}
 	ctx, cancel, release := untilInterrupted(ctx)
 	defer release()
-	ctx, stop := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("the demo did not end within %s", demoTimeout))
+	ctx, stop := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("the demo did not finish within %s", demoTimeout))
 	defer stop()
 	dir, err := safefile.TempDir("starling-demo-")
 	if err != nil {
-		return fmt.Errorf("make a directory for the demo: %w", err)
+		return fmt.Errorf("create a directory for the demo: %w", err)
 	}
 	lines := out
 	if o.JSON {
@@ -114,15 +114,16 @@ func (d *demo) printKeepHelp() {
 		self = "go run ./cmd/starling"
 	}
 	fmt.Fprintf(d.out, `
-The swarm is up in %s. Ship a directory of yours to it; it needs an
-executable file "run" that keeps running:
+The swarm is still running in %s.
+To ship your own program, put it in a directory with an executable file named
+"run" that keeps running. Then run:
 
   export STARLING_PASSPHRASE=%s STARLING_HOME=%s
-  %s ship ./my-robot --version 1.3 --bench --yes
+  %s ship ./my-robot --version 1.3 --quick --yes
   %s status
   %s ui
 
-End it with:
+To stop the swarm and delete its files, run:
 
   %s demo --stop %s
 `, d.dir, Passphrase, human.ShellQuote(d.home()), self, self, self, self, human.ShellQuote(d.dir))

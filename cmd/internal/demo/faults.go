@@ -68,7 +68,7 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	defer c.Close()
 	s, err := c.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("ask the operator's node whether it may leave: %w", err)
+		return fmt.Errorf("get the status of the operator's node: %w", err)
 	}
 	safe := 0
 	for _, seed := range s.Seeds {
@@ -81,7 +81,7 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	}
 	m.operator = true
 	m.d.noteSeeds(s)
-	m.d.printf("the operator's node is safe to leave: killed with SIGKILL")
+	m.d.printf("Fault 1: killing the operator's node (SIGKILL). The robots now download 1.1 from each other")
 	return m.d.operator.signal(syscall.SIGKILL)
 }
 
@@ -104,7 +104,7 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 		if err := r.signal(syscall.SIGKILL); err != nil {
 			return err
 		}
-		m.d.printf("%s was %d %% through its download: killed with SIGKILL", name, a.Progress/10)
+		m.d.printf("Fault 2: killed %s (SIGKILL) at %d%% of its download", name, a.Progress/10)
 		return nil
 	}
 	return nil
@@ -123,14 +123,14 @@ func (m *demoFaults) restartRobot(ctx context.Context) error {
 		defer c.Close()
 		w, err := c.Node(ctx, member.ID(m.robotName))
 		if err != nil {
-			return fmt.Errorf("ask %s about %s: %w", leader.name, m.robotName, err)
+			return fmt.Errorf("get the state of %s from %s: %w", m.robotName, leader.name, err)
 		}
 		if w.State == gossip.Dead.String() {
 			m.offlineAt = time.Now()
 		}
 	} else if time.Since(m.offlineAt) >= robotDowntime {
 		m.robotRestarted = true
-		m.d.printf("the swarm has missed %s; it is started again, and goes on where it was", m.robotName)
+		m.d.printf("The swarm detected that %s is offline. Restarting the robot, which resumes its download", m.robotName)
 		return m.d.robots[m.robotName].start(m.d.self)
 	}
 	return nil
@@ -143,7 +143,7 @@ func (m *demoFaults) killLeader(s *node.Status) error {
 		return nil
 	}
 	m.leader, m.leaderless, m.leaderName = true, true, r.name
-	m.d.printf("%s leads: killed with SIGKILL", r.name)
+	m.d.printf("Fault 3: killing the leader, %s (SIGKILL)", r.name)
 	return r.signal(syscall.SIGKILL)
 }
 
@@ -155,7 +155,7 @@ func (m *demoFaults) restartLeader() error {
 			continue
 		}
 		m.leaderless = false
-		m.d.printf("%s leads now; %s is started again", name, m.leaderName)
+		m.d.printf("The voters elected %s as the new leader. Restarting %s", name, m.leaderName)
 		return m.d.robots[m.leaderName].start(m.d.self)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 )
@@ -16,13 +17,15 @@ const demoPathError, demoWorse = "0.12", "0.21"
 // shipWorse ships version 1.2.1, which passes every probe but has a worse metric. Once the rollout
 // is held, shipWorse rolls the release back.
 func (d *demo) shipWorse(ctx context.Context) error {
+	d.heading("Step 4 of 4: Ship a release that passes its health check but performs worse")
 	if err := d.publish(ctx, "1.2.1", "error="+demoWorse+"\n"); err != nil {
 		return err
 	}
-	if err := d.startRollout(ctx, "1.2.1", "1s", "--watch", "3s,path_error_m"); err != nil {
+	if err := d.startRollout(ctx, "1.2.1", "1s", "--soak", "3s,path_error_m"); err != nil {
 		return err
 	}
-	d.printf("release 1.2.1 shipped with --watch path_error_m: it is healthy, and drives worse")
+	d.printf("Shipped release 1.2.1, which raises the robots' path error from %s m to %s m", demoPathError, demoWorse)
+	d.printf("The rollout compares this metric between the canaries and the other robots (--soak 3s,path_error_m)")
 	status := func() string {
 		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
 			return s.Rollout.Status
@@ -35,13 +38,13 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	d.held = d.newest().Rollout
 	d.summary.HeldFor = d.held.Text
 	d.printf("%s", d.summary.HeldFor)
-	if _, err := d.run(ctx, "rollback", "--yes", "--reason", "it drives worse"); err != nil {
+	if _, err := d.run(ctx, "rollback", "--yes", "--reason", "higher path error"); err != nil {
 		return err
 	}
-	if err := d.until(ctx, "1.2.1 is taken back", func() bool { return status() == order.Reverted.String() && d.count("1.1") == d.o.Robots }); err != nil {
+	if err := d.until(ctx, "1.2.1 is rolled back", func() bool { return status() == order.Reverted.String() && d.count("1.1") == d.o.Robots }); err != nil {
 		return err
 	}
-	d.printf("the operator takes 1.2.1 back: all %d robots run 1.1", d.o.Robots)
+	d.printf("The operator ran \"starling rollback\". All %d robots run 1.1 again", d.o.Robots)
 	return nil
 }
 
@@ -54,6 +57,6 @@ func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, see
 		}
 	}
 	r := d.held
-	fact(r.Status == order.Held.String() && r.Stage == order.Canary.String() && strings.Contains(r.Text, "path_error_m "+demoWorse), "its metric alone held 1.2.1 at the canary", "%s in %s", r.Status, r.Stage)
-	fact(len(touched) > 0 && subset(touched, r.Opened), "no robot but the canaries ever ran 1.2.1", "ran on %s", strings.Join(touched, " "))
+	fact(r.Status == order.Held.String() && r.Stage == order.Canary.String() && strings.Contains(r.Text, "path_error_m "+demoWorse), "the worse metric held 1.2.1 in the canary stage", "%s in %s", viewmodel.StatusName(r.Status), viewmodel.StageName(r.Stage, r.Wave))
+	fact(len(touched) > 0 && subset(touched, r.Opened), "only canaries ran 1.2.1", "ran on %s", strings.Join(touched, ", "))
 }

@@ -14,9 +14,9 @@ import (
 
 // runWithPage runs the scenario, and meanwhile serves and records the web page. The page gets its
 // data from the operator's node. After that node is killed, the page uses a robot's node.
-func (d *demo) runWithPage(ctx context.Context, story func(context.Context) error) error {
+func (d *demo) runWithPage(ctx context.Context, scenario func(context.Context) error) error {
 	if d.o.Headless && d.o.Record == "" {
-		return story(ctx)
+		return scenario(ctx)
 	}
 	sockets := []string{filepath.Join(d.home(), "node", "api.sock")}
 	for i := range d.o.Robots {
@@ -24,7 +24,7 @@ func (d *demo) runWithPage(ctx context.Context, story func(context.Context) erro
 	}
 	page := &ui.Page{
 		History: viewmodel.NewHistory(d.o.HistoryBytes), Watcher: &viewmodel.Watcher{Sockets: func() []string { return sockets }, PollMembers: true},
-		ReadOnly: "The demo steers this swarm. starling demo --keep leaves one to you, and starling ui is its page.",
+		ReadOnly: `This page is read-only because the demo controls the swarm. To control a swarm yourself, run "starling demo --keep" and then "starling ui".`,
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	shown, end := context.WithCancel(ctx)
@@ -39,17 +39,17 @@ func (d *demo) runWithPage(ctx context.Context, story func(context.Context) erro
 	}
 	g.Go(watch)
 	if !d.o.Headless {
-		door, err := ui.ListenLocal(0)
+		listener, err := ui.ListenLocal(0)
 		if err != nil { // the demo is useful without the page
-			d.printf("there is no page: %v", err)
+			d.printf("warning: cannot serve the web page: %v", err)
 		} else {
-			d.printf("watch it at %s", door.URL())
-			g.Go(func() error { return door.Serve(shown, page) })
+			d.printf("Follow the demo in your browser: %s", listener.URL())
+			g.Go(func() error { return listener.Serve(shown, page) })
 		}
 	}
 	g.Go(func() error {
 		defer end()
-		return story(ctx)
+		return scenario(ctx)
 	})
 	return g.Wait()
 }

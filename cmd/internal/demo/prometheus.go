@@ -40,7 +40,7 @@ func (d *demo) writePrometheus(ctx context.Context) error {
 			return err
 		}
 		if s.Prometheus == "" {
-			return fmt.Errorf("%s cannot be scraped; see %s", s.Self.ID, p.log)
+			return fmt.Errorf("%s does not serve Prometheus metrics; see %s", s.Self.ID, p.log)
 		}
 		targets = append(targets, strconv.Quote(strings.TrimSuffix(strings.TrimPrefix(s.Prometheus, "http://"), "/metrics")))
 	}
@@ -49,7 +49,7 @@ func (d *demo) writePrometheus(ctx context.Context) error {
 		os.WriteFile(file, fmt.Appendf(nil, demoPrometheus, strings.Join(targets, ", ")), 0o600),
 		os.WriteFile(filepath.Join(d.dir, "starling-rules.yml"), []byte(d.o.Rules), 0o600))
 	if err == nil {
-		fmt.Fprintf(d.out, "\nHave Prometheus scrape the swarm:\n\n  prometheus --config.file %s --storage.tsdb.path %s --web.listen-address 127.0.0.1:9090\n", human.ShellQuote(file), human.ShellQuote(filepath.Join(d.dir, "prometheus")))
+		fmt.Fprintf(d.out, "\nTo scrape the swarm with Prometheus, run:\n\n  prometheus --config.file %s --storage.tsdb.path %s --web.listen-address 127.0.0.1:9090\n", human.ShellQuote(file), human.ShellQuote(filepath.Join(d.dir, "prometheus")))
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -36,7 +37,7 @@ const demoSettings = "measure: {every: 500ms, sources: [{name: path_error_m, fil
 func (d *demo) play(ctx context.Context) error {
 	var err error
 	if d.self, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the starling executable: %w", err)
 	}
 	d.summary = Summary{Schema: "starling.demo/v1", Robots: d.o.Robots}
 	for _, act := range []func(context.Context) error{d.createSwarm, d.shipGood, d.shipBad, d.shipWorse, d.summarize} {
@@ -52,18 +53,19 @@ func (d *demo) play(ctx context.Context) error {
 
 // createSwarm creates the keys and release 1.0, and starts the operator's node and the robots.
 func (d *demo) createSwarm(ctx context.Context) error {
+	d.heading("Step 1 of 4: Create a swarm on this machine")
 	// The default ports cannot be used, because all nodes run on one machine.
 	if _, err := d.run(ctx, "init", "orchard", "--dir", d.home(), "--profile", "local", "--listen", "127.0.0.1:0"); err != nil {
 		return err
 	}
-	d.printf("swarm made: owner and operator keys, root of trust")
+	d.printf("Created the swarm and its signing keys")
 	if err := d.startOperator(ctx); err != nil {
 		return err
 	}
 	if err := d.publish(ctx, "1.0", ""); err != nil {
 		return err
 	}
-	d.printf("operator's node runs, release 1.0 is published and seeded")
+	d.printf("Started the operator's node (normally on your laptop) and published release 1.0")
 	for _, m := range demoModels {
 		if _, err := d.run(ctx, "invite", "--model", m, "--uses", fmt.Sprint(d.o.Robots), "-o", filepath.Join(d.dir, "invite-"+m)); err != nil {
 			return err
@@ -75,14 +77,15 @@ func (d *demo) createSwarm(ctx context.Context) error {
 			return err
 		}
 	}
-	d.printf("%d robots of 2 models started, each a process with its own key, ports and directory", d.o.Robots)
+	d.printf("Started %d robots of 2 models. Each robot is a process with its own key, ports and directory", d.o.Robots)
 	began := time.Now()
 	err := d.until(ctx, "all robots run 1.0", func() bool { return d.count("1.0") == d.o.Robots })
 	if err != nil {
 		return err
 	}
 	voters := d.voters()
-	d.printf("the swarm has started: %s decide; all %d robots run 1.0", strings.Join(voters, " "), d.o.Robots)
+	d.printf("All %d robots joined and run 1.0", d.o.Robots)
+	d.printf("There is no server: the voters (%s) elect a leader and coordinate rollouts", strings.Join(voters, ", "))
 	d.summary.Voters, d.summary.JoinSeconds = voters, time.Since(began).Seconds()
 	return nil
 }
@@ -208,13 +211,14 @@ func (d *demo) voters() []string {
 // takes about a minute.
 func (d *demo) startRollout(ctx context.Context, version, minHealthy string, more ...string) error {
 	_, err := d.run(ctx, append([]string{"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "2", "--waves", "50%,100%",
-		"--watch", "1s", "--robot-hours", "2s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", minHealthy, "--healthy-deadline", "20s", "--silence-deadline", "40s",
+		"--soak", "1s", "--robot-hours", "2s", "--wave-soak", "0s", "--final-soak", "0s", "--min-healthy", minHealthy, "--healthy-deadline", "20s", "--silence-deadline", "40s",
 		"--install-deadline", "60s", "--batch", "50%", "--prefetch", "next"}, more...)...)
 	return err
 }
 
 // shipGood ships 1.1 while three faults are injected.
 func (d *demo) shipGood(ctx context.Context) error {
+	d.heading("Step 2 of 4: Ship a good release, and kill three nodes during the rollout")
 	began := time.Now()
 	if err := d.publish(ctx, "1.1", ""); err != nil {
 		return err
@@ -222,9 +226,9 @@ func (d *demo) shipGood(ctx context.Context) error {
 	if err := d.startRollout(ctx, "1.1", "1s"); err != nil {
 		return err
 	}
-	d.printf("release 1.1 signed and shipped: a canary, then waves of 50 %% and 100 %%")
+	d.printf("Signed and shipped release 1.1. Canary robots update first, then 50%% of the robots, then 100%%")
 	m := &demoFaults{d: d}
-	err := d.until(ctx, "1.1 is done and all robots run it", func() bool {
+	err := d.until(ctx, "all robots run 1.1", func() bool {
 		d.printRollout("1.1")
 		if m.err == nil {
 			m.inject(ctx)
@@ -241,7 +245,7 @@ func (d *demo) shipGood(ctx context.Context) error {
 	}
 	d.summary.ShipSeconds = time.Since(began).Seconds()
 	d.summary.Killed = m.done()
-	d.printf("1.1 runs on %d of %d robots", d.count("1.1"), d.o.Robots)
+	d.printf("%d of %d robots run 1.1", d.count("1.1"), d.o.Robots)
 	return nil
 }
 
@@ -265,33 +269,32 @@ func (d *demo) printRollout(version string) {
 			back++
 		}
 	}
-	line := fmt.Sprintf("%s is %s in %s", version, s.Rollout.Status, s.Rollout.Stage)
-	if s.Rollout.Wave > 0 && s.Rollout.Stage == order.Wave.String() {
-		line += fmt.Sprintf(" %d", s.Rollout.Wave)
+	r := s.Rollout
+	state := viewmodel.StatusName(r.Status)
+	if r.Status == order.Running.String() {
+		state = viewmodel.StageName(r.Stage, r.Wave)
 	}
-	if s.Rollout.Final {
-		line = fmt.Sprintf("%s is %s", version, s.Rollout.Status)
-	}
-	line += fmt.Sprintf(": %d of %d robots run it", d.count(version), d.o.Robots)
-	if fetching > 0 { // steps of 25 % keep the output short
-		line += fmt.Sprintf(", %d fetch it (%d %%)", fetching, permille/fetching/250*25)
+	counts := fmt.Sprintf("%d of %d updated", d.count(version), d.o.Robots)
+	if fetching > 0 { // steps of 25% keep the output short
+		counts += fmt.Sprintf(", %d downloading at %d%%", fetching, permille/fetching/250*25)
 	}
 	if back > 0 {
-		line += fmt.Sprintf(", %d went back", back)
+		counts += fmt.Sprintf(", %d rolled back", back)
 	}
 	if fetching > 0 && time.Since(d.progressAt) < time.Second {
 		return
 	}
 	d.progressAt = time.Now()
-	d.printf("%s", line)
+	d.printf("Rollout %d (%s %s): %s (%s)", r.ID, r.Component, version, state, counts)
 }
 
-// shipBad ships 1.2, whose payload fails its probe two seconds after it started.
+// shipBad ships 1.2, whose program fails its probe two seconds after it started.
 func (d *demo) shipBad(ctx context.Context) error {
+	d.heading("Step 3 of 4: Ship a broken release, which the swarm rolls back automatically")
 	if err := d.startOperator(ctx); err != nil {
 		return err
 	}
-	d.printf("the operator is back")
+	d.printf("Restarted the operator's node")
 	const fault = "sleep 2\necho 'navigation lost its heartbeat' > \"$STARLING_DATA/health\"\n"
 	if err := d.publish(ctx, "1.2", fault); err != nil {
 		return err
@@ -300,8 +303,8 @@ func (d *demo) shipBad(ctx context.Context) error {
 	if err := d.startRollout(ctx, "1.2", "10s"); err != nil {
 		return err
 	}
-	d.printf("release 1.2 shipped: it starts well and fails two seconds later")
-	err := d.until(ctx, "1.2 is taken back", func() bool {
+	d.printf("Shipped release 1.2, which fails its health check two seconds after it starts")
+	err := d.until(ctx, "1.2 is rolled back", func() bool {
 		d.printRollout("1.2")
 		s := d.newest()
 		return s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Final && d.count("1.1") == d.o.Robots
@@ -316,5 +319,6 @@ func (d *demo) shipBad(ctx context.Context) error {
 	}
 	d.summary.Explain = strings.TrimSpace(strings.SplitN(text, "\n", 2)[0])
 	d.printf("%s", d.summary.Explain)
+	d.printf("All %d robots run 1.1 again, without any action by the operator", d.o.Robots)
 	return nil
 }

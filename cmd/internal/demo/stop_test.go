@@ -40,5 +40,5 @@ func TestStopSparesAProcessThatHasReusedAPID(t *testing.T) {
 	require.NoError(t, Stop(dir, &out))
 	require.Equal(t, syscall.SIGTERM, endedBy(node))
 	require.Equal(t, syscall.SIGKILL, endedBy(other))
-	require.Contains(t, out.String(), "ended 1 processes")
+	require.Contains(t, out.String(), "Stopped 1 node and")
 }

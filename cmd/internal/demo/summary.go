@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -71,7 +73,7 @@ func (d *demo) summarize(ctx context.Context) error {
 	for _, name := range d.order {
 		rec, err := d.fetchRecords(ctx, d.robots[name])
 		if err != nil {
-			return fmt.Errorf("ask %s for its records: %w", name, err)
+			return fmt.Errorf("get the status and events of %s: %w", name, err)
 		}
 		all[name] = rec
 	}
@@ -167,20 +169,23 @@ func (d *demo) check(all map[string]records) {
 			on11 += n
 		}
 	}
-	fact(took == d.o.Robots, "every robot took 1.1 and committed it", "%d of %d robots", took, d.o.Robots)
-	fact(on11 == d.o.Robots && len(digests) == 1, "every robot runs 1.1 now, with one hash", "%v", digests)
-	fact(len(d.summary.Killed) == 3, "operator, a downloading robot and the leader were killed on the way", "%s", strings.Join(d.summary.Killed, ", "))
-	fact(len(d.summary.Leaders) >= 2, "another robot led after the leader was killed", "leaders %s", strings.Join(d.summary.Leaders, " → "))
-	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Status == order.Reverted.String(), "the rollout of 1.2 was taken back", "status %s", statusOf(s))
-	fact(s.Rollout != nil && s.Rollout.Stage == order.Canary.String(), "it was stopped at the canary", "stage %s", stageOf(s))
+	fact(took == d.o.Robots, "every robot installed 1.1 and passed its health check", "%d of %d robots", took, d.o.Robots)
+	fact(on11 == d.o.Robots && len(digests) == 1, "every robot now runs 1.1, with the same digest", "%s", strings.Join(slices.Sorted(maps.Keys(digests)), ", "))
+	fact(len(d.summary.Killed) == 3, "the operator's node, a downloading robot and the leader were killed", "%s", strings.Join(d.summary.Killed, ", "))
+	fact(len(d.summary.Leaders) >= 2, "a new leader was elected", "%s", strings.Join(d.summary.Leaders, " → "))
+	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Status == order.Reverted.String(), "1.2 was rolled back automatically", "status: %s", viewmodel.StatusName(statusOf(s)))
+	fact(s.Rollout != nil && s.Rollout.Stage == order.Canary.String(), "the rollout of 1.2 stopped before the first wave", "stage: %s", viewmodel.StageName(stageOf(s), 0))
 	canaries := d.canaries()
-	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "no robot but the canaries ever ran 1.2",
-		"ran on %s; canaries %s", strings.Join(d.summary.TouchedByBad, " "), strings.Join(canaries, " "))
-	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "the digest of 1.2 is blocked", "%d blocked", len(s.Quarantine))
-	fact(strings.Contains(d.summary.Explain, "navigation lost its heartbeat") || strings.Contains(d.summary.Explain, "failed"), "explain says why, in one sentence", "see above")
+	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "only canaries ran 1.2",
+		"ran on %s; canaries: %s", strings.Join(d.summary.TouchedByBad, ", "), strings.Join(canaries, ", "))
+	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "1.2 is blocked from further rollouts", "blocked releases: %d", len(s.Quarantine))
+	fact(strings.Contains(d.summary.Explain, "navigation lost its heartbeat") || strings.Contains(d.summary.Explain, "failed"), `"starling rollout explain" gives the cause of the rollback`, "see step 3")
 	d.checkWorse(all, fact)
-	for v, ratio := range d.summary.SeedSent {
-		fact(ratio < 2, "the seed sent variant "+v+" less than twice", "%.2f times", ratio)
+	for i, model := range demoModels {
+		if ratio, ok := d.summary.SeedSent[model]; ok {
+			robots := (d.o.Robots + 1 - i) / len(demoModels)
+			fact(ratio < 2, "the operator's node uploaded the "+model+" image of 1.1 less than twice", "%.2f copies for %d robots", ratio, robots)
+		}
 	}
 }
 
@@ -219,36 +224,25 @@ func subset(a, b []string) bool {
 // printSummary prints the summary as text.
 func (d *demo) printSummary() {
 	u := &d.summary
-	counts := map[string]int{}
-	for _, r := range u.Running {
-		counts[r]++
-	}
-	fmt.Fprintf(d.out, "\n")
-	for what, n := range counts {
-		fmt.Fprintf(d.out, "  running   %d robots on %s\n", n, what)
-	}
-	for _, m := range demoModels {
-		if ratio, ok := u.SeedSent[m]; ok {
-			fmt.Fprintf(d.out, "  seed      sent variant %s %.2f times to %d robots\n", m, ratio, (d.o.Robots+1)/2)
-		}
-	}
-	fmt.Fprintf(d.out, "  time      %.1f s to join, %.1f s to ship 1.1, %.1f s to take 1.2 back, %.1f s in all\n", u.JoinSeconds, u.ShipSeconds, u.RevertSeconds, u.TotalSeconds)
-	fmt.Fprintf(d.out, "  touched   by 1.2: %s\n", strings.Join(u.TouchedByBad, " "))
-	fmt.Fprintf(d.out, "  leaders   %s\n", strings.Join(u.Leaders, " → "))
+	d.heading("Summary, checked against the robots' own records")
+	passed := 0
 	for _, f := range u.Facts {
-		mark := "ok    "
-		if !f.Held {
-			mark = "FAILED"
+		mark := "FAILED"
+		if f.Held {
+			mark = "ok"
+			passed++
 		}
-		fmt.Fprintf(d.out, "  %s    %s (%s)\n", mark, f.Fact, f.Seen)
+		d.write("  %-6s  %s (%s)\n", mark, f.Fact, f.Seen)
 	}
+	d.write("\n%d of %d checks passed. The demo took %.1fs: %.1fs to join, %.1fs to ship 1.1, %.1fs to roll back 1.2.\n",
+		passed, len(u.Facts), u.TotalSeconds, u.JoinSeconds, u.ShipSeconds, u.RevertSeconds)
 }
 
 // verdict returns an error that names the first failed check, or nil if all checks passed.
 func (d *demo) verdict() error {
 	for _, f := range d.summary.Facts {
 		if !f.Held {
-			return fmt.Errorf("the demo's story did not hold: not true that %s: %s", f.Fact, f.Seen)
+			return fmt.Errorf("a check of the demo failed: expected that %s (observed: %s)", f.Fact, f.Seen)
 		}
 	}
 	return nil

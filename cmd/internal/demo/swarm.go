@@ -89,7 +89,14 @@ func (d *demo) printf(format string, args ...any) {
 		return
 	}
 	d.lastLine = text
-	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), plain.Message(text)); err != nil && d.onWriteError != nil {
+	d.write("%6.1fs  %s\n", time.Since(d.began).Seconds(), plain.Message(text))
+}
+
+// heading starts a section of the output.
+func (d *demo) heading(text string) { d.write("\n%s\n", text) }
+
+func (d *demo) write(format string, args ...any) {
+	if _, err := fmt.Fprintf(d.out, format, args...); err != nil && d.onWriteError != nil {
 		d.onWriteError()
 	}
 }
@@ -183,9 +190,9 @@ func (d *demo) awaitJoined(ctx context.Context, p *process) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s does not answer: %w; see %s", p.socket, context.Cause(ctx), p.log)
+			return fmt.Errorf("the node at %s does not respond: %w; see %s", p.socket, context.Cause(ctx), p.log)
 		case <-p.done:
-			return fmt.Errorf("%s ended; see %s", strings.Join(p.args, " "), p.log)
+			return fmt.Errorf("\"starling %s\" exited unexpectedly; see %s", strings.Join(p.args, " "), p.log)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -334,7 +341,7 @@ func (d *demo) writePids() error {
 func Stop(dir string, out io.Writer) error {
 	data, err := os.ReadFile(filepath.Join(dir, "pids"))
 	if err != nil {
-		return problem.Usage(fmt.Sprintf("%s is not a directory that starling demo --keep printed: %v", dir, err))
+		return problem.Usage(fmt.Sprintf("%s is not the directory of a swarm from \"starling demo --keep\": %v", dir, err))
 	}
 	var p PIDFile
 	if err := json.Unmarshal(data, &p); err != nil {
@@ -348,7 +355,7 @@ func Stop(dir string, out io.Writer) error {
 	pids := slices.DeleteFunc(p.Pids, func(pid int) bool { return !isDemoNode(pid, name) })
 	for _, pid := range pids {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("end process %d: %w", pid, err)
+			return fmt.Errorf("stop process %d: %w", pid, err)
 		}
 	}
 	for _, pid := range pids {
@@ -359,7 +366,11 @@ func Stop(dir string, out io.Writer) error {
 	if err := errors.Join(stopPrograms(dir), removeAll(dir)); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "ended %d processes and removed %s\n", len(pids), dir)
+	nodes := "nodes"
+	if len(pids) == 1 {
+		nodes = "node"
+	}
+	fmt.Fprintf(out, "Stopped %d %s and removed %s\n", len(pids), nodes, dir)
 	return nil
 }
 

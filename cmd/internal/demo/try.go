@@ -20,6 +20,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -32,17 +34,17 @@ type TryOptions struct {
 	Delay       time.Duration // of each packet between robots
 	Loss        string        // the share of lost packets, such as "10%"
 	FollowLinks bool          // copy the targets of links that leave the directory
-	Watch       time.Duration // how long the program must run before and after the update
+	Soak        time.Duration // how long the program must run before and after the update
 }
 
 // link returns the delay and packet loss that the options request.
 func (o *TryOptions) link() (badlink.Link, error) {
 	percent, err := human.Percentage(o.Loss)
 	if err != nil {
-		return badlink.Link{}, problem.Usage("--loss " + err.Error())
+		return badlink.Link{}, problem.Usage("invalid --loss " + err.Error())
 	}
 	if percent < 0 || percent > 50 || o.Delay < 0 || o.Delay > 10*time.Second {
-		return badlink.Link{}, problem.Usage(fmt.Sprintf("--delay %s --loss %s: want up to 10s, and 0%% to 50%%", o.Delay, o.Loss))
+		return badlink.Link{}, problem.Usage(fmt.Sprintf("invalid --delay %s or --loss %s: expected a delay of at most 10s and a loss of 0%% to 50%%", o.Delay, o.Loss))
 	}
 	return badlink.Link{Delay: o.Delay, Loss: percent / 100}, nil
 }
@@ -55,12 +57,12 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 		return err
 	}
 	if o.Robots < 1 || o.Robots > 20 {
-		return problem.Usage(fmt.Sprintf("--robots %d: want 1 to 20", o.Robots))
+		return problem.Usage(fmt.Sprintf("invalid --robots %d: expected 1 to 20", o.Robots))
 	}
 	if info, err := os.Stat(path); err != nil {
 		return err
 	} else if !info.IsDir() {
-		return problem.New(api.Usage, "unpack it, and name the directory", "%s is no directory, and the update is made of a changed copy", path)
+		return problem.New(api.Usage, "if it is an archive, extract it and pass the directory", "%s is not a directory", path)
 	}
 	if err := check(ctx); err != nil {
 		return err
@@ -71,7 +73,7 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	if bad && !badlink.InNamespace() {
 		code, err := badlink.ReexecInNamespace(ctx)
 		if err != nil {
-			return problem.New(api.Failed, "leave out --delay and --loss, or run it with sudo", "no bad links here: %v", err)
+			return problem.New(api.Failed, "omit --delay and --loss, or run the command with sudo", "cannot emulate delay and packet loss: %v", err)
 		}
 		if code != 0 {
 			return problem.ExitStatus(code)
@@ -80,7 +82,7 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	}
 	if bad {
 		if err := badlink.Open(ctx, o.Robots+1, link); err != nil {
-			return problem.New(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err)
+			return problem.New(api.Failed, `run the command with sudo, and check that "ip" is installed (package iproute2)`, "cannot emulate delay and packet loss: %v", err)
 		}
 	}
 
@@ -108,18 +110,18 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 // pass on its second attempt. retryAlone returns the trial that decides the result.
 func retryAlone(first *trial, failure error, run func(robots int, update bool) (*trial, error)) (*trial, error) {
 	first.printf("%s", problem.Of(failure).Reason)
-	first.printf("only one copy kept running; starting again to check whether the copies conflict")
+	first.printf("Only one copy of the program kept running. Retrying to check whether the copies conflict")
 	switch again, err := run(first.o.Robots, false); {
 	case err == nil:
-		return first, problem.New(api.Failed, "look for a cause that is not always present, such as a race at startup", "%s; a second attempt did not fail", problem.Of(failure).Reason)
+		return first, problem.New(api.Failed, "look for an intermittent fault, such as a race at startup", "%s; a second attempt did not fail", problem.Of(failure).Reason)
 	case !again.oneSurvivor:
 		return again, err
 	}
-	first.printf("again only one copy kept running; continuing with one robot")
+	first.printf("Again only one copy kept running. Continuing with one robot")
 	alone, err := run(1, true)
 	if err == nil {
 		first.printf("note: only one robot was tested, because only one copy of the program runs on this machine at a time. " +
-			"This is expected if it needs a fixed port, a device or a lock file; --robots 1 skips the check")
+			"This is expected if the program needs a fixed port, a device or a lockfile. To skip this check, pass --robots 1")
 	}
 	return alone, err
 }
@@ -137,7 +139,7 @@ type trial struct {
 // play runs the program, updates it if requested, and removes the swarm.
 func (t *trial) play(ctx context.Context, path string, update bool) (err error) {
 	if t.dir, err = safefile.TempDir("starling-try-"); err != nil {
-		return fmt.Errorf("make a directory for the robots: %w", err)
+		return fmt.Errorf("create a directory for the robots: %w", err)
 	}
 	if err = t.runScenario(ctx, path, update); err != nil {
 		if len(t.order) == 0 {
@@ -151,9 +153,9 @@ func (t *trial) play(ctx context.Context, path string, update bool) (err error) 
 func (t *trial) runScenario(ctx context.Context, path string, update bool) error {
 	var err error
 	if t.self, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the starling executable: %w", err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Watch+10*time.Minute, errors.New("it took too long"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Soak+10*time.Minute, errors.New("timed out"))
 	defer cancel()
 	if err := t.createSwarm(ctx, path); err != nil || !update {
 		return err
@@ -186,12 +188,12 @@ func (t *trial) createSwarm(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	t.printf("robots start, each with its own copy of %s: %s", path, strings.Join(t.order, " "))
+	t.printf("Starting a separate copy of %s on each robot: %s", path, strings.Join(t.order, ", "))
 	if err := t.until(ctx, "all robots have joined", func() bool { return t.joined() == t.o.Robots }); err != nil {
 		return err
 	}
 	if t.o.Robots < 4 { // four robots bootstrap automatically
-		if _, err := t.run(ctx, "begin", "--voters", "1", "--yes"); err != nil {
+		if _, err := t.run(ctx, "bootstrap", "--voters", "1", "--yes"); err != nil {
 			return err
 		}
 	}
@@ -209,7 +211,7 @@ func (t *trial) config(name string, member int) string {
 	}
 	return fmt.Sprintf("dir: %s\nname: %s\njoin: %s\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
 		config.Word(filepath.Join(t.dir, name, "state")), config.Word(name), config.Word(filepath.Join(t.dir, "invite")),
-		profile, listen, t.o.Watch, t.o.Watch+time.Minute)
+		profile, listen, t.o.Soak, t.o.Soak+time.Minute)
 }
 
 func (t *trial) ship(ctx context.Context, path, version string) error {
@@ -248,16 +250,16 @@ func (t *trial) update(ctx context.Context, path string) error {
 	if err := t.ship(ctx, changed, "2"); err != nil {
 		return err
 	}
-	t.printf("an update goes out: the same program once more")
+	t.printf("Shipping an update: release 2 contains the same program")
 	if _, err := t.run(ctx, "rollout", "start", "2", "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--batch", "50%",
-		"--watch", "1s", "--robot-hours", "1s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", t.o.Watch.String(),
-		"--healthy-deadline", (t.o.Watch + time.Minute).String(), "--silence-deadline", "3m", "--install-deadline", "5m", "--prefetch", "next"); err != nil {
+		"--soak", "1s", "--robot-hours", "1s", "--wave-soak", "0s", "--final-soak", "0s", "--min-healthy", t.o.Soak.String(),
+		"--healthy-deadline", (t.o.Soak + time.Minute).String(), "--silence-deadline", "3m", "--install-deadline", "5m", "--prefetch", "next"); err != nil {
 		return err
 	}
 	if err := t.awaitVersion(ctx, "2"); err != nil {
 		return err
 	}
-	t.printf("good: %s ran it before and after an update", strings.Join(t.order, " "))
+	t.printf("Passed: the program ran on %s before and after the update", strings.Join(t.order, ", "))
 	return nil
 }
 
@@ -282,9 +284,9 @@ func (t *trial) awaitVersion(ctx context.Context, version string) error {
 			switch {
 			case failed[name]:
 			case a.LastExit != "":
-				failed[name], ended = true, cmp.Or(ended, name+"'s program ended: "+a.LastExit)
+				failed[name], ended = true, cmp.Or(ended, "the program exited on "+name+": "+a.LastExit)
 			case a.Phase == member.Reverted.String() && a.Release != nil && a.Release.Version == version:
-				failed[name], ended = true, cmp.Or(ended, name+" did not keep it: "+a.Reason)
+				failed[name], ended = true, cmp.Or(ended, name+" rolled back release "+version+": "+rollout.Named(a.Reason, nil))
 			case a.Committed == nil || a.Committed.Version != version:
 				continue
 			}
@@ -299,10 +301,10 @@ func (t *trial) awaitVersion(ctx context.Context, version string) error {
 	if err != nil || ended == "" {
 		return err
 	}
-	next := "what the programs said last stands above"
+	next := "check the last lines of the program's output, shown above"
 	if t.o.Robots > 1 && len(failed) == t.o.Robots-1 {
 		t.oneSurvivor = first
-		next += "; if the program needs a fixed port, a device or a lock file, add --robots 1"
+		next += "; if the program needs a fixed port, a device or a lockfile, add --robots 1"
 	}
 	return problem.New(api.Failed, next, "%s", ended)
 }
@@ -313,11 +315,11 @@ func (t *trial) printPhases(version string) {
 	for _, name := range t.order {
 		a := t.robots[name].app()
 		if a.Release != nil && a.Release.Version == version {
-			words = append(words, name+" "+a.Phase)
+			words = append(words, name+" "+viewmodel.PhaseName(a.Phase))
 		}
 	}
 	if len(words) > 0 {
-		t.printf("release %s: %s", version, strings.Join(words, ", "))
+		t.printf("Release %s: %s", version, strings.Join(words, ", "))
 	}
 }
 

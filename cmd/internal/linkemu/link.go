@@ -40,7 +40,7 @@ func (l Link) Validate() error {
 	case l.Delay < 0 || l.Jitter < 0 || l.FadeFor < 0 || !(l.Burst >= 0) || !(l.ChannelRate >= 0):
 		return errors.New("delay, jitter, burst length, fade duration and channel rate must not be negative")
 	case !(l.Loss >= 0 && l.Loss <= 1):
-		return fmt.Errorf("loss is %g: use a share from 0 to 1", l.Loss)
+		return fmt.Errorf("invalid loss %g: expected a fraction from 0 to 1", l.Loss)
 	case l.Burst > 1 && l.Loss > l.Burst/(l.Burst+1):
 		return fmt.Errorf("bursts of %g frames cannot add up to a loss of %g: use longer bursts", l.Burst, l.Loss)
 	case (l.FadeEvery != 0 || l.FadeFor != 0) && (l.FadeFor == 0 || l.FadeEvery <= l.FadeFor):

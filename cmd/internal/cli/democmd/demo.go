@@ -23,15 +23,19 @@ func NewDemo(c *cli.Env) *cobra.Command {
 	var o demo.Options
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a whole swarm on this machine: a good release goes out, a bad one is taken back",
-		Long: `Run a whole swarm on this machine, with the production code: an operator's node
-and robots of two models, each a process of its own with its own directory, key
-and ports. Release 1.1 is shipped while the operator's node, a downloading robot
-and the leader are killed; release 1.2 fails its health probe and is taken back;
-release 1.2.1 is healthy, and is held because a metric of it is worse.
-The demo ends with a summary from the robots' own records, and exits 0 only if
-every fact in it held. Meanwhile a page shows the swarm, at the address that it
-prints first.`,
+		Short: "Run a demo swarm on this machine, with rollouts and rollbacks",
+		Long: `Run a complete swarm on this machine, using the production code. The operator's
+node and each robot run as separate processes. The demo ships three releases:
+
+  1.1    reaches all robots, although the demo kills the operator's node, a
+         downloading robot and the leader during the rollout
+  1.2    fails its health check on the canaries and is rolled back automatically
+  1.2.1  is healthy but has a worse metric, so its rollout is held
+
+To follow the demo in a browser, open the URL that is printed first.
+
+At the end, the demo checks the results against the robots' own records. The
+exit status is 0 only if all checks pass.`,
 		Example: `  starling demo
   starling demo --robots 20 --json
   starling demo --keep`,
@@ -41,12 +45,12 @@ prints first.`,
 			return demo.Run(cmd.Context(), o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	cmd.Flags().IntVar(&o.Robots, "robots", 12, "how many robots, 6 to 40")
-	cmd.Flags().BoolVar(&o.Keep, "keep", false, "leave the swarm up, and print how to ship a directory of yours to it")
-	cmd.Flags().BoolVar(&o.Prometheus, "prometheus", false, "as --keep, and leave a configuration with which Prometheus scrapes the swarm")
-	cmd.Flags().BoolVar(&o.Headless, "headless", false, "serve no page")
-	cmd.Flags().StringVar(&o.Record, "record", "", "also write what the page shows to this `file`, for starling ui FILE")
-	cmd.Flags().StringVar(&o.Stop, "stop", "", "end a swarm that --keep left in this `directory`")
+	cmd.Flags().IntVar(&o.Robots, "robots", 12, "number of robots, 6 to 40")
+	cmd.Flags().BoolVar(&o.Keep, "keep", false, "leave the swarm running, and print how to ship your own program to it")
+	cmd.Flags().BoolVar(&o.Prometheus, "prometheus", false, "write a Prometheus configuration that scrapes the swarm (implies --keep)")
+	cmd.Flags().BoolVar(&o.Headless, "headless", false, "do not serve the web page")
+	cmd.Flags().StringVar(&o.Record, "record", "", "record the demo to this `file`, for playback with \"starling ui FILE\"")
+	cmd.Flags().StringVar(&o.Stop, "stop", "", "stop and delete the swarm that --keep left running in this `directory`")
 	return cmd
 }
 
@@ -55,21 +59,24 @@ func NewTry() *cobra.Command {
 	o := demo.TryOptions{}
 	c := &cobra.Command{
 		Use:   "try PATH",
-		Short: "Run a directory's program on this machine as robots would, with an update in the middle",
-		Long: `Run the program of a directory on this machine as robots would: several at once, each
-started by a node of its own with its own folders, as a release that was built, signed and
-fetched. Then an update with the same program goes out. What became of each program is
-told at the end, with its last words.
+		Short: "Test your program and an update in a temporary local swarm",
+		Long: `Test the program in the directory PATH in a temporary swarm on this machine.
 
-The copies share this machine. If only one of them keeps running, twice in a row, the program
-probably needs a fixed port, a device or a lock file. The test then continues with one robot.
+The command builds and signs a release, runs it on several local robots, and
+then ships an update that contains the same program. Each robot has its own node
+and directories. If the test fails, the last lines of the program's output are
+shown.
 
-With --delay or --loss the robots' links are bad. The programs then run in a network of their
-own, where they reach each other at 10.99.1.2, 10.99.1.3 and so on, and nothing else.
+All copies of the program share this machine. If only one copy keeps running in
+two attempts, the program probably needs a fixed port, a device or a lockfile.
+The test then continues with one robot.
 
-Nothing is left behind, and no swarm of yours is touched.`,
+--delay and --loss emulate a poor network. The programs then run in an isolated
+network, where they can reach only each other, at 10.99.1.2, 10.99.1.3, etc.
+
+The temporary swarm is deleted afterwards. Your own swarms are not affected.`,
 		Example: `  starling try ./app
-  starling try ./install --run "ros2 launch nav nav.launch.py" --watch 1m
+  starling try ./install --run "ros2 launch nav nav.launch.py" --soak 1m
   starling try ./app --robots 4 --delay 300ms --loss 10%`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
@@ -78,13 +85,14 @@ Nothing is left behind, and no swarm of yours is touched.`,
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&o.Robots, "robots", 2, "how many robots, 1 to 20")
-	f.StringVar(&o.Command, "run", "", "the `command` that starts the program (default the file run in the directory)")
-	f.BoolVar(&o.FollowLinks, "follow-links", false, "what links out of the directory lead to goes into the image, as with starling release build")
-	f.Var((*human.Flag)(&o.Delay), "delay", "how long packets take from one robot to another")
-	f.StringVar(&o.Loss, "loss", "0%", "the `share` of the packets that are lost")
-	o.Watch = 5 * time.Second
-	f.Var((*human.Flag)(&o.Watch), "watch", "how long each program must run before the update, and after it")
+	f.IntVar(&o.Robots, "robots", 2, "number of robots, 1 to 20")
+	f.StringVar(&o.Command, "run", "", "the `command` that starts the program (default: the file \"run\" in PATH)")
+	f.BoolVar(&o.FollowLinks, "follow-links", false, "include the targets of symbolic links that point outside the directory")
+	f.Var((*human.Flag)(&o.Delay), "delay", "one-way network delay between robots, up to 10s")
+	f.StringVar(&o.Loss, "loss", "0%", "`percentage` of packets to drop, up to 50%")
+	o.Soak = 5 * time.Second
+	f.Var((*human.Flag)(&o.Soak), "soak", "how long the program must run before and after the update")
+	cli.AliasFlags(c, map[string]string{"watch": "soak"})
 	return c
 }
 
@@ -99,7 +107,7 @@ func checkProgram(ctx context.Context, o *demo.TryOptions, path string) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, "run")); len(run) == 0 && err != nil {
-		return problem.New(api.Usage, "--run COMMAND names it; starling release check "+human.ShellQuote(path)+" says more", "%s has no file run, and no command was named", path)
+		return problem.New(api.Usage, "pass the start command with --run COMMAND; to check the directory, run: starling release check "+human.ShellQuote(path), `no start command: %s has no file named "run"`, path)
 	}
 	return nil
 }
