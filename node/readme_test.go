@@ -16,7 +16,7 @@ func TestReadmeShowsTheExample(t *testing.T) {
 	require.True(t, ok)
 	body, _, ok = strings.Cut(body, "\t// Output:")
 	require.True(t, ok)
-	readme, err := os.ReadFile("README.md")
+	readme, err := os.ReadFile("../cmd/docs/guides/embedding.md")
 	require.NoError(t, err)
-	require.Contains(t, string(readme), body, "copy the body of ExampleNode into README.md")
+	require.Contains(t, string(readme), body, "copy the body of ExampleNode into embedding.md")
 }

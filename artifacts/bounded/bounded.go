@@ -1,5 +1,5 @@
 // Package bounded reads an input into memory up to a limit, so that a wrong or endless file
-// causes an error instead of exhausting memory. cmd/starling/limits.md lists the limits.
+// causes an error instead of exhausting memory. cmd/docs/reference/limits.md lists the limits.
 package bounded
 
 import (

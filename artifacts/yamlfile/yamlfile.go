@@ -34,7 +34,7 @@ import (
 	"time"
 )
 
-// The limits of a file. cmd/starling/limits.md lists them.
+// The limits of a file. cmd/docs/reference/limits.md lists them.
 const (
 	MaxBytes        = 1 << 20
 	MaxLines        = 20_000

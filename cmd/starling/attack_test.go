@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// Each script in testdata/attack tests one row of the table in keys.md. It runs after the common
+// Each script in testdata/attack tests one row of the table in cmd/docs/security.md. It runs after the common
 // setup in testdata/attack/swarm.
 func TestAttack(t *testing.T) {
 	if os.Getenv("STARLING_LONG") == "" {

@@ -48,7 +48,7 @@ func (l constantLoader) Import(path string) (*types.Package, error) {
 
 // A number in the table of limits may be followed by a comment that names its constant.
 func TestLimitsPageMatchesTheCode(t *testing.T) {
-	page, loader := pages(t)["cmd/starling/limits.md"], constantLoader{}
+	page, loader := pages(t)["cmd/docs/reference/limits.md"], constantLoader{}
 	rows := regexp.MustCompile(`([\d,]+(?: \w+)?) <!-- (\S+)\.(\w+) -->`).FindAllStringSubmatch(page, -1)
 	require.NotEmpty(t, rows)
 	require.Len(t, rows, strings.Count(page, "<!--"))

@@ -16,7 +16,7 @@ import (
 // pages returns the Markdown pages of the manual, keyed by their path in the repository.
 func pages(t *testing.T) map[string]string {
 	out := map[string]string{}
-	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "*/*/*/*.md"} {
 		paths, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)
 		for _, p := range paths {
@@ -38,7 +38,7 @@ var (
 func TestPagesParse(t *testing.T) {
 	typed := 0
 	for name, text := range pages(t) {
-		if name == "cmd/starling/reference.md" { // covered by TestExamplesParse
+		if name == "cmd/docs/reference/commands.md" { // covered by TestExamplesParse
 			continue
 		}
 		for _, m := range append(block.FindAllStringSubmatch(text, -1), inline.FindAllStringSubmatch(text, -1)...) {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// playedPages are the manual pages in which scripts verify all sample output.
+// playedPages are the guides in which scripts verify all sample output.
 var playedPages = []string{"keys.md", "passphrases.md", "audit.md"}
 
 // A sample is a command that a page shows after a prompt, and the output below it.
@@ -26,7 +26,7 @@ var prompted = regexp.MustCompile(`^\w*\$ (starling .*?)(?: +#.*)?$`)
 // samplesOf returns the samples in a page that have output. stray holds the output lines that
 // follow no command.
 func samplesOf(page string) (all []sample, stray []string, err error) {
-	data, err := os.ReadFile(page)
+	data, err := os.ReadFile(filepath.Join("..", "docs", "guides", page))
 	var found []*sample
 	var last *sample
 	for line := range strings.SplitSeq(string(data), "\n") {

@@ -9,16 +9,16 @@ import (
 )
 
 func TestThePagesScenarioIsGood(t *testing.T) {
-	page, err := os.ReadFile("../README.md")
+	page, err := os.ReadFile("../../cmd/docs/guides/simulator.md")
 	require.NoError(t, err)
 	m := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)
 	require.Len(t, m, 2)
-	_, err = Parse("README.md", m[1])
+	_, err = Parse("simulator.md", m[1])
 	require.NoError(t, err)
 }
 
 func TestThePageHasAllPromises(t *testing.T) {
-	page, err := os.ReadFile("../README.md")
+	page, err := os.ReadFile("../../cmd/docs/guides/simulator.md")
 	require.NoError(t, err)
 	for _, i := range Invariants() {
 		require.Contains(t, string(page), "| `"+i.Name+"` | "+i.Means+" |")

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// README.md lists exactly the served routes, and marks those that are open to a group.
+// The manual lists exactly the served routes, and marks those that are open to a group.
 func TestReadmeHasTheRoutes(t *testing.T) {
-	page, err := os.ReadFile("README.md")
+	page, err := os.ReadFile("../../cmd/docs/reference/api.md")
 	require.NoError(t, err)
 	told := regexp.MustCompile("(?:GET|POST) /v1/[^` ]+").FindAllString(string(page), -1)
 	served := slices.DeleteFunc(New(nil, Options{}).mux.patterns, func(r string) bool { return r == "/" })

@@ -65,7 +65,7 @@ func TestMistakesInAlertsShowTheirLine(t *testing.T) {
 }
 
 func TestThePageOfAlertsIsGood(t *testing.T) {
-	page, err := os.ReadFile("../../cmd/starling/alerts.md")
+	page, err := os.ReadFile("../../cmd/docs/guides/alerts.md")
 	require.NoError(t, err)
 	shown := regexp.MustCompile("(?s)```yaml\n((?:alerts|prometheus):.*?)```").FindAllStringSubmatch(string(page), -1)
 	require.NotEmpty(t, shown)

@@ -17,7 +17,7 @@ import (
 )
 
 // Measure configures metric sources, in addition to the machine's built-in metrics, and thresholds.
-// A release can have the same section. See [metrics](metrics.md).
+// A release can have the same section. See [metrics](../guides/metrics.md).
 type Measure struct {
 	// Every is the interval at which the machine samples its own metrics and reads its sources. The
 	// default is 10s, or 1s with profile "local".

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const referencePage = "../../cmd/starlingd/configuration.md"
+const referencePage = "../../cmd/docs/reference/configuration.md"
 
 const referenceHead = `# Configuration reference (robot.yaml)
 

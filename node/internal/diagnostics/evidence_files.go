@@ -27,7 +27,7 @@ import (
 // lowest, and are added newest first.
 const maxEvidenceReleases = 32
 
-// An evidenceWriter writes a node's evidence files, which cmd/starling/logs.md lists. Small and
+// An evidenceWriter writes a node's evidence files, which cmd/docs/guides/logs.md lists. Small and
 // informative files come first, because the link may fail during the transfer.
 type evidenceWriter struct {
 	*evidence.Writer
