@@ -47,7 +47,7 @@ This command needs owner.key and operator.key. If several owners must sign, or
 you are not an owner, it writes FILE.star.draft. Have the owners sign that file
 with "starling key cosign", then run this command again.`,
 		Example: `  starling release sign nav-1.5.0.star
-  starling release publish nav-1.5.0.star
+  starling release sign nav-1.5.0.star --dir ./orchard
   starling release sign nav-1.5.0.star --passphrase-file secret.txt --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
