@@ -23,7 +23,7 @@ func TestDownloadProgressOnATerminal(t *testing.T) {
 	}
 	screen, written := follow("xterm")
 	require.Contains(t, written, "\r[###---------] 1/4 updated, canary; downloading 5\x1b[K", "cut to the terminal's width")
-	require.Equal(t, "in canary\n  r1: fetching 1.1\ncompleted\nend", screen, "the bar leaves no trace")
+	require.Equal(t, "in canary\n  r1 is downloading 1.1\ncompleted\nend", screen, "the bar leaves no trace")
 
 	_, written = follow("dumb")
 	require.Contains(t, written, "18s left")

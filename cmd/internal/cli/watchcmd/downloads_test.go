@@ -121,7 +121,7 @@ func TestDownloadProgressInAPipe(t *testing.T) {
 	}
 	out, errs := follow(&cli.Env{}, downloadedRelease)
 	require.Equal(t, `in canary
-  r1: fetching 1.1
+  r1 is downloading 1.1
   downloading 30%, 40.0 KiB/s, 18s left, 300.0 KiB of 1000.0 KiB, r1
   downloading 70%, 40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1
 completed
@@ -133,9 +133,9 @@ completed
 	require.Equal(t, 1, strings.Count(errs, "cannot show download sizes and rates"))
 
 	out, _ = follow(&cli.Env{Quiet: true}, downloadedRelease)
-	require.Equal(t, "in canary\n  r1: fetching 1.1\ncompleted\n", out)
+	require.Equal(t, "in canary\n  r1 is downloading 1.1\ncompleted\n", out)
 
 	out, _ = follow(&cli.Env{JSON: true}, downloadedRelease)
 	require.Equal(t, 3, strings.Count(out, "\n"))
-	require.NotContains(t, out, "downloading")
+	require.NotContains(t, out, "KiB")
 }

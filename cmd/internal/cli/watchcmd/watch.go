@@ -323,7 +323,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 		if w.c.JSON {
 			w.c.PrintJSONLine(RobotStep{"starling.step/v1", all.Time, r.ID, string(n.ID), text})
 		} else {
-			w.printf("%s    %s: %s", at, n.ID, text)
+			w.printf("%s    %s %s", at, n.ID, text)
 		}
 	}
 }
@@ -337,7 +337,7 @@ func isUpdated(rep *node.ReportView) bool {
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
-		return viewmodel.DescribeState(n) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
+		return "is " + viewmodel.Presence(n) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
 		return viewmodel.DescribeReport(rep)
