@@ -232,5 +232,5 @@ func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 	}
 	out := &node.RolloutView{}
 	return out, r.runCommand(ctx, shipcmd.NewShip, out, image, "--version", "drill-"+r.record.Time.Format(drill.TimeLayout), "--component", r.component,
-		"--only", r.arg, "--bench", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
+		"--only", r.arg, "--quick", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
 }
