@@ -49,11 +49,11 @@ func TestAdopt(t *testing.T) {
 	}
 	adopt(r)
 	alone("0.9")
-	s.laptop.Type("starling begin --voters 1 --yes")
+	s.laptop.Type("starling bootstrap --voters 1 --yes")
 
 	r.Run("sudo sed -i.whole 's/nav.service/\"\"/' /etc/starling/robot.yaml && sudo systemctl restart starlingd")
 	s.Until(time.Minute, "the node says why it starts nothing", func() error {
-		_, err := r.Try("sudo starling status | grep 'nav.service runs it'")
+		_, err := r.Try("sudo starling status | grep 'nav.service runs this program'")
 		return err
 	})
 	alone("0.9")
@@ -61,17 +61,17 @@ func TestAdopt(t *testing.T) {
 	s.wholeAgain("with the unit named again")
 
 	s.laptop.Run("mkdir -p bad && printf '#!/bin/sh\\nexit 3\\n' >bad/run && chmod +x bad/run")
-	_, err := s.laptop.Try("STARLING_PASSPHRASE='" + passphrase + "' starling ship ./bad --version 1.0 --bench --yes")
-	require.ErrorContains(t, err, "r1 failed with 1.0")
+	_, err := s.laptop.Try("STARLING_PASSPHRASE='" + passphrase + "' starling ship ./bad --version 1.0 --quick --yes")
+	require.ErrorContains(t, err, "r1 failed to update to 1.0")
 	alone("0.9")
-	s.ship("1.1", "--bench")
+	s.ship("1.1", "--quick")
 	alone("1.1")
 	r.Type("sudo starling rollback --local")
 	alone("0.9")
 	st, err := status(r)
 	require.NoError(t, err)
 	require.Equal(t, "its own program", st.Here[0].Running.String())
-	s.ship("1.2", "--bench")
+	s.ship("1.2", "--quick")
 	alone("1.2")
 	r.Type(line + " --undo")
 	alone("0.9")

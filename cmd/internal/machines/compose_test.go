@@ -120,7 +120,7 @@ func (s composeSwarm) received() (bytes int) {
 
 func (s composeSwarm) goodReleases() {
 	s.ship("1.0", true, "")
-	s.laptop.Type("starling begin --voters 1 --yes")
+	s.laptop.Type("starling bootstrap --voters 1 --yes")
 	s.arrives("1.0")
 	s.allRun("1.0")
 	whole := s.received()

@@ -15,7 +15,7 @@ import (
 )
 
 // quickly holds the flags for a rollout that takes seconds.
-const quickly = " --bench --watch 1s --wave-watch 0s --final-watch 0s --min-healthy 3s --waves 100% --detach"
+const quickly = " --quick --soak 1s --wave-soak 0s --final-soak 0s --min-healthy 3s --waves 100% --detach"
 
 // withPodman configures podman for machines that cannot raise resource limits and have no cgroup
 // controllers. The laptop's user shares root's images.
@@ -97,7 +97,7 @@ func (s *swarm) cutContainers(good bool, cuts []string) {
 	}
 	kept := "1"
 	ship(kept, true)
-	s.laptop.Type("starling begin --voters 1")
+	s.laptop.Type("starling bootstrap --voters 1")
 	s.arrives(kept)
 	for i, cut := range cuts {
 		version, file, end := strconv.Itoa(i+2), "/cut-back", "reverted"

@@ -19,8 +19,8 @@ func TestHostile(t *testing.T) {
 	t.Parallel()
 	s.Boot(s.all()...)
 	s.found()
-	s.ship("1.0", "--bench")
-	s.laptop.Type("starling begin --voters 1")
+	s.ship("1.0", "--quick")
+	s.laptop.Type("starling bootstrap --voters 1")
 	r := s.robots[0]
 	s.arrives("1.0")
 	require.Contains(t, r.Run("cat /proc/$(pgrep --full '^sleep infinity 1.0')/cgroup"), "/starling-app-", "it has a cgroup of its own")
@@ -37,7 +37,7 @@ func TestHostile(t *testing.T) {
 		version := fmt.Sprintf("1.%d", i+1)
 		s.laptop.Run("mkdir -p build && cat >build/run <<'END' && chmod +x build/run\n#!/bin/sh\n" + x.run + "\nEND")
 		began := time.Now()
-		s.shipBy("starling ship ./build --version " + version + " --bench --detach")
+		s.shipBy("starling ship ./build --version " + version + " --quick --detach")
 		s.Until(5*time.Minute, "the robot is back from a program that "+x.what, func() error {
 			st, err := status(s.laptop)
 			if err != nil {

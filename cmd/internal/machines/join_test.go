@@ -39,7 +39,7 @@ func TestJoinLater(t *testing.T) {
 	require.Contains(t, r.Run("sudo starling join old.json --service --adopt nav.service"), "joins by itself")
 	statusShows("this machine has no network")
 	r.Address("10.77.0.11/24")
-	statusShows("then on this robot: sudo starling join INVITE --service")
+	statusShows("then run on this robot: sudo starling join INVITE --service")
 	_, err := r.Try("sudo starling join old.json --service")
 	require.ErrorContains(t, err, "exit status 9")
 
@@ -49,7 +49,7 @@ func TestJoinLater(t *testing.T) {
 	r.Cut()
 	r.Address("10.77.0.11/24")
 	s.Boot(r)
-	statusShows("view of")
+	statusShows("\nSeen by ")
 	require.NoFileExists(t, r.Path("/var/lib/starling/pending-invite"))
 	r.Run("systemctl is-active nav.service")
 }

@@ -20,7 +20,7 @@ import (
 func TestLimits(t *testing.T) {
 	out := inQemu(t, "limits.sh", 9*time.Minute, "-no-reboot")
 	for what, want := range map[string]string{
-		"all memory": "more memory than it may have", "more than its limit": "more memory than it may have", "too many tasks": "Cannot fork",
+		"all memory": "out of memory", "more than its limit": "out of memory", "too many tasks": "Cannot fork",
 		"another device": "nvme0n1.*Operation not permitted", "a container above its limit": "memory",
 	} {
 		result := regexp.MustCompile("RESULT " + what + ": .*").Find(out)

@@ -20,7 +20,7 @@ import (
 var seed = flag.Uint64("day.seed", 0, "seed of TestLongDay, as a failed run printed it; 0 takes a new one")
 
 // quick holds the flags for a rollout that passes every stage in about a minute.
-const quick = "--bench --min-healthy 30s --soak 35s --waves 100% --batch 40% --wave-soak 5s --final-soak 5s"
+const quick = "--quick --min-healthy 30s --soak 35s --waves 100% --batch 40% --wave-soak 5s --final-soak 5s"
 
 // A longDay is a swarm that suffers faults during a series of rollouts.
 type longDay struct {
@@ -91,8 +91,8 @@ func TestRestart(t *testing.T) {
 	t.Parallel()
 	d.Boot(d.all()...)
 	d.found()
-	d.ship("1.0", "--bench")
-	d.laptop.Type("starling begin --voters 1")
+	d.ship("1.0", "--quick")
+	d.laptop.Type("starling bootstrap --voters 1")
 	d.restart(d.robots[0])
 	require.Empty(t, d.died, "applications that died with the daemon")
 }

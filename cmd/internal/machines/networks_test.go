@@ -60,7 +60,7 @@ func TestNetworks(t *testing.T) {
 }
 
 // atOnce holds the flags that update all robots in one batch.
-const atOnce = "--bench --canary 0% --canary-min 0 --waves 100% --batch 100% --min-healthy 5s --wave-soak 0s --final-soak 0s --detach"
+const atOnce = "--quick --canary 0% --canary-min 0 --waves 100% --batch 100% --min-healthy 5s --wave-soak 0s --final-soak 0s --detach"
 
 // lateCard boots a robot without a network, and connects it after its daemon has reported that.
 func lateCard(s *swarm) {

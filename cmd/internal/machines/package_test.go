@@ -74,7 +74,7 @@ func TestPackage(t *testing.T) {
 	adopt(s.robots[0])
 	s.robots[1].Type(s.readme(joinSwarm))                // join again
 	s.each("! ls /etc/systemd/system/starling*.service") // the package's units are used
-	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling begin --voters 1 --yes"); return err })
+	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling bootstrap --voters 1 --yes"); return err })
 	s.wholeAgain("at first")
 	s.ship("1.0", quickly)
 	s.arrives("1.0")
@@ -107,11 +107,11 @@ func TestPackage(t *testing.T) {
 	r := s.robots[0]
 	install("1.1.0", r)
 	r.Run("sudo mkdir -p /var/lib/starling/maps && sudo mount --bind /opt/nav /var/lib/starling/maps")
-	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /opt/nav/run"), "all of /var/lib/starling is left")
+	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /opt/nav/run"), "/var/lib/starling was not removed, because it contains the mount points")
 
 	r = s.robots[1]
 	install("1.1.0", r)
 	write(r, "/etc/systemd/system/starlingd.service", "[Service]\nExecStart=/opt/starling/starlingd\n")
 	write(r, "/var/lib/starling/key", "")
-	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /var/lib/starling/key"), "not this package's")
+	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /var/lib/starling/key"), "not from this package")
 }

@@ -39,6 +39,6 @@ func TestProvisioning(t *testing.T) {
 	require.Contains(t, hand.Run(play), "changed=3")
 	require.Contains(t, hand.Run(play), "changed=0")
 	shows(card, "ls /boot/firmware", "starling.deb")
-	s.laptop.Type("starling begin --voters 1 --yes")
+	s.laptop.Type("starling bootstrap --voters 1 --yes")
 	s.wholeAgain("after both")
 }

@@ -11,9 +11,9 @@ import (
 const (
 	makeSwarm = iota // on the laptop; starts its node
 	makeInvite
-	joinSwarm // on each robot
-	adoptUnit // on each robot
-	beginFew  // on the laptop, for a swarm of fewer than four robots
+	joinSwarm    // on each robot
+	adoptUnit    // on each robot
+	bootstrapFew // on the laptop, for a swarm of fewer than four robots
 	shipFirst
 	steps
 )

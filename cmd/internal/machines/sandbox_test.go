@@ -37,8 +37,8 @@ func TestSandbox(t *testing.T) {
 	s.Boot(s.all()...)
 	s.found()
 	write(s.laptop, "/opt/build/run", "#!/bin/sh\n"+tell+"program\nexec sleep infinity\n")
-	s.shipBy("starling ship /opt/build --version 1.0 --bench")
-	s.laptop.Type("starling begin --voters 1")
+	s.shipBy("starling ship /opt/build --version 1.0 --quick")
+	s.laptop.Type("starling bootstrap --voters 1")
 	s.arrives("1.0")
 
 	t.Log(lastLines(r.Run("sudo systemd-analyze security --threshold=40 starlingd"), 2))

@@ -43,7 +43,7 @@ func agentSwarm(t *testing.T, robots int) *swarm {
 	install("1.0.0", s.all()...)
 	s.found()
 	if robots < 4 {
-		s.laptop.Type("starling begin --voters 1 --yes")
+		s.laptop.Type("starling bootstrap --voters 1 --yes")
 	}
 	s.wholeAgain("at first")
 	write(s.laptop, "/opt/build/run", "#!/bin/sh\necho >>/starts\nexec sleep infinity\n")
@@ -98,7 +98,7 @@ func TestSelfUpdate(t *testing.T) {
 	mistaken := func() {
 		s.Until(5*time.Minute, "all hear each other", s.whole)
 		_, err := s.laptop.Try(unlocked + "starling ship --component agent /opt/overlay --version 9 --yes" + quickly)
-		require.ErrorContains(t, err, "component agent is Starling itself")
+		require.ErrorContains(t, err, "component agent is reserved for Starling itself")
 	}
 	mistaken()
 	broken("ends", "1.0.1", "1.0.0")
@@ -106,7 +106,7 @@ func TestSelfUpdate(t *testing.T) {
 	s.over("1.1.0", "done")
 	s.agentsAre("1.1.0")
 	require.Regexp(t, `r1 .* 1\.0 +committed .* 1\.1\.0 `, s.laptop.Run("starling node ls"))
-	require.Contains(t, s.robots[0].Run("sudo starling lock show"), "app is open", "it is still the only component")
+	require.Contains(t, s.robots[0].Run("sudo starling lock show"), "app is unlocked", "it is still the only component")
 	mistaken()
 	s.shipAgent("/opt/1.0.0.deb", "1.0.0")
 	s.over("1.0.0", "done")

@@ -29,8 +29,8 @@ func TestSupervise(t *testing.T) {
 	s.laptop.Type(s.readme(makeInvite))
 	s.laptop.CopyTo("invite.json", r)
 	r.Run("sudo systemctl start nav")
-	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling begin --voters 1 --yes"); return err })
-	for _, x := range [][3]string{{"good", "done", ""}, {"broken", "reverted", "ends or hangs"}, {"other", "reverted", "calls node.Supervise"}} {
+	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling bootstrap --voters 1 --yes"); return err })
+	for _, x := range [][3]string{{"good", "done", ""}, {"broken", "reverted", "exits or hangs"}, {"other", "reverted", "does not call node.Supervise"}} {
 		s.shipBy("starling ship /opt/" + x[0] + " --version " + x[0] + quickly)
 		require.Contains(t, s.over(x[0], x[1]), x[2])
 	}

@@ -79,7 +79,7 @@ func (s *swarm) all() []*Machine { return append([]*Machine{s.laptop}, s.robots.
 // found creates the swarm as described in the README.
 func (s *swarm) found() {
 	s.t.Helper()
-	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Once more", passphrase, "assphrase", passphrase)
+	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Repeat the passphrase", passphrase, "assphrase", passphrase)
 	s.answers()
 	const uses = 6 // the use limit of the README's invitation
 	for i, r := range s.robots {
@@ -88,7 +88,7 @@ func (s *swarm) found() {
 			s.laptop.Type(s.readme(makeInvite))
 			s.laptop.CopyTo("invite.json", s.robots[i:]...)
 		}
-		r.Type(s.readme(joinSwarm), "Which group", "")
+		r.Type(s.readme(joinSwarm), "Which Unix group", "")
 	}
 }
 

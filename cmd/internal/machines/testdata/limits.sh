@@ -6,7 +6,7 @@ export HOME=/root STARLING_PASSPHRASE="correct horse"
 laptop() { STARLING_HOME=/root/laptop starling "$@"; }
 await() { until "$@" >/dev/null 2>&1; do sleep 2; done; }
 lists() { laptop node ls | grep -E "$1"; }
-ship() { laptop ship "$@" --yes --bench --watch 1s --wave-watch 0s --final-watch 0s --min-healthy 2m --waves 100%; }
+ship() { laptop ship "$@" --yes --quick --soak 1s --wave-soak 0s --final-soak 0s --min-healthy 2m --waves 100%; }
 program() { printf '#!/bin/sh\n%s\n' "$1" >build/run && chmod +x build/run; }
 
 mkdir -p build /etc/starling
@@ -18,7 +18,7 @@ program 'exec sleep infinity'
 ship ./build --version 1
 laptop invite
 starling join invite.json --service --adopt none
-laptop begin --voters 1 --yes
+laptop bootstrap --voters 1 --yes
 await lists ' 1 +committed'
 node=$(pgrep --exact starlingd)
 

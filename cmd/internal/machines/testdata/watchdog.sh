@@ -8,7 +8,7 @@ await() { until "$@" >/dev/null 2>&1; do sleep 2; done; }
 lists() { laptop node ls | grep -E "$1"; }
 ship() {
   printf '#!/bin/sh\n%s\n' "$2" >build/run && chmod +x build/run && sync
-  laptop ship ./build --version "$1" --yes --bench --min-healthy 2m --detach
+  laptop ship ./build --version "$1" --yes --quick --min-healthy 2m --detach
 }
 
 for module in watchdog softdog; do busybox insmod /lib/modules/*/kernel/drivers/watchdog/$module.ko; done
@@ -31,7 +31,7 @@ await laptop node ls
 ship 1 'exec sleep infinity'
 laptop invite
 starling join invite.json --service --adopt none --watchdog 20s
-laptop begin --voters 1 --yes
+laptop bootstrap --voters 1 --yes
 await lists ' 1 +committed'
 ship 2 'echo -1 >/proc/sys/kernel/sched_rt_runtime_us; exec chrt --fifo 99 sh -c "while :; do :; done"'
 sleep 600
