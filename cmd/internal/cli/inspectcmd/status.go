@@ -27,7 +27,6 @@ robot's own programs and their logs.
 With --verbose, the summary also shows blocked releases, upload counters, rate
 limits, peer faults, TCP congestion control and the swarm state's version.`,
 		Example: `  starling status
-  starling status -v
   starling status --json
   starling status --watch`,
 		Args: cobra.NoArgs,
