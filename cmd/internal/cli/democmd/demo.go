@@ -39,7 +39,8 @@ exit status is 0 only if all checks pass.`,
 		Example: `  starling demo
   starling demo --robots 20 --json
   starling demo --keep`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: cli.Endless, // the demo has its own, longer timeout
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.JSON, o.Rules, o.HistoryBytes = c.JSON, c.PrometheusRules, uicmd.LiveHistoryBytes
 			return demo.Run(cmd.Context(), o, cmd.OutOrStdout(), cmd.ErrOrStderr())
