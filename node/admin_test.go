@@ -86,6 +86,6 @@ func TestManyRevocationsWarnOfRobotsThatLookDead(t *testing.T) {
 	for i, m := range s.robots {
 		r, err := s.op.Revoke(s.ctx, member.ID(m.cfg.Name))
 		require.NoError(t, err)
-		require.Equal(t, i == gossip.MaxKeys-1, strings.Contains(r.Text, "may look dead until 6s after the last"), r.Text)
+		require.Equal(t, i == gossip.MaxKeys-1, strings.Contains(r.Text, "may appear offline for up to 6s after the last"), r.Text)
 	}
 }

@@ -35,7 +35,7 @@ func TestARobotWaitsInLineForAQuorum(t *testing.T) {
 	late := enter("b02")
 	s.wait("it is told to wait", func() bool { return late.joiner.Queued.Load() })
 	require.False(t, late.cluster.IsReady())
-	require.Contains(t, late.Status().Summary, "waits until the deciding robots know it")
+	require.Contains(t, late.Status().Summary, "too few voters are reachable to confirm the new member")
 	require.Less(t, s.op.cluster.ReadyView().Order.Roster.Epoch, s.op.cluster.ReadyView().RosterRef.Epoch)
 
 	cfg := first.cfg
@@ -64,14 +64,14 @@ func TestTheOperatorSeesWhoWasTurnedAwayOrRenamed(t *testing.T) {
 	warned := func(of *Node, code string) string {
 		for _, w := range of.Status().Warnings {
 			if w.Code == code {
-				return w.Text + " → " + w.Next
+				return w.Text + "; hint: " + w.Next
 			}
 		}
 		return ""
 	}
 	first := s.start(config("first", "r01", once))
 	s.wait("the first", first.cluster.IsReady)
-	require.Contains(t, warned(first.Node, "installs_nothing"), "no release is installed on this robot", "it has no component")
+	require.Contains(t, warned(first.Node, "installs_nothing"), "this robot installs no releases", "it has no component")
 
 	for range 2 {
 		late, err := New(config("late", "r02", once))
@@ -79,8 +79,8 @@ func TestTheOperatorSeesWhoWasTurnedAwayOrRenamed(t *testing.T) {
 		require.ErrorIs(t, late.Run(s.ctx), ErrRefused)
 		require.NoError(t, late.Close())
 	}
-	require.Contains(t, warned(s.op.Node, "not_let_in"), "r02 asked to join and was not let in: its invite has been used up (")
-	require.Contains(t, warned(s.op.Node, "not_let_in"), "→ starling invite")
+	require.Contains(t, warned(s.op.Node, "not_let_in"), "r02 was not allowed to join: its invite has no uses left (")
+	require.Contains(t, warned(s.op.Node, "not_let_in"), "hint: create a new invite with starling invite")
 	turned := 0
 	for _, e := range s.op.Events(0) {
 		if e.Kind == "not-let-in" {
@@ -99,5 +99,5 @@ func TestTheOperatorSeesWhoWasTurnedAwayOrRenamed(t *testing.T) {
 	s.wait("the second", second.cluster.IsReady)
 	require.Equal(t, member.ID("r01-2"), second.cluster.ReadyView().ID)
 	require.Empty(t, warned(second.Node, "installs_nothing"), "it is no robot")
-	require.Contains(t, warned(s.op.Node, "name_taken"), "a second robot calls itself r01, and is r01-2 in this swarm")
+	require.Contains(t, warned(s.op.Node, "name_taken"), "the name r01 was already in use, so the new robot joined as r01-2")
 }

@@ -51,7 +51,9 @@ func TestOperatorSeesTheWholeCause(t *testing.T) {
 		}
 		return ""
 	}
-	s.wait("a voter names the command", func() bool { return strings.Contains(reason(other), "on the operator's laptop: starling node show") })
+	s.wait("a voter names the command", func() bool {
+		return strings.Contains(reason(other), "on the operator's laptop, run: starling node show")
+	})
 	_, err = other.rpc.Call(s.ctx, canary.cluster.Key(), "/starling/cause/1", []byte("app"), 8<<10)
 	require.Error(t, err)
 

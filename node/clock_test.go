@@ -40,7 +40,7 @@ func TestAWrongClockSignsNothing(t *testing.T) {
 
 	_, err = n.Invite(ctx, InviteRequest{})
 	require.ErrorIs(t, err, verified.ErrClock)
-	require.ErrorContains(t, err, "it says "+time.Now().Format(time.DateOnly))
+	require.ErrorContains(t, err, "the clock shows "+time.Now().Format(time.DateOnly))
 	require.ErrorIs(t, n.Begin(ctx, 1), verified.ErrClock)
 	require.False(t, admin.BootstrapsAutomatically(n.cluster.ReadyView()))
 	require.True(t, slices.ContainsFunc(n.Status().Warnings, func(w Warning) bool { return w.Code == "clock" }))

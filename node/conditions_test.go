@@ -26,14 +26,14 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 	s.rollOut(rel)
 	s.wait("the robot waits", func() bool {
 		st := m.Status()
-		return len(st.Here) == 1 && st.Here[0].Reason == component.WaitingPrefix+"nobody says that it is charging"
+		return len(st.Here) == 1 && st.Here[0].Reason == component.WaitingPrefix+"unset condition: charging"
 	})
 	id := string(m.cluster.ReadyView().ID)
 	s.wait("the operator's node knows why", func() bool {
 		x, err := s.op.Explain(id)
 		return err == nil && x.Code == "fetch_waits"
 	})
-	require.Equal(t, "nobody says that it is charging", m.Status().Transfer.Waits)
+	require.Equal(t, "unset condition: charging", m.Status().Transfer.Waits)
 	_, err := m.SetConditions(ConditionsRequest{Words: map[Condition]bool{Idle: true}, Seconds: 60})
 	require.ErrorIs(t, err, ErrRequest)
 	c, err := m.SetConditions(ConditionsRequest{Words: map[Condition]bool{Charging: true}, Seconds: 600})
@@ -61,7 +61,7 @@ func TestAStickNeedsNoCondition(t *testing.T) {
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
-	why := component.WaitingPrefix + "no interface wlan77 with an address is here, nobody says that it is charging"
+	why := component.WaitingPrefix + "no IP address on interface wlan77, unset condition: charging"
 	s.wait("the robot waits", func() bool { return len(m.Status().Here) == 1 && m.Status().Here[0].Reason == why })
 	_, err := m.Import(s.ctx, star)
 	require.NoError(t, err)

@@ -94,7 +94,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	require.Empty(t, o.Programs[0].Probes[0].Text, "it may not have logs")
 
 	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", own.EncodeRequest(), own.MaxBytes)
-	require.ErrorContains(t, s.op.rpc.DescribeFailure(s.ctx, "r01", err), "r01 runs an older Starling")
+	require.ErrorContains(t, s.op.rpc.DescribeFailure(s.ctx, "r01", err), "r01 runs an older version of Starling")
 	r02.stop()
 	<-r02.gone
 	_, err = s.op.Own(s.ctx, "r02")

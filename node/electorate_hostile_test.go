@@ -122,14 +122,14 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 				c       *rollout.SetVoters
 				because string
 			}{
-				{c, "answered"}, {&rollout.SetVoters{Remove: &out}, "nobody is to enter"}, {&rollout.SetVoters{Add: &in}, "4 voters are enough"},
+				{c, "responded"}, {&rollout.SetVoters{Remove: &out}, "the change adds no voter"}, {&rollout.SetVoters{Add: &in}, "the swarm already has 4 voters"},
 			} {
 				if err := s.expectRefusal(leader, m, ask.c, ask.because); err != nil {
 					return err
 				}
 			}
 		}
-		if err := s.expectRefusal(honest, leader, c, "only the leader may ask"); err != nil {
+		if err := s.expectRefusal(honest, leader, c, "only the leader may request an endorsement"); err != nil {
 			return err
 		}
 		c.Endorse(state, leader.cluster.PrivateKey)
@@ -143,7 +143,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 		// A non-voter cannot invite a voter.
 		b, err := friend.voter.RequestSeat(s.ctx, honest.cluster.Key(), electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: "x-v2"})
 		if err == nil {
-			require.Contains(t, b.Refusal, "does not vote")
+			require.Contains(t, b.Refusal, "not from a voter")
 		}
 		return err
 	})

@@ -47,6 +47,6 @@ func TestAForkIsFoundByGossip(t *testing.T) {
 	})
 	for i, n := range []*testNode{s.op, base} {
 		require.Equal(t, truths[i].Order.Digest(), n.cluster.ReadyView().Order.Digest(), "what was there first stays")
-		require.ErrorContains(t, n.host.Permits.Request(s.ctx, "app", manifest.Ref{}, false), "two different decisions")
+		require.ErrorContains(t, n.host.Permits.Request(s.ctx, "app", manifest.Ref{}, false), "conflicting swarm states")
 	}
 }

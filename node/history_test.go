@@ -13,6 +13,6 @@ func TestARobotsHistoryBeginsWithWhatWasDecidedBefore(t *testing.T) {
 	s.wait("an order", func() bool { return s.op.cluster.ReadyView().Order != nil })
 	r := s.addRobot("r01")
 	s.wait("the beginning in the robot's history", func() bool {
-		return slices.ContainsFunc(r.Events(0), func(e Event) bool { return e.Text == "these decide for the swarm: op" })
+		return slices.ContainsFunc(r.Events(0), func(e Event) bool { return e.Text == "the voters are now op" })
 	})
 }

@@ -63,7 +63,7 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 		w := m.Status().Warnings
 		i := slices.IndexFunc(w, func(w Warning) bool { return w.Code == "level_waits" })
 		require.GreaterOrEqual(t, i, 0, "%v", w)
-		require.Contains(t, w[i].Text, "op (reads 1)")
+		require.Contains(t, w[i].Text, "op (supports level 1)")
 	}
 	require.Nil(t, s.op.Status().FeatureLevel, "it is all that the laptop reads")
 
@@ -109,7 +109,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	level := func(m *testNode) uint { return m.cluster.ReadyView().Order.Level }
 	err := s.op.RaiseLevel(s.ctx, order.Level)
 	require.ErrorIs(t, err, ErrProposal)
-	require.ErrorContains(t, err, fmt.Sprintf("waits for op (reads %d)", order.Level-1))
+	require.ErrorContains(t, err, fmt.Sprintf("waiting for op (supports level %d)", order.Level-1))
 
 	s.op.stop()
 	<-s.op.gone
@@ -150,7 +150,7 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	require.ErrorIs(t, robot.RaiseLevel(s.ctx, order.Level), ErrNotOperator)
 	ask := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: order.Level}
 	require.ErrorIs(t, s.op.Propose(s.ctx, ask), ErrRequest, "whoever may use the socket may say that")
-	require.ErrorContains(t, robot.admin.Proposer.Submit(s.ctx, ask), "only an operator's node may ask")
+	require.ErrorContains(t, robot.admin.Proposer.Submit(s.ctx, ask), "only an operator's node may raise the feature level")
 	require.EqualValues(t, order.Level-1, level(s.op))
 	require.NoError(t, s.op.RaiseLevel(s.ctx, order.Level))
 	for _, n := range append(s.robots, s.op) {

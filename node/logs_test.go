@@ -27,9 +27,9 @@ func TestLogsBetweenMembers(t *testing.T) {
 	require.Equal(t, canonical.Encode(EvidencePiece{Format: 1, Refusal: diagnostics.OperatorsOnly}), data)
 
 	_, err = s.op.rpc.CallBulk(s.ctx, r01, "/starling/logs/2", nil, 1<<20)
-	require.ErrorContains(t, err, "r01 runs an older Starling")
+	require.ErrorContains(t, err, "r01 runs an older version of Starling")
 
 	page, err := s.op.Logs(s.ctx, &LogsRequest{Node: "r01"})
 	require.NoError(t, err)
-	require.Equal(t, "an application runs this node, and has its log", page.Logs[0].Unread)
+	require.Equal(t, "this node is embedded in an application; see that application's log", page.Logs[0].Unread)
 }

@@ -41,7 +41,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	bare := s.addRobot("r04")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	_, err := s.robots[0].programs.Find("")
-	require.ErrorContains(t, err, "say which component: app or maps")
+	require.ErrorContains(t, err, "specify a component: app or maps")
 
 	maps := publish("maps", "1.1.0")
 	app := publish("app", "1.1.0", manifest.Need{Component: "maps", Counter: maps.Counter})
@@ -69,8 +69,8 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 		require.NoError(t, err)
 		return x
 	}
-	s.wait("the operator hears why", func() bool { return explained(s.robots[0]).Text == "app: r01 "+why })
-	const never = "r04 can never run 1.1.0: it has no maps, and app 1.1.0 needs maps 1.1.0"
+	s.wait("the operator hears why", func() bool { return explained(s.robots[0]).Text == "app: r01 is deferred: it "+why })
+	const never = "r04 cannot install 1.1.0: it has no maps, and app 1.1.0 needs maps 1.1.0"
 	s.wait("and who never can", func() bool { return explained(bare).Text == never })
 	s.wait("and of all four", func() bool { r := s.op.Status().Rollout; return r != nil && r.Counts.Deferred == 4 })
 	r := s.op.Status().Rollout
@@ -78,7 +78,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	x, err := s.op.Explain("")
 	require.NoError(t, err)
 	details := strings.Join(x.Details, "\n")
-	require.Contains(t, details, "r02 "+why)
+	require.Contains(t, details, "r02 is deferred: it "+why)
 	require.Contains(t, details, never)
 
 	// A rollback does not wait for required components.

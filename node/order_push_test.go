@@ -49,7 +49,7 @@ func TestPushedOrdersAndDocumentsAreVerified(t *testing.T) {
 	require.Error(t, push(s.op.cluster.Key(), metadata.OrderPush{Release: release, Plan: forged}))
 	require.Error(t, push(s.op.cluster.Key(), metadata.OrderPush{Release: []byte("unsigned"), Plan: signed}))
 	require.ErrorIs(t, stored(), verified.ErrNoDocument)
-	require.ErrorContains(t, push(s.op.cluster.Key(), metadata.OrderPush{Genesis: signed}), "genesis refused")
+	require.ErrorContains(t, push(s.op.cluster.Key(), metadata.OrderPush{Genesis: signed}), "bootstrap document rejected")
 	require.ErrorIs(t, push(s.op.cluster.Key(), metadata.OrderPush{Order: make([]join.Proof, 2)}), canonical.ErrMalformed)
 	require.Nil(t, robot.cluster.ReadyView().Order)
 

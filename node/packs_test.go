@@ -74,7 +74,7 @@ func TestAPackComesInAFile(t *testing.T) {
 		in, err := s.robots[0].Import(s.ctx, carried)
 		require.NoError(t, err)
 		require.Equal(t, 1, in.Packs)
-		require.Contains(t, in.Text, "packs that lead to it: 1")
+		require.Contains(t, in.Text, "delta packs imported: 1")
 		require.Equal(t, b.Packs()[0].Bytes(), room(), "the image is here")
 	})
 	require.Equal(t, 3, s.countWithEvent("patched"), "all but the one that has the image from the file")

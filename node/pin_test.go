@@ -38,7 +38,7 @@ func TestAPinnedRobotStays(t *testing.T) {
 	}
 	x, err := s.op.Explain(string(id))
 	require.NoError(t, err)
-	require.Contains(t, x.Text, "keeps 1.0.0: it is pinned to 1.0.0: on show")
+	require.Contains(t, x.Text, "stays on 1.0.0 because it is pinned to 1.0.0: on show")
 	require.NoError(t, s.op.SetLabels(s.ctx, id, map[string]string{member.PinLabel("app"): ""}))
 	s.wait("it comes along", s.all("1.1.0"))
 }

@@ -25,7 +25,7 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
-	why := "nobody says that it is charging (by the plan)"
+	why := "unset condition: charging (rollout plan)"
 	s.wait("each robot waits", func() bool {
 		for _, r := range s.robots {
 			if here := r.Status().Here; len(here) != 1 || here[0].Reason != component.WaitingPrefix+why {
@@ -34,7 +34,7 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 		}
 		return true
 	})
-	text := "the plan of rollout 1 narrows transfers while it is open: at most 1 MiB/s up, 8 MiB/s down, fetching only when charging and idle"
+	text := "rollout 1 limits transfers while it is in progress: at most 1 MiB/s up, 8 MiB/s down, downloading only when charging and idle"
 	for _, m := range append(s.robots, s.op) {
 		s.wait("it heeds the plan", func() bool { return m.Status().Transfer.MaxDown == 8<<20 })
 		m := m.Status().Transfer

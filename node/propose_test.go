@@ -172,6 +172,6 @@ func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
 	v.Order, o.Roster.Epoch, o.Roster.Digest = &o, v.RosterRef.Epoch-1, v.Roster.Previous
 	x := rollout.Extract{Trust: v.Trust.Ref().Digest, Roster: v.RosterRef}
 	err := s.op.admin.Proposer.ProposeOnce(s.ctx, &v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{Extract: x}})
-	require.ErrorContains(t, err, "not yet decided")
+	require.ErrorContains(t, err, "has not been published yet")
 	require.NotErrorIs(t, err, ErrProposal, "it is asked again")
 }

@@ -118,7 +118,7 @@ func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
 	s.wait("the leader says what it lacks", func() bool {
 		err := s.op.admin.Proposer.ProposeOnce(s.ctx, s.op.cluster.ReadyView(), d)
 		require.Error(t, err)
-		return strings.Contains(err.Error(), "has not got what is to be published")
+		return strings.Contains(err.Error(), "the leader cannot download the documents to publish")
 	})
 	require.NoError(t, s.op.SetLabels(s.ctx, "r01", map[string]string{"site": "north"}))
 	s.wait("r01 has its label", func() bool { return s.robots[1].cluster.ReadyView().Roster.ByID("r01").Labels["site"] == "north" })

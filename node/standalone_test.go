@@ -151,7 +151,7 @@ func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 	r.until("back on 1.0.0", func(s component.Snapshot) bool {
 		return s.Phase == member.Reverted && s.Running.Version == "1.0.0" && s.Healthy > 0
 	})
-	require.Contains(t, r.node.programs.Components[0].Status().Reason, "not healthy for")
+	require.Contains(t, r.node.programs.Components[0].Status().Reason, "did not stay healthy for")
 	require.Regexp(t, `^(1\.1\.0\n)?1\.0\.0\n$`, r.ran(), "a busy machine may not get to 1.1.0 in the second that it has")
 	link, err := os.Readlink(filepath.Join(r.cfg.Dir, "slots", "app", "current"))
 	require.NoError(t, err)
@@ -179,7 +179,7 @@ func TestTheLastWordsOfAPayloadAreReported(t *testing.T) {
 	require.Equal(t, "starting\nno such camera: /dev/video0\n", string(data))
 	noted := false
 	for _, e := range r.node.history.Since(0) {
-		noted = noted || (e.Kind == "payload-ended" && e.Text == "app ended: exit status 3: no such camera: /dev/video0; its log is "+here.Log)
+		noted = noted || (e.Kind == "payload-ended" && e.Text == "app ended: exit status 3: no such camera: /dev/video0; log: "+here.Log)
 	}
 	require.True(t, noted)
 }

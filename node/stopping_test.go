@@ -63,7 +63,7 @@ func TestGoodbyeReachesTheOthers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(s.ctx, 20*time.Second) // gossip alone may take 10 seconds
 	defer cancel()
 	require.NoError(t, s.robots[1].Leave(ctx))
-	require.ErrorContains(t, s.robots[1].host.Permits.Request(ctx, "app", manifest.Ref{}, false), "being switched off")
+	require.ErrorContains(t, s.robots[1].host.Permits.Request(ctx, "app", manifest.Ref{}, false), "is shutting down")
 	s.wait("r02 has left", func() bool {
 		g, ok := s.op.cluster.Gossip.Lookup(gone)
 		h, _, heard := s.op.reports.Health.Newest(gone, "app")

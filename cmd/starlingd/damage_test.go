@@ -159,7 +159,7 @@ func (s *swarm) outcome(r *robot) (then, said string) {
 		return "", ""
 	}
 	if i := slices.IndexFunc(st.Warnings, func(w node.Warning) bool { return urgent[w.Code] }); i >= 0 {
-		return "waits", st.Warnings[i].Text + " → " + st.Warnings[i].Next
+		return "waits", st.Warnings[i].Text + "; hint: " + st.Warnings[i].Next
 	}
 	if st.Joined && s.settled("1.0.0") {
 		return "back", ""

@@ -45,18 +45,18 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 		errors []string
 	}{
 		{[]string{"--version"}, 0, "starlingd ", nil},
-		{[]string{"--help"}, 0, "", []string{"exit codes:", "12  another instance"}},
+		{[]string{"--help"}, 0, "", []string{"exit codes:", "12  another process"}},
 		{[]string{"--what"}, 2, "", []string{"-what"}},
 		{[]string{"stray"}, 2, "", []string{`"stray"`}},
-		{nil, 2, "", []string{"dir is missing", "next: name the configuration: starlingd --config "}},
+		{nil, 2, "", []string{"dir is missing", "hint: pass the configuration file with --config "}},
 		{[]string{"--config", filepath.Join(dir, "none.yaml")}, 2, "", []string{"none.yaml", "--config"}},
-		{[]string{"--config", typo}, 2, "", []string{"typo.yaml", ":3:3:", "gosip", "^", "next: "}},
+		{[]string{"--config", typo}, 2, "", []string{"typo.yaml", ":3:3:", "gosip", "^", "hint: "}},
 		{[]string{"--config", good, "--check"}, 0, "would join swarm orchard-3", nil},
-		{[]string{"--config", good, "--check", "--print"}, 0, "\nreserve: 64MiB\n", []string{"is good"}},
+		{[]string{"--config", good, "--check", "--print"}, 0, "\nreserve: 64MiB\n", []string{"the configuration is valid"}},
 		{[]string{"--config", pasted, "--check"}, 2, "", []string{"pasted.yaml:3:1: a second document"}},
-		{[]string{"--config", pasted, "--started-by", "starlingd", "--check"}, 0, "is good", nil},
+		{[]string{"--config", pasted, "--started-by", "starlingd", "--check"}, 0, "the configuration is valid", nil},
 		{[]string{"--config", alone, "--check"}, 2, "", []string{"starling join FILE"}},
-		{[]string{"--config", alone}, 2, "", []string{"belongs to no swarm yet", "next: starling join FILE"}},
+		{[]string{"--config", alone}, 2, "", []string{"has not joined a swarm yet", "hint: starling join FILE"}},
 	} {
 		t.Run(strings.Join(tt.args, " "), func(t *testing.T) {
 			var out, errs bytes.Buffer

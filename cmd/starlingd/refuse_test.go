@@ -32,9 +32,9 @@ func TestAPortThatIsTaken(t *testing.T) {
 			file := write(t, filepath.Join(dir, "robot.yaml"), "dir: state\njoin: invite\nbase: true\n"+listen)
 			var out, errs bytes.Buffer
 			require.Equal(t, 2, run([]string{"--config", file}, nil, &out, &errs))
-			require.Contains(t, errs.String(), "the port is taken by another process")
+			require.Contains(t, errs.String(), "the port is in use by another process")
 			require.Contains(t, errs.String(), taken.Addr().String())
-			require.Contains(t, errs.String(), "next: stop the other process, or choose another port under listen:")
+			require.Contains(t, errs.String(), "hint: stop the other process, or set another port with listen:")
 		})
 	}
 }
