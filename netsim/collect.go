@@ -133,12 +133,13 @@ func (w *World) releaseTargets() map[string]map[string]bool {
 	return goals
 }
 
-// nameRobots replaces the roster indexes in a rollout's reason with robot names.
+// nameRobots returns a rollout's reason in its display wording, with robot names in place of roster
+// indexes.
 func (w *World) nameRobots(reason string) string {
 	for _, m := range w.machines() {
 		if v := m.lastView(); v != nil && v.Roster != nil {
 			return rollout.Named(reason, v.Roster)
 		}
 	}
-	return reason
+	return rollout.Named(reason, nil)
 }

@@ -69,12 +69,12 @@ func TestUnmet(t *testing.T) {
 		"active, one is behind":  {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1) }, []string{"active 1.1: cart-2 runs 1.0"}},
 		"active, one may be":     {scenario.Expect{Active: []scenario.Ref{"1.1"}, LeftBehind: two}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1) }, nil},
 		"active, one is revoked": {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1); w.observer.revoke("cart-2") }, nil},
-		"active, on trial":       {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { both(w, s); s[0].Committed = w.releases[0].Ref() }, []string{"active 1.1: cart-1 has it on trial"}},
+		"active, on trial":       {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { both(w, s); s[0].Committed = w.releases[0].Ref() }, []string{"active 1.1: cart-1 has not committed the release (still on trial)"}},
 		"active, not for m":      {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { w.releases[1].files = nil }, nil},
-		"active, never built":    {scenario.Expect{Active: []scenario.Ref{"2.0"}}, nil, []string{"active 2.0: no release 2.0 has been built"}},
+		"active, never built":    {scenario.Expect{Active: []scenario.Ref{"2.0"}}, nil, []string{"active 2.0: release 2.0 has not been built"}},
 		"reverted":               {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, went, nil},
-		"reverted, never ran":    {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, nil, []string{"reverted 1.1: it never ran anywhere"}},
-		"reverted, still runs":   {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, []string{"reverted 1.1: cart-2 still runs it"}},
+		"reverted, never ran":    {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, nil, []string{"reverted 1.1: the release never ran on any robot"}},
+		"reverted, still runs":   {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, []string{"reverted 1.1: cart-2 still runs the release"}},
 		"untouched":              {scenario.Expect{Untouched: &one}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, nil},
 		"untouched, but was":     {scenario.Expect{Untouched: &one}, went, []string{"untouched: cart-1 ran another release of app"}},
 		"holds": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
@@ -92,18 +92,18 @@ func TestUnmet(t *testing.T) {
 		}, nil},
 		"says, not over": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
 			w.observer.setOrder(rolledOut(order.RollingOff, "2 of 2 failed"), nil)
-		}, []string{`says "2 of 2": rollout 1 is reverting: 2 of 2 failed`}},
+		}, []string{`says "2 of 2": rollout 1 is rolling back: 2 of 2 failed`}},
 		"out of service":      {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 1 }, nil},
-		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 2 }, []string{"max_out_of_service: 2 robots were between two releases at once, at most 1 may be"}},
+		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 2 }, []string{"max_out_of_service: 2 out of service at once, but the limit is 1"}},
 		"at once":             {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 2 }, nil},
-		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 1 }, []string{"at_once 2: there were never more than 1 rollouts under way"}},
+		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 1 }, []string{"at_once 2: the highest number of concurrent rollouts was 1"}},
 		"converges":           {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.unsettledAt = time.Minute }, nil},
 		"converges too late": {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) {
 			w.outcomes.unsettledAt, w.outcomes.why = 61*time.Second, "cart-1 did"
-		}, []string{"converge_within 1m0s: at 1m1s cart-1 did"}},
+		}, []string{"converge_within 1m0s: not converged at 1m1s: cart-1 did"}},
 		"never converges": {scenario.Expect{ConvergeWithin: 3 * time.Minute}, func(w *World, _ []*invariant.PayloadState) {
 			w.outcomes.unsettledAt, w.outcomes.why = 3*time.Minute, "cart-1 did"
-		}, []string{"converge_within 3m0s: at 3m0s cart-1 did"}},
+		}, []string{"converge_within 3m0s: not converged at 3m0s: cart-1 did"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s := aWorld(t, c.expect)
@@ -120,21 +120,43 @@ func TestUnmet(t *testing.T) {
 	}
 }
 
+// Existing scenarios quote a reason as the replicated log stores it. New scenarios may quote it as
+// a report displays it.
+func TestReasonMatchesAsStoredAndAsDisplayed(t *testing.T) {
+	const (
+		stored    = "soak failed: robot 2: went back"
+		displayed = "final soak failed: robot 2: rolled back"
+	)
+	for text, matches := range map[string]bool{stored: true, displayed: true, "canary failed": false} {
+		for status, expect := range map[order.Status]scenario.Expect{order.Held: {Holds: text}, order.Reverted: {Says: text}} {
+			w, _ := aWorld(t, expect)
+			w.observer.setOrder(&order.Order{Rollout: &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: status, Reason: stored}}, nil)
+			unmet := w.unmet()
+			if matches {
+				require.Empty(t, unmet, "%s: %s", status, text)
+				continue
+			}
+			require.Len(t, unmet, 1, "%s: %s", status, text)
+			require.Contains(t, unmet[0], displayed)
+		}
+	}
+}
+
 func TestUnmetOfShips(t *testing.T) {
 	x, seen := outcomes{}, newObserver()
 	x.ships = []shippedRelease{{ref: "1.1", digest: fresh.Digest, at: 10 * time.Second}}
 	e := &scenario.Expect{SeedSends: 1.5, SafeToLeaveWithin: time.Minute}
-	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator is still needed for 1.1"}, x.unmet(e, time.Hour, seen.seedSent()))
+	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator's laptop is still needed to seed 1.1"}, x.unmet(e, time.Hour, seen.seedSent()))
 	x.ships[0].safe = 70 * time.Second
 	require.Empty(t, x.unmet(e, time.Hour, seen.seedSent()))
 	x.ships[0].safe = 71 * time.Second
-	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator was needed for 1.1 for 1m1s"}, x.unmet(e, time.Hour, seen.seedSent()))
+	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator's laptop was needed to seed 1.1 for 1m1s"}, x.unmet(e, time.Hour, seen.seedSent()))
 	a, b := new(nodeRun), new(nodeRun)
 	seen.sent[a], seen.sent[b] = map[string]float64{"1.1": 0.75, "1.0": 9}, map[string]float64{"1.1": 0.75}
 	x.ships[0].safe = 20 * time.Second
 	require.Empty(t, x.unmet(e, time.Hour, seen.seedSent()), "what joining robots take is not asked")
 	seen.sent[b]["1.1"] = 0.76
-	require.Equal(t, []string{"seed_sends 1.5: the operator has sent 1.1 1.51 times"}, x.unmet(e, time.Hour, seen.seedSent()), "over two lives of the laptop")
+	require.Equal(t, []string{"seed_sends 1.5: the operator uploaded 1.1 1.51 times"}, x.unmet(e, time.Hour, seen.seedSent()), "over two lives of the laptop")
 	require.Empty(t, x.unmet(&scenario.Expect{}, time.Hour, seen.seedSent()))
 }
 

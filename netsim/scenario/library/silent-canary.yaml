@@ -10,4 +10,4 @@ story:
   - {after: joined + 2s, ship: {version: "1.1", waves: [50%, 100%], install_deadline: 1m, silence_deadline: 90s}}
 faults:
   - {when: joined, for: 12m, pick: robots but voters, lie: {how: stall}}
-expect: {holds: nothing has moved}
+expect: {holds: no progress for}
