@@ -44,9 +44,9 @@ expect: {active: "1.1", left_behind: 1}
 	require.Nil(t, s.notes("", "lie-failed"))
 	require.Empty(t, s.report.Violations, "nothing runs or is decided that owner and operator have not signed")
 	require.Empty(t, s.report.Unmet)
-	require.NotContains(t, s.lied(taken), " 0 times")
+	s.requireLied(taken)
 	end, over := s.first("operator", "revoked", taken).At, s.first(taken, "lie-over", "").At
-	require.Less(t, s.first("", "voters", "in place of "+taken+": revoked").At, over)
+	require.Less(t, s.first("", "voters", "replaces "+taken+" as a voter: revoked").At, over)
 	for _, r := range s.allRobots() {
 		if r.name != taken {
 			at := s.first(r.name, "commit", "1.1").At
@@ -65,5 +65,5 @@ func TestAttackWithADecidingRobot(t *testing.T) {
 // The compromised leader ignores proposals, so shipping fails. No other voter signs its decisions.
 func TestAttackWithTheRobotThatLeads(t *testing.T) {
 	s, taken := captureAndRevoke(t, "leader", "captured-leader", "step-failed")
-	require.Less(t, s.first(taken, "lie", "it leads").At, s.first("operator", "step-failed", "ship").At)
+	require.Less(t, s.first(taken, "lie", "is leader").At, s.first("operator", "step-failed", "ship").At)
 }

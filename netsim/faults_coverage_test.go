@@ -30,27 +30,27 @@ expect: {active: "1.1"}
 	r := s.report
 	require.True(t, r.OK(), r.Why())
 	require.Equal(t, []string{
-		`story[1], halt, was not done: it waited for "rolled-back 1.1"`,
-		`story[2], clear, was not done: it comes after the step above`,
+		`story[1] (halt) was not completed: the event "rolled-back 1.1" did not occur`,
+		`story[2] (clear) was not completed: the previous step did not finish`,
 	}, r.Untold)
 	require.Equal(t, []string{
-		`faults[0], crash, never came: it waited for "in-quarantine 1.1"`,
-		`faults[1], crash, changed nothing: nobody whom it is about was there when it came`,
-		`faults[4], partition, changed nothing: nobody whom it is about was there when it came`,
-		`faults[6], loss, changed nothing: nobody whom it is about was there when it came`,
-		`cart-2 should have died at app/reverting, and never came there`,
-		`cart-3 should have died at app/reverting, and never came there`,
+		`faults[0] (crash) never started: the event "in-quarantine 1.1" did not occur`,
+		`faults[1] (crash) had no effect: none of the selected machines was available at that time`,
+		`faults[4] (partition) had no effect: none of the selected machines was available at that time`,
+		`faults[6] (loss) had no effect: none of the selected machines was available at that time`,
+		`cart-2 was to crash at step app/reverting, but never reached that step`,
+		`cart-3 was to crash at step app/reverting, but never reached that step`,
 	}, r.Idle)
-	require.NotEmpty(t, s.first("cart-3", "crash", "its node dies"), "the step that it did come to")
+	require.NotEmpty(t, s.first("cart-3", "crash", "node crashes"), "the step that it did come to")
 
 	var b bytes.Buffer
 	require.NoError(t, Text(&b, []*Report{r}))
-	require.Contains(t, b.String(), "did not happen: story[1], halt")
-	require.Contains(t, b.String(), "but not all that should have happened did")
+	require.Contains(t, b.String(), "did not happen: story[1] (halt)")
+	require.Contains(t, b.String(), "but some steps, faults or settings had no effect")
 	b.Reset()
 	require.NoError(t, Text(&b, []*Report{r, r, {}}))
-	require.Contains(t, b.String(), "did not happen in 2 of 3 runs: faults[0], crash")
+	require.Contains(t, b.String(), "did not happen in 2 of 3 runs: faults[0] (crash)")
 	b.Reset()
 	require.NoError(t, HTML(&b, s.scenario, []*Report{r}))
-	require.Contains(t, b.String(), "What did not happen")
+	require.Contains(t, b.String(), "Steps, faults and settings without effect")
 }

@@ -24,17 +24,20 @@ expect: {active: "1.1", except: [`+except+`]}
 	return s
 }
 
-// lied returns the text of the note that gives the machine's number of lies.
-func (s *runResult) lied(name string) string { return s.first(name, "lie-over", "").Text }
+// requireLied checks that the compromised machine performed at least one malicious action.
+func (s *runResult) requireLied(name string) {
+	s.t.Helper()
+	require.Regexp(s.t, `malicious actions: [1-9]`, s.first(name, "lie-over", "").Text)
+}
 
 func TestAdversariesWithPieces(t *testing.T) {
 	slowtest.Skip(t)
 	for how, named := range map[string]bool{"corrupt": true, "stall": false, "false-have": false} {
 		t.Run(how, func(t *testing.T) {
 			s := shipWithAdversary(t, `{from: 0s, for: 60s, pick: cart-6, lie: {how: `+how+`}}`, "", nil)
-			require.NotContains(t, s.lied("cart-6"), " 0 times")
+			s.requireLied("cart-6")
 			if named {
-				require.NotEmpty(t, s.first("", "chunk-rejected", "cart-6 sent wrong bytes"))
+				require.NotEmpty(t, s.first("", "chunk-rejected", "cart-6 sent corrupt data"))
 			} else {
 				require.Empty(t, s.notes("", "chunk-rejected"))
 			}
@@ -53,9 +56,9 @@ func TestAdversariesWithMessages(t *testing.T) {
 	for _, how := range []string{"stale-certificate", "forged-health", "forged-membership"} {
 		t.Run(how, func(t *testing.T) {
 			s := shipWithAdversary(t, `{from: 0s, for: 40s, pick: cart-6, lie: {how: `+how+`}}`, "", nil)
-			require.NotContains(t, s.lied("cart-6"), " 0 times")
+			s.requireLied("cart-6")
 			if how == "forged-membership" {
-				require.NotEmpty(t, s.first("operator", "clone", "two machines run as"))
+				require.NotEmpty(t, s.first("operator", "clone", "two machines use the identity of"))
 			}
 		})
 	}
@@ -71,12 +74,12 @@ func TestLyingVoters(t *testing.T) {
 			s := shipWithAdversary(t, `{at: 15s, for: 30s, pick: leader, lie: {how: `+how+`}}`, except, func(w *World, n Note) {
 				if n.Kind == "lie" {
 					taken = n.Machine
-					if strings.Contains(n.Text, "it leads") {
+					if strings.Contains(n.Text, "is leader") {
 						taken += " leads"
 					}
 				}
 			})
-			require.NotContains(t, s.lied(strings.Fields(taken)[0]), " 0 times")
+			s.requireLied(strings.Fields(taken)[0])
 			require.Equal(t, how == "captured-leader", strings.HasSuffix(taken, " leads"))
 		})
 	}
@@ -86,11 +89,11 @@ func TestLyingVoters(t *testing.T) {
 func TestNobodyBelievesInTheLastTerm(t *testing.T) {
 	slowtest.Skip(t)
 	s := shipWithAdversary(t, `{at: 15s, for: 30s, pick: leader, lie: {how: last-term}}`, "", nil)
-	require.NotContains(t, s.notes("", "lie-over")[0].Text, " 0 times")
+	s.requireLied("")
 }
 
 func TestOutsiderIsAdmittedNowhere(t *testing.T) {
 	slowtest.Skip(t)
 	s := shipWithAdversary(t, `{from: 10s, for: 40s, lie: {how: stranger-raft}}`, "", nil)
-	require.NotContains(t, s.first("", "stranger", "has knocked").Text, " 0 times")
+	require.Regexp(t, `connection attempts: [1-9]`, s.first("", "stranger", "connection attempts").Text)
 }

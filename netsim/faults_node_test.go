@@ -59,7 +59,7 @@ expect: {active: "1.1"}
 `, nil)
 			require.Empty(t, s.report.Unmet)
 			require.Equal(t, 2, s.robotNamed("cart-2").startCount())
-			require.Contains(t, s.report.Answers, "1.1 is also on those that were down and came back: cart-2")
+			require.Contains(t, s.report.Answers, "1.1 also reached these robots, which restarted during the rollout: cart-2")
 			died := s.first("cart-2", map[string]string{"crash": "crash", "power_cut": "power"}[power], "").At
 			back := s.first("cart-2", "boot", "").At
 			for _, n := range s.notes("cart-2", "") {
@@ -99,7 +99,7 @@ expect: {active: "1.1"}
 	require.Empty(t, s.report.Unmet)
 	require.Equal(t, s.first("cart-3", "phase", "trial 1.1").At, s.first("netsim", "fault", "delay").At)
 	require.Equal(t, s.first("cart-1", "phase", "trial 1.1").At, s.first("netsim", "fault", "duplicate").At)
-	require.Equal(t, []string{"faults[1] came with another robot's trial, before that of cart-3; for its own write when: trial 1.1 on cart-3"}, s.earlyFaults())
+	require.Equal(t, []string{"faults[1] was triggered when another robot reached trial, before cart-3 did; to wait for that robot, write when: trial 1.1 on cart-3"}, s.earlyFaults())
 	require.Subset(t, s.report.Hints, s.earlyFaults())
 }
 
@@ -118,7 +118,7 @@ expect: {active: "1.1", left_behind: 1}
 		}
 		require.Equal(t, want, s.truth.stateOf(r.payloads[0]).Running.Version, r.name)
 	}
-	require.NotEmpty(t, s.first("cart-4", "activate", "goes back"))
+	require.NotEmpty(t, s.first("cart-4", "activate", "rolls back"))
 	require.NotEmpty(t, s.notes("", "fault-over"))
 }
 

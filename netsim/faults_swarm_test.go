@@ -39,7 +39,7 @@ expect: {active: "1.0"}
 		}
 	})
 	require.Empty(t, s.report.Unmet)
-	lost := s.first("", "voters", "is to lose its seat").Machine
+	lost := s.first("", "voters", "will be replaced as a voter").Machine
 	require.Contains(t, before, lost)
 	require.NotEmpty(t, s.first(lost, "boot", ""))
 	o := s.observer.order()

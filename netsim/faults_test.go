@@ -254,7 +254,7 @@ faults:
 	require.Empty(t, Unsupported(s))
 	_, err := Run(t.Context(), s, Options{Dir: t.TempDir()})
 	for _, what := range []string{"faults[0]: clock", "faults[1]: disk_full", "faults[2]: bad_write"} {
-		require.ErrorContains(t, err, what+" needs a program that replays exactly")
+		require.ErrorContains(t, err, what+" requires a netsim build with exact replay")
 	}
 	require.NotContains(t, err.Error(), "swizzle")
 	require.NotContains(t, err.Error(), "power_cut", "without, it forgets nothing")

@@ -85,7 +85,7 @@ expect: {active: "1.1"}
 	})
 	require.Empty(t, s.report.Unmet)
 	for _, r := range s.allRobots() {
-		waits := s.first(r.name, "fetch-waits", "nobody says that it is charging (by the plan)").At
+		waits := s.first(r.name, "fetch-waits", "unset condition: charging (rollout plan)").At
 		on := s.first(r.name, "fetch-goes-on", "").At
 		require.InDelta(t, wait.Seconds(), (on - waits).Seconds(), 1.5)
 		require.Greater(t, s.first(r.name, "commit", "1.1").At, on)

@@ -63,7 +63,7 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 				})
 				w.log = slog.New(beforeAnswer{c.kind, func() { applied <- struct{}{}; cutOff() }})
 			})
-			s.first("operator", "step-failed", c.step+": no robot is within reach")
+			s.first("operator", "step-failed", c.step+": no robot is reachable")
 			require.Empty(t, s.report.Untold)
 			require.Len(t, applied, 1)
 		})
@@ -81,8 +81,8 @@ story:
 `, nil)
 	require.InDelta(t, time.Minute, s.first("operator", "step", "leave").At, float64(retryPause+shutdownTimeout))
 	require.Equal(t, []string{
-		"story[0], skip, was given up: operator had to leave, and its last try ended with: no rollout is open",
-		"story[1], halt, was given up: it comes after story[0]",
+		"story[0] (skip) was abandoned: operator had to leave, and the last attempt failed: no rollout is in progress",
+		"story[1] (halt) was abandoned: the step comes after story[0]",
 	}, s.report.Untold)
 }
 
@@ -100,8 +100,8 @@ faults: [{from: 20s, partition: {groups: [north]}}]
 `, nil)
 	require.Less(t, s.first("south", "step", "leave").At, 80*time.Second)
 	require.Equal(t, []string{
-		"story[0], halt, was given up: north had to leave, and its last try ended with: no robot has heard it; the laptop passes it on if it meets one",
-		"story[1], ship, was given up: it comes after story[0]",
+		"story[0] (halt) was abandoned: north had to leave, and the last attempt failed: no robot has received the freeze yet; the laptop forwards it when it reaches a robot",
+		"story[1] (ship) was abandoned: the step comes after story[0]",
 	}, s.report.Untold)
 	require.Equal(t, []string{`1.1 was never shipped: see "did not happen" below`}, s.report.Answers)
 }
@@ -120,16 +120,16 @@ func TestHintsNameTheCause(t *testing.T) {
 	slowtest.Skip(t)
 	const ship = `story: [{after: joined, ship: {version: "1.1", soak: 2s, waves: [100%]`
 	for name, c := range map[string]struct{ text, hint string }{
-		"frozen":  {ship + `}}, {halt: wind}]`, "1.1 cannot go on while updates are frozen"},
-		"cut off": {ship + "}}]\nfaults: [{at: 1s, for: 2m, pick: operator, bandwidth: {factor: 1%}}, {when: canary 1.1, for: 1h, partition: {groups: [operator]}}]", "the laptop must stay within reach"},
+		"frozen":  {ship + `}}, {halt: wind}]`, "1.1 cannot continue while updates are frozen"},
+		"cut off": {ship + "}}]\nfaults: [{at: 1s, for: 2m, pick: operator, bandwidth: {factor: 1%}}, {when: canary 1.1, for: 1h, partition: {groups: [operator]}}]", "the laptop must stay within range"},
 		"died": {ship + ", first: cart-1, install_deadline: 70s}}]\nfaults: [{when: joined, pick: cart-2, power_cut: {step: app/trial}}]",
-			"cart-2 fell silent while switching to 1.1: the swarm cannot tell why, waits for --silence-deadline"},
+			"cart-2 stopped reporting while updating to 1.1: the swarm cannot determine the cause, so it waits for --silence-deadline"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			swarm := strings.Replace(small, "64KiB, shared: 50%", "8MiB", 1)
 			hints := strings.Join(runScenario(t, swarm+c.text, nil).report.Hints, "\n")
 			require.Contains(t, hints, c.hint)
-			require.NotContains(t, hints, "need not wait")
+			require.NotContains(t, hints, "does not need to wait")
 		})
 	}
 }
@@ -137,7 +137,7 @@ func TestHintsNameTheCause(t *testing.T) {
 func TestAStepThatComesLateIsNamed(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`story: [{after: joined +1m, publish: "1.1"}, {at: 10s, leave: operator}]`, nil)
-	require.Regexp(t, `story\[1\], leave, came at .+ instead of 10.0 s`, strings.Join(s.report.Hints, "\n"))
+	require.Regexp(t, `story\[1\] \(leave\) started at .+ instead of 10.0 s`, strings.Join(s.report.Hints, "\n"))
 }
 
 func TestASecondTryGoesOnWhereTheFirstFailed(t *testing.T) {

@@ -24,7 +24,7 @@ releases: [{version: "1.0"}]
 	require.True(t, v.tracks["cart-2"].Still())
 
 	_, err = newMoves(s, nil)
-	require.ErrorContains(t, err, "no files were given")
+	require.ErrorContains(t, err, "no directory was provided")
 	_, err = newMoves(s, fstest.MapFS{})
 	require.ErrorContains(t, err, "field.csv")
 	_, err = newMoves(s, fstest.MapFS{"field.csv": {Data: []byte("0,cart-1,0,0\n")}})
