@@ -75,7 +75,7 @@ func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetw
 // rollout, all robots download the release at once and then activate it in two stages.
 func rolloutStart(version string) []string {
 	return []string{
-		"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--soak", "1s", "--exposure", "2s",
+		"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--soak", "1s", "--robot-hours", "2s",
 		"--wave-soak", "0s", "--final-soak", "0s", "--min-healthy", "1s", "--batch", "50%", "--prefetch", "all",
 	}
 }

@@ -140,7 +140,7 @@ func (b *bench) beside(ctx context.Context, scenario string, runs [][]phase, sta
 	if err := errors.Join(unbuilt, err, os.WriteFile(measured, data, 0o644)); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, netsim, "beside", measured, "--scenario", scenario)
+	cmd := exec.CommandContext(ctx, netsim, "calibrate", measured, "--scenario", scenario)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = repository, b.out, os.Stderr
 	return cmd.Run()
 }
