@@ -52,7 +52,7 @@ func TestTheFeedOfDiagnostics(t *testing.T) {
 	} {
 		require.Equal(t, map[string]map[string]float64{"values": want}, <-bodies)
 	}
-	require.Contains(t, feed(socket+"-gone"), "Starling does not answer")
+	require.Contains(t, feed(socket+"-gone"), "cannot reach Starling at")
 
 	t.Setenv("SECOND_ROBOT", "1")
 	t.Setenv("TOPIC", "/fleet")

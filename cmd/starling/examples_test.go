@@ -66,8 +66,8 @@ func TestExamples(t *testing.T) {
 			if x.build != nil {
 				output(x.dir, x.build...)
 			}
-			require.Contains(t, output(x.dir, append([]string{starling, "release", "check"}, strings.Fields(x.try)...)...), "good to build")
-			require.Contains(t, output(x.dir, append([]string{starling, "try", "--robots", "1", "--watch", "2s"}, strings.Fields(x.try)...)...), "good: r01 ran it before and after an update")
+			require.Contains(t, output(x.dir, append([]string{starling, "release", "check"}, strings.Fields(x.try)...)...), "ready to build")
+			require.Contains(t, output(x.dir, append([]string{starling, "try", "--robots", "1", "--soak", "2s"}, strings.Fields(x.try)...)...), "Passed: the program ran on r01 before and after the update")
 		})
 	}
 }

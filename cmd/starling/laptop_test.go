@@ -61,7 +61,7 @@ func (l *laptop) must(args ...string) string {
 }
 
 // waits matches a warning and its hint in the output of "starling status".
-var waits = regexp.MustCompile(`(?m)^! (.*\n→ .*)`)
+var waits = regexp.MustCompile(`(?m)^! (.*\n  hint: .*)`)
 
 // agent starts the agent, calls during once the node has joined, and stops the agent. If the agent
 // exits early or cannot join, during is not called, ended is true, and text holds the reason.
@@ -87,7 +87,7 @@ func (l *laptop) agent(during func()) (text string, ended bool) {
 		code, text := l.run(ctx, "status")
 		last = text
 		switch w := waits.FindStringSubmatch(text); {
-		case code == 0 && strings.Contains(text, "\nview of "):
+		case code == 0 && strings.Contains(text, "\nSeen by "):
 			during()
 			stop()
 			return <-done, false
@@ -112,7 +112,7 @@ func newLaptop(t *testing.T) *laptop {
 		l.must("release", "sign", star)
 		l.must("release", "import", star)
 		l.must("invite", "-o", filepath.Join(l.dir, "invite.json"))
-		l.must("begin", "--voters", "1")
+		l.must("bootstrap", "--voters", "1")
 		l.must("key", "backup", filepath.Join(l.dir, "backup"))
 		l.must("halt", "--reason", "a test")
 	})
@@ -160,7 +160,7 @@ func (l *laptop) typed() string {
 	try := func(args ...string) string {
 		code, text := l.run(l.t.Context(), args...)
 		if code != 0 {
-			require.Regexp(l.t, `(?s)error: .+\n→ .+`, text, "%v says neither what happened nor what to do", args)
+			require.Regexp(l.t, `(?s)error: .+\n *hint: .+`, text, "%v says neither what happened nor what to do", args)
 			said = append(said, fmt.Sprintf("%s: %s", strings.Join(args[:min(2, len(args))], " "), text[strings.Index(text, "error: ")+7:]))
 		}
 		return text
@@ -175,7 +175,7 @@ func (l *laptop) typed() string {
 		try("release", "sign", filepath.Join(l.dir, "app.star"))
 	})
 	if ended {
-		require.Regexp(l.t, `(?s)error: .+\n→ .+`, text, "the agent says neither what happened nor what to do")
+		require.Regexp(l.t, `(?s)error: .+\n *hint: .+`, text, "the agent says neither what happened nor what to do")
 		said = append(said, "agent: "+text[strings.Index(text, "error: ")+7:])
 	}
 	return strings.Join(said, "; ")
@@ -232,7 +232,7 @@ func (l *laptop) damaged(t *testing.T, file string, do func(string) error, befor
 			require.Equal(t, damaged, now, "%s was made anew", name)
 		}
 	}
-	said = strings.NewReplacer(c.dir+"/", "", "\n→", " →", "\n", " ", "|", "/").Replace(said)
+	said = strings.NewReplacer(c.dir+"/", "", "\n  hint:", "; hint:", "\nhint:", "; hint:", "\n", " ", "|", "/").Replace(said)
 	return cmp.Or(strings.TrimSpace(said), "all goes on")
 }
 

@@ -28,7 +28,7 @@ func TestPasswdAsksForEachPassphrase(t *testing.T) {
 	require.NoError(t, cmd.Start())
 	require.NoError(t, terminal.Close()) // so that reads fail once the command exits
 	for _, step := range [][2]string{
-		{"operator.key: ", "correct horse"}, {"New passphrase: ", "battery staple"}, {"Once more: ", "battery staple"}, {"owner.key: ", "another horse"},
+		{"operator.key: ", "correct horse"}, {"New passphrase: ", "battery staple"}, {"Repeat the passphrase: ", "battery staple"}, {"owner.key: ", "another horse"},
 	} {
 		for seen, one := []byte{}, make([]byte, 1); !bytes.HasSuffix(seen, []byte(step[0])); seen = append(seen, one...) {
 			_, err := io.ReadFull(person, one)

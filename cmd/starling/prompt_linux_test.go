@@ -52,7 +52,7 @@ func TestCtrlCEndsEveryPrompt(t *testing.T) {
 		args []string
 	}{
 		"new passphrase": {"New passphrase", []string{"init", "vineyard", "--dir", filepath.Join(dir, "new")}},
-		"passphrase":     {"Passphrase of", []string{"agent", "--dir", filepath.Join(dir, "op")}},
+		"passphrase":     {"Passphrase for", []string{"agent", "--dir", filepath.Join(dir, "op")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			person, terminal := openTerminal(t)

@@ -52,15 +52,15 @@ func (s *terminal) usesEveryFeature() {
 // as the rollout's canary.
 func (s *terminal) keepsPinned(old, today, canary *machine) {
 	day := time.Now().AddDate(0, 3, 0).Format(time.DateOnly)
-	const warning = "may not know pins"
+	const warning = "may not support pins"
 	require.Contains(s.t, s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, old.name, day), warning)
 	out := s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, today.name, day)
 	require.Equal(s.t, today.name+" is pinned to 1.0 until "+day+": customer's acceptance\n", out)
 
 	s.source("1.1")
 	out = s.types(0, "starling ship ./1.1 --version 1.1 --plan quick.yaml --canary %s --yes", canary.name)
-	require.Contains(s.t, out, "pinned, and passed by: "+today.name+" (")
-	require.Contains(s.t, out, "pinned, and may switch all the same: "+old.name+";")
+	require.Contains(s.t, out, "pinned robots will be skipped: "+today.name+";")
+	require.Contains(s.t, out, "may update anyway, because their version of Starling may not support pins: "+old.name+";")
 	want := map[string]string{"r1": "1.1", "r2": "1.1", "r3": "1.1", "r4": "1.1"}
 	want[today.name] = "1.0"
 	require.Equal(s.t, want, s.last())
@@ -76,26 +76,27 @@ func (s *terminal) keepsPinned(old, today, canary *machine) {
 // which canary is soaking.
 func (s *terminal) refusesNewWishes(canary *machine) {
 	s.source("1.2")
-	s.types(0, "starling ship ./1.2 --version 1.2 --plan quick.yaml --canary %s --watch 1h --detach --yes", canary.name)
+	s.types(0, "starling ship ./1.2 --version 1.2 --plan quick.yaml --canary %s --soak 1h --detach --yes", canary.name)
 	canary.until("runs 1.2", runs("app", "1.2"))
 
 	s.source("1.3")
 	s.refuses("starling ship ./1.3 --version 1.3 --component maps --plan quick.yaml --yes",
-		"rollout 2 of app 1.2 is running, and at feature level 2 there is one at a time", "→ wait for it: starling rollout wait 2; or take it back: starling rollback")
-	for _, wish := range []string{"--only site=north", "--together site=north", "--watch-in-use"} {
+		"rollout 2 (app 1.2) has not ended, and feature level 2 allows only one rollout at a time",
+		"hint: roll back with starling rollback, or wait for the rollout to end: starling rollout wait 2")
+	for _, wish := range []string{"--only site=north", "--together site=north", "--soak-in-use"} {
 		s.refuses("starling ship ./1.3 --version 1.3 --plan quick.yaml --replace --yes "+wish,
-			"--only, --together and --watch-in-use need feature level 3, and the swarm is at 2", "→ starling swarm upgrade")
+			"--only, --together and --soak-in-use require feature level 3, but the swarm is at level 2", "hint: update Starling on all members", ": starling swarm upgrade")
 	}
-	s.refuses("starling ship ./1.2 --version 1.2 --plan quick.yaml --replace --yes", "rollout 2 brings app 1.2 already", "→ starling rollout watch 2")
-	s.refuses("starling rollout start maps/1.0 --plan quick.yaml --replace --yes", "maps 1.0 is active already")
-	s.refuses("starling rollout skip r4", "to skip robots needs feature level 3, and the swarm is at 2", "→ starling rollout resume 2", "starling swarm upgrade")
+	s.refuses("starling ship ./1.2 --version 1.2 --plan quick.yaml --replace --yes", "rollout 2 is already rolling out app 1.2", "hint: starling rollout watch 2")
+	s.refuses("starling rollout start maps/1.0 --plan quick.yaml --replace --yes", "maps 1.0 is already the active release")
+	s.refuses("starling rollout skip r4", "skipping robots requires feature level 3, but the swarm is at level 2", "hint: run starling rollout resume 2", "starling swarm upgrade")
 }
 
 // takesBackFirst replaces the open rollout. Its canary rolls back before the new rollout starts,
 // whose canary is selected by label.
 func (s *terminal) takesBackFirst(canary *machine) {
 	out := s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --replace --canary site=south --yes")
-	require.Contains(s.t, out, "rollout 2 is taken back first")
+	require.Contains(s.t, out, "rollout 2 will be rolled back first")
 	require.Equal(s.t, map[string]string{"r1": "1.3", "r2": "1.3", "r3": "1.3", "r4": "1.3"}, s.last())
 	require.Equal(s.t, []string{"1.0", "1.1", "1.2", "1.1", "1.3"}, canary.started())
 	require.Equal(s.t, "r4", s.first())
@@ -105,7 +106,7 @@ func (s *terminal) takesBackFirst(canary *machine) {
 // upgrades raises the feature level as soon as the last robot runs the current version. The
 // released robot supports levels up to reads.
 func (s *terminal) upgrades(old *machine, reads int) {
-	s.refuses("starling swarm upgrade --yes", fmt.Sprintf("waits for %s (reads %d)", old.name, reads), "→ update starling there")
+	s.refuses("starling swarm upgrade --yes", fmt.Sprintf("waiting for %s (supports level %d)", old.name, reads), "hint: update Starling on these members")
 	s.restart(s.todays, old)
 	s.types(0, "starling swarm upgrade --yes")
 	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
@@ -122,7 +123,7 @@ func (s *terminal) choosesRobots() {
 // No robot rolls back, and the same canary is updated first.
 func (s *terminal) rollsOutBeside() {
 	s.source("2.1")
-	s.types(0, "starling ship ./2.1 --version 2.1 --plan quick.yaml --canary r2 --watch 1h --detach --yes")
+	s.types(0, "starling ship ./2.1 --version 2.1 --plan quick.yaml --canary r2 --soak 1h --detach --yes")
 	s.robots[1].until("runs 2.1", runs("app", "2.1"))
 	s.types(0, "starling ship ./2.1 --version 2.1 --component maps --plan quick.yaml --yes")
 	for _, r := range s.robots {

@@ -26,10 +26,10 @@ type terminal struct {
 const twoComponents = releasedConfig + "  maps: {grace: 1s, min_healthy: 1s, healthy_deadline: 60s}\n"
 
 // quick is a plan that takes seconds.
-const quick = `watch: 1s
+const quick = `soak: 1s
 robot-hours: 1s
-wave-watch: 0s
-final-watch: 0s
+wave-soak: 0s
+final-soak: 0s
 min-healthy: 1s
 waves: 100%
 batch: 50%

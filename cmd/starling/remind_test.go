@@ -25,7 +25,7 @@ func TestCommandsRemind(t *testing.T) {
 	path := filepath.Join(dir, "api.sock")
 	l, err := net.Listen("unix", path)
 	require.NoError(t, err)
-	status := node.Status{Warnings: []node.Warning{{Code: "renew", Text: "seats run out", Next: "starling begin --renew"}, {Code: "disk", Text: "the disk", Next: "look"}}}
+	status := node.Status{Warnings: []node.Warning{{Code: "renew", Text: "seats run out", Next: "starling bootstrap --renew"}, {Code: "disk", Text: "the disk", Next: "look"}}}
 	status.Self.Operator = true
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var out any = api.Outcome{Schema: api.DoneSchema, Text: "done"}
@@ -40,7 +40,7 @@ func TestCommandsRemind(t *testing.T) {
 		require.NoError(t, srv.Close())
 		require.ErrorIs(t, <-done, http.ErrServerClosed)
 	})
-	const reminder = "! seats run out\n→ starling begin --renew\n"
+	const reminder = "! seats run out\nhint: starling bootstrap --renew\n"
 	for line, reminded := range map[string]bool{
 		"node label r1 site=north":         true,
 		"node label r1 site=north --quiet": false,

@@ -21,7 +21,7 @@ func TestARobotThatCannotGoBackSaysSo(t *testing.T) {
 		require.Zero(t, run(t.Context(), []string{"rollback", "--local", "--addr", path}, strings.NewReader(""), &out, &errOut), errOut.String())
 		return out.String()
 	}
-	require.Contains(t, says(), "app goes on with 1.1: nothing else")
+	require.Contains(t, says(), "app stays on 1.1: this robot has no other healthy release")
 	view.Phase, view.Reason = "reverting", "rolled back by hand"
-	require.Contains(t, says(), "app goes back; it is at phase reverting and runs 1.1")
+	require.Contains(t, says(), "Rolling back app (phase reverting): runs 1.1")
 }

@@ -46,21 +46,21 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 		out    string
 		errOut string
 	}{
-		{"newest already", "", newest, nil, 0, 0, "the swarm is at feature level 5, the newest that starling has here\n", ""},
-		{"all read it", "--yes", offered, []node.Status{offered}, 0, 5, "the swarm is at feature level 5, the newest", ""},
+		{"newest already", "", newest, nil, 0, 0, "the swarm is at feature level 5, the highest that this Starling version supports\n", ""},
+		{"all read it", "--yes", offered, []node.Status{offered}, 0, 5, "the swarm is at feature level 5, the highest", ""},
 		{"as JSON", "--yes --json", offered, []node.Status{offered}, 0, 5, `"schema": "starling.done/v1"`, ""},
-		{"one is left behind", "--yes", leaves, []node.Status{leaves}, 0, 5, "at feature level 5", "warning: not heard of for a month, and left behind if starling is older there: r04 r05\n"},
-		{"nobody is there to ask", "", leaves, nil, 2, 0, "Feature level 5 brings much.\n", "→ add --yes"},
-		{"one does not read it", "--yes", waits, nil, 9, 0, "", "error: nothing was done: it waits for r03 (reads 4)\n→ update starling there, and more\n"},
-		{"one went back meanwhile", "--yes", running, []node.Status{running, waits}, 9, 0, "", "error: nothing was done: it waits for r03 (reads 4)\n→ update starling there, and more\n"},
-		{"a rollout is under way", "--yes", running, []node.Status{running, running, offered}, 0, 5, "at feature level 5", "waiting for the end of rollout 7, which is running\n"},
-		{"a rollout is under way for long", "--yes --timeout 300ms", running, []node.Status{running}, 5, 0, "", "error: feature level 5 was not asked for"},
+		{"one is left behind", "--yes", leaves, []node.Status{leaves}, 0, 5, "at feature level 5", "warning: these members have been offline for a month, and will install only Starling updates if their version is too old: r04 r05\n"},
+		{"nobody is there to ask", "", leaves, nil, 2, 0, "Feature level 5 enables much.\n", "hint: to confirm, add --yes"},
+		{"one does not read it", "--yes", waits, nil, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 4)\nhint: update starling there, and more\n"},
+		{"one went back meanwhile", "--yes", running, []node.Status{running, waits}, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 4)\nhint: update starling there, and more\n"},
+		{"a rollout is under way", "--yes", running, []node.Status{running, running, offered}, 0, 5, "at feature level 5", "waiting for rollout 7 to end (status: running)\n"},
+		{"a rollout is under way for long", "--yes --timeout 300ms", running, []node.Status{running}, 5, 0, "", "error: stopped waiting before feature level 5 was requested"},
 		{"a level that comes by itself", "--yes", byItself, []node.Status{byItself, newest}, 0, 0, "at feature level 5", ""},
 		{"only the first of two levels is supported", "--yes", byItself, []node.Status{byItself, waits}, 0, 0, "it waits for r03 (reads 4)", ""},
 		{"on a robot", "--yes", robot, []node.Status{robot}, 9, 0, "", "not an operator's node"},
-		{"this machine is older", "--yes", ahead, nil, 9, 0, "", "→ update starling on this machine"},
-		{"the agent is older than the command", "--yes", oldAgent, nil, 9, 0, "", "→ end the agent, and start it again: starling agent"},
-		{"not started", "--yes", node.Status{Joined: true}, nil, 6, 0, "", "the swarm has not started"},
+		{"this machine is older", "--yes", ahead, nil, 9, 0, "", "hint: update Starling on this machine"},
+		{"the agent is older than the command", "--yes", oldAgent, nil, 9, 0, "", "hint: stop the agent and start it again: starling agent"},
+		{"not started", "--yes", node.Status{Joined: true}, nil, 6, 0, "", "the swarm is not bootstrapped yet"},
 		{"not joined", "--yes", node.Status{Text: "is starting"}, nil, 7, 0, "", "is starting"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

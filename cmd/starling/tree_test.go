@@ -98,7 +98,7 @@ func TestMisuseIsAProblem(t *testing.T) {
 		code, out, errs := call(t, args...)
 		require.Equal(t, 2, code, "%v: %s%s", args, out, errs)
 		require.True(t, strings.HasPrefix(errs, "error: "), "%v: %s", args, errs)
-		require.Contains(t, errs, "\n→ starling")
+		require.Contains(t, errs, "\nhint: starling")
 	}
 }
 
@@ -150,10 +150,10 @@ func TestReadmeParses(t *testing.T) {
 // Chat programs turn the two hyphens of a flag into a long dash, which would be parsed as a file
 // name.
 func TestLongDashes(t *testing.T) {
-	for arg, want := range map[string]string{"—canary": "--canary", "–watch=3h": "--watch", "—json": "--json", "-—yes": "--yes"} {
+	for arg, want := range map[string]string{"—canary": "--canary", "–soak=3h": "--soak", "—json": "--json", "-—yes": "--yes"} {
 		var out, errs strings.Builder
 		require.Equal(t, 2, run(t.Context(), []string{"rollout", "plan", "1.5.0", arg}, nil, &out, &errs), arg)
-		require.Contains(t, errs.String(), "type it with two short dashes: "+want)
+		require.Contains(t, errs.String(), "use two hyphens: "+want)
 	}
 	require.NoError(t, cli.CheckDashes(rootcmd.New(&cli.Env{}), []string{"rollout", "plan", "—", "--reason", "— why", "–5", "--canary"}))
 }

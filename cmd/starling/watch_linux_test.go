@@ -98,14 +98,14 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.run("init orchard --profile local")
 	agent := s.command("agent", givenPassphrase)
 	agentExit := s.start(agent)
-	s.until(`(?m)^swarm +orchard\.`, "status") // the error of a starting agent names the swarm too
+	s.until(`(?m)^Swarm orchard\.`, "status") // the error of a starting agent names the swarm too
 	s.run("ship 1.0 --version 1.0 --yes")
 	s.run("invite --uses 2 -o invite.json")
 	for _, name := range []string{"r01", "r02"} {
 		s.start(s.command("join invite.json --profile local --run --dir " + name + " --name " + name))
 	}
-	s.until(`3 alive`, "status")
-	s.run("begin --deciding 1")
+	s.until(`Members +3 of 3 online`, "status -v")
+	s.run("bootstrap --voters 1")
 	s.until(`(r0\d .* 1\.0 +committed [^\n]*\n){2}`, "node ls")
 
 	term, _, exit := s.at(80, 24, "watch")
@@ -113,18 +113,18 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Shows(`^error: `)
 	require.NotContains(t, term.Written(), "\x1b")
 
-	s.run("ship 1.1 --version 1.1 --canary r02 --watch 1h --min-healthy 1s --detach --yes")
+	s.run("ship 1.1 --version 1.1 --canary r02 --soak 1h --min-healthy 1s --detach --yes")
 	term, _, exit = s.at(80, 24, "watch")
-	term.Shows(`^#1 app 1\.0 → 1\.1  ◐ running`)
-	term.Shows(`◐ canary +1/1  watch \d+h\d+m\d+s left(.|\n)*✔ r02  runs 1\.1(.|\n)*○ final watch`)
+	term.Shows(`^#1 app 1\.0 → 1\.1  ◐ in progress`)
+	term.Shows(`◐ canary +1/1  soaking, \d+h\d+m\d+s left(.|\n)*✔ r02  runs 1\.1(.|\n)*○ final soak`)
 
 	term.Type("p")
 	term.Shows(`^Passphrase for starling rollout pause 1`)
 	term.Type("quite wrong\r")
-	term.Shows(`that is not the passphrase`)
+	term.Shows(`wrong passphrase`)
 	term.Type(watchedPassphrase + "\r")
 	term.Shows(`‖ held(.|\n)*^✔ starling rollout pause 1(.|\n)*\[p\] resume`)
-	require.Contains(t, s.run("rollout show"), "paused by the operator")
+	require.Contains(t, s.run("rollout show"), "paused in canary by the operator")
 
 	term.Type("j\x1b[B")
 	term.Shows(`^›.* r02 `)
@@ -137,7 +137,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Type("y")
 	term.Shows(`^Passphrase for starling freeze`)
 	term.Type(watchedPassphrase + "\r")
-	term.Shows(`^! UPDATES FROZEN(.|\n)*members have heard it`)
+	term.Shows(`^! UPDATES FROZEN(.|\n)*confirmed by \d+ members`)
 	require.Contains(t, s.run("status --dir r02"), "frozen")
 	term.Type("e")
 	term.Resize(120, 40)
@@ -148,10 +148,10 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	// The tree survives a restart of the agent.
 	require.NoError(t, agent.Process.Signal(syscall.SIGTERM))
 	agentExit()
-	term.Shows(`s ago(.|\n)*^\? nothing new is seen: `)
+	term.Shows(`s ago(.|\n)*^\? data is out of date: `)
 	s.start(s.command("agent", givenPassphrase))
 	term.Until("the agent again", func(screen string) bool {
-		return strings.Contains(screen, "held") && !strings.Contains(screen, "nothing new is seen")
+		return strings.Contains(screen, "held") && !strings.Contains(screen, "data is out of date")
 	})
 
 	term.Type("q")
@@ -168,11 +168,11 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term, _, exit = s.at(120, 40, "rollout watch 1", givenPassphrase)
 	term.Shows(`\[p\] resume`)
 	term.Type("py")
-	term.Shows(`◐ running(.|\n)*^✔ starling rollout resume 1`)
+	term.Shows(`◐ in progress(.|\n)*^✔ starling rollout resume 1`)
 	s.start(s.command("rollback --yes", givenPassphrase))
 	require.Equal(t, 3, exit())
 	term.Restored()
-	term.Shows(`^#1 app 1\.0 → 1\.1  ✘ reverted(.|\n)*rolled back by the operator`)
+	term.Shows(`^#1 app 1\.0 → 1\.1  ✘ rolled back(.|\n)*rolled back by the operator`)
 }
 
 func (s watched) leavesInEveryWay() {
@@ -188,24 +188,24 @@ func (s watched) leavesInEveryWay() {
 		}
 		require.Equal(s.t, 130, exit(), "%s", signal)
 		term.Restored()
-		term.Shows(`^error: stopped watching; rollout 1 goes on`)
+		term.Shows(`^error: stopped watching; rollout 1 continues`)
 		require.NotRegexp(s.t, `\x1b\[[0-9;]*[1-9][0-9;]*m`, term.Written())
 	}
 	term, _, exit := s.at(80, 24, "watch", "STARLING_PASSPHRASE=an old one")
 	term.Shows(`\[h\] freeze`)
 	term.Type("hy")
-	term.Shows(`not the passphrase.*\nPassphrase for starling freeze`)
+	term.Shows(`wrong passphrase.*\nPassphrase for starling freeze`)
 	term.Type("\x03")
 	require.Equal(s.t, 130, exit())
 
 	term, _, exit = s.at(80, 24, "watch --timeout 300ms")
 	require.Equal(s.t, 5, exit())
 	term.Restored()
-	term.Shows(`^error: stopped watching; rollout 1 goes on`)
+	term.Shows(`^error: stopped watching; rollout 1 continues`)
 }
 
 func (s watched) printsLinesElsewhere() {
-	const line = `^\d\d:\d\d:\d\d  #1 UPDATES FROZEN`
+	const line = `^\d\d:\d\d:\d\d  UPDATES FROZEN`
 	for _, c := range []struct {
 		width          int
 		args, env, has string

@@ -102,7 +102,7 @@ func newAgedSwarm(b *testing.B) *agedSwarm {
 	s.starling("invite", "-o", "invite.json")
 	s.robot = s.start("robot", "r1", "join", "invite.json", "--dir", "r1", "--name", "r1", "--run")
 	s.await("r1 ", "node", "ls")
-	s.starling("begin", "--voters", "1")
+	s.starling("bootstrap", "--voters", "1")
 	s.await("committed", "node", "ls")
 	return s
 }
@@ -152,7 +152,7 @@ func (s *agedSwarm) next() (dir, version string) {
 func (s *agedSwarm) ship() {
 	dir, version := s.next()
 	s.starling(append([]string{"ship", dir, "--version", version},
-		strings.Fields("--yes --soak 1s --exposure 1s --wave-soak 0s --final-soak 0s --min-healthy 1s --waves 100%")...)...)
+		strings.Fields("--yes --soak 1s --robot-hours 1s --wave-soak 0s --final-soak 0s --min-healthy 1s --waves 100%")...)...)
 }
 
 func (s *agedSwarm) key(role string) []ed25519.PrivateKey {

@@ -25,7 +25,7 @@ func TestEndingAGenerationThatDecidesIsAskedFirst(t *testing.T) {
 		ended++
 		return api.Outcome{Schema: api.DoneSchema, Text: "generation 2 starts"}
 	})
-	all := node.Quorum{OK: true, Text: "4 of 4 voters are there"}
+	all := node.Quorum{OK: true, Text: "4 of 4 voters online"}
 	for _, c := range []struct {
 		name, types string
 		status      node.Status
@@ -42,15 +42,15 @@ func TestEndingAGenerationThatDecidesIsAskedFirst(t *testing.T) {
 			_, err := person.WriteString(c.types)
 			require.NoError(t, err)
 			var out, errOut bytes.Buffer
-			require.Equal(t, c.code, run(t.Context(), []string{"begin", "--after", "1", "--addr", path}, terminal, &out, &errOut), errOut.String())
+			require.Equal(t, c.code, run(t.Context(), []string{"bootstrap", "--after", "1", "--addr", path}, terminal, &out, &errOut), errOut.String())
 			require.Equal(t, c.ended, ended)
-			require.Equal(t, c.types != "", strings.Contains(errOut.String(), "4 of 4 voters are there, so nothing needs a new start"))
+			require.Equal(t, c.types != "", strings.Contains(errOut.String(), "has a quorum and does not need a re-bootstrap"))
 		})
 	}
 	t.Run("a script", func(t *testing.T) {
 		status, ended = node.Status{Quorum: all}, 0
 		var out, errOut bytes.Buffer
-		require.Zero(t, run(t.Context(), []string{"begin", "--after", "1", "--addr", path}, strings.NewReader(""), &out, &errOut), errOut.String())
+		require.Zero(t, run(t.Context(), []string{"bootstrap", "--after", "1", "--addr", path}, strings.NewReader(""), &out, &errOut), errOut.String())
 		require.Equal(t, 1, ended)
 	})
 }
