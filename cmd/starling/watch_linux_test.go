@@ -133,7 +133,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Shows(`^` + regexp.QuoteMeta(said[:min(len(said), 12)]) + `(.|\n)*^r02 as seen by `)
 
 	term.Type("h")
-	term.Shows(`^Freeze all updates`)
+	term.Shows(`^Freeze updates on all reachable robots`)
 	term.Type("y")
 	term.Shows(`^Passphrase for starling freeze`)
 	term.Type(watchedPassphrase + "\r")

@@ -66,13 +66,13 @@ func TestDiffOfTwoFiles(t *testing.T) {
 	var out bytes.Buffer
 	c := &cli.Env{Out: &out}
 	printDiff(c, d)
-	require.Regexp(t, `^1\.4\.2 → 1\.5\.0, variant all: an image of 1\.9 MiB, of which a robot has \d+\.\d KiB
-  1\.\d MiB is new: 1\.\d MiB as chunks
-  with a pack 2\d\d\.\d KiB, 1\d\.\d % of the image
-  FILE +SIZE +NEW +WHY
+	require.Regexp(t, `^1\.4\.2 → 1\.5\.0, variant all: image size 1\.9 MiB, of which \d+\.\d KiB is already on the robot
+  new data: 1\.\d MiB; download without a delta pack: 1\.\d MiB
+  download with a delta pack: 2\d\d\.\d KiB \(1\d\.\d% of the image\)
+  FILE +SIZE +NEW DATA +CHANGE
   bin/nav +1\.0 MiB +1\.0 MiB +changed
   map +700\.0 KiB +\d+\.\d KiB +changed
-  model\.gz +200\.0 KiB +200\.0 KiB +new; compressed \(gzip\), so every change is a change of all of it: ship it unpacked
+  model\.gz +200\.0 KiB +200\.0 KiB +new; compressed \(gzip\), so any change downloads the whole file: ship it uncompressed
 $`, out.String())
 
 	same, err := diff(t.Context(), old, starOf(t, "1.4.3", map[string][]byte{"bin/nav": nav, "map": map1}), nil)
