@@ -13,7 +13,7 @@ import (
 )
 
 // playedPages are the guides in which scripts verify all sample output.
-var playedPages = []string{"keys.md", "passphrases.md", "audit.md"}
+var playedPages = []string{"keys.md", "operators.md", "passphrases.md", "audit.md"}
 
 // A sample is a command that a page shows after a prompt, and the output below it.
 type sample struct {
@@ -69,6 +69,9 @@ var varying = regexp.MustCompile(strings.Join([]string{
 	`([A-Z][a-z]{2} \d\d? [A-Z][a-z]+ \d{4})`, `(orchard\.[a-z0-9]{6})`, `(g1/\d+)`, `(platform=\w+/\w+)`,
 }, "|"))
 
+// columnGap matches the padding after a table's header, which depends on the length of paths.
+var columnGap = regexp.MustCompile(`([A-Z]) {3,}`)
+
 // pattern returns a regular expression for the sample's output. "…" matches any text within a line,
 // or any lines if it stands alone.
 func (s sample) pattern() *regexp.Regexp {
@@ -97,7 +100,8 @@ func (s sample) pattern() *regexp.Regexp {
 			out.WriteString(`\n`)
 		}
 	}
-	return regexp.MustCompile(`^` + strings.ReplaceAll(out.String(), "…", ".*") + `$`)
+	text := columnGap.ReplaceAllString(out.String(), `${1} {3,}`)
+	return regexp.MustCompile(`^` + strings.ReplaceAll(text, "…", ".*") + `$`)
 }
 
 // sampleCmd implements the script command "sample PAGE CODE starling ARGS…". The command must exit
