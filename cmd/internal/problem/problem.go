@@ -111,6 +111,7 @@ var fixedTexts = strings.NewReplacer(
 	rollout.ErrStale.Error(), "the request is out of date",
 	rollout.ErrReplay.Error(), "the command's counter was already used",
 	node.ErrOvertaken.Error(), "another operator published a change first",
+	node.ErrRefused.Error(), "cannot join the swarm",
 	halt.ErrOld.Error(), "a newer freeze or unfreeze command already exists",
 	envelope.ErrUnsigned.Error(), "not signed by enough authorized keys",
 	"key does not count in the swarm", "key is not valid in the swarm",
