@@ -26,7 +26,7 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 		return nil
 	}
 	if !quorumPossible(&v.Status.Quorum) {
-		return noQuorum(v.Status, "no quorum, so nothing was changed")
+		return noQuorum(v.Status, "nothing was changed")
 	}
 	v.notify("waiting for quorum: %s; timeout in %s", v.Status.Quorum.Text, quorumTimeout)
 	short, cancel := context.WithTimeout(ctx, quorumTimeout)
@@ -42,7 +42,7 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ended(ctx, "stopped waiting for quorum; nothing was changed")
 	}
-	return noQuorum(v.Status, "no quorum, so nothing was changed")
+	return noQuorum(v.Status, "nothing was changed")
 }
 
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
