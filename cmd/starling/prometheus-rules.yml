@@ -1,12 +1,12 @@
-# Alerting rules for a Prometheus that scrapes nodes of Starling.
+# Alerting rules for a Prometheus that scrapes Starling nodes.
 #
-# What is about the swarm is taken from one node that hears all members, the operator's or a
-# base: scrape one. What is about a robot comes from the robot, or from that node if the robot
-# is not scraped.
+# Scrape at least one operator's node or base station: the rules about the swarm need a node that
+# monitors all members. The rules about a robot use the robot's own metrics if it is scraped, and
+# the monitoring node's metrics otherwise.
 groups:
   - name: starling-swarm
     rules:
-      # The nodes that hear all members, with their swarm.
+      # The nodes that monitor all members, labelled with their swarm.
       - record: starling:watcher
         expr: max by (job, instance, swarm) (starling_node_info and on (job, instance) starling_member_up)
 
@@ -15,26 +15,27 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: No operator's node and no base is scraped, so nothing is known of the swarm.
-          next: "Start one with prometheus: true in its configuration."
+          summary: Prometheus scrapes no operator's node or base station, so the swarm is not monitored.
+          next: "Set prometheus: true on a base station or an operator's node, and scrape that node."
 
       - alert: StarlingRobotSilent
         expr: min by (swarm, member) (starling_member_silent{role!="operator"} * on (job, instance) group_left (swarm) starling:watcher) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} has been silent for 10 minutes, and said no goodbye."
-          next: "Look for it; if it is gone for good: starling node revoke {{ $labels.member }}"
+          summary: "{{ $labels.member }} has been unreachable for 10 minutes, and did not announce a shutdown."
+          next: "Find the machine. If it is permanently lost, run: starling node revoke {{ $labels.member }}"
 
       - alert: StarlingQuorumInDanger
         expr: max by (swarm) ((starling_deciding_on == starling_deciding_needed < starling_deciding_seats) * on (job, instance) group_left (swarm) starling:watcher)
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} deciding robots are on: with one less nothing new can start."
-          next: Switch on a deciding robot that is off; starling status names them.
+          summary: "{{ $value }} voters are online. One more failure would lose the quorum."
+          next: Switch on a voter. starling status lists the offline voters.
 
-      # Not while nobody is heard: then all are switched off, or StarlingRobotSilent tells.
+      # Does not fire if no other member is online. In that case, either all robots are shut down
+      # or StarlingRobotSilent fires.
       - alert: StarlingQuorumLost
         expr: |
           max by (swarm) (
@@ -43,8 +44,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Only {{ $value }} deciding robots are on: nothing new can start."
-          next: Switch on a deciding robot that is off; starling status names them.
+          summary: "Only {{ $value }} voters are online, so no rollout can start or advance."
+          next: Switch on a voter. starling status lists the offline voters.
 
       - alert: StarlingRolloutHeld
         expr: max by (swarm, component) (starling_rollout_held * on (job, instance) group_left (swarm) starling:watcher) == 1
@@ -58,16 +59,16 @@ groups:
         labels: {severity: info}
         annotations:
           summary: Updates are frozen.
-          next: "When it is safe: starling freeze --clear"
+          next: "When it is safe, run: starling freeze --clear"
 
       - alert: StarlingTrustAges
         expr: max by (swarm, code) (starling_warning{code=~"trust_expires|trust_expired"} * on (job, instance) group_left (swarm) starling:watcher)
         labels: {severity: warning}
         annotations:
           summary: The trust metadata expires soon, or has expired.
-          next: "On the operator's laptop: starling key renew"
+          next: "On the operator's laptop, run: starling key renew"
 
-      # What the node has found out for robots that are not scraped, and about members that lie.
+      # The monitoring node's alerts about robots that are not scraped, and about misbehaving members.
       - alert: StarlingMemberAlert
         expr: |
           max by (swarm, rule, member, name) (starling_alert{rule="lies"} * on (job, instance) group_left (swarm) starling:watcher)
@@ -75,12 +76,12 @@ groups:
               unless on (swarm, member) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: The alert {{ $labels.rule }} is on{{ with $labels.member }} for {{ . }}{{ end }}.
+          summary: The alert {{ $labels.rule }} is firing{{ with $labels.member }} for {{ . }}{{ end }}.
           next: starling alerts
 
   - name: starling-machines
     rules:
-      # The values of the last quarter of an hour, with the member's name.
+      # Values that are less than 15 minutes old, labelled with the member's name.
       - record: starling:measured
         expr: (starling_measured and starling_measured_age_seconds < 900) * on (job, instance) group_left (swarm, member) starling_node_info
 
@@ -89,16 +90,16 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The battery of {{ $labels.member }} is at {{ $value | printf "%.0f" }} %.
-          next: Charge it.
+          summary: The battery of {{ $labels.member }} is at {{ $value | printf "%.0f" }}%.
+          next: Charge the robot.
 
       - alert: StarlingDiskFull
         expr: starling:measured{metric="disk_percent"} > 95
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.member }} is {{ $value | printf "%.0f" }} % full.
-          next: Make room there; starling store gc on that machine may help.
+          summary: The disk of {{ $labels.member }} is {{ $value | printf "%.0f" }}% full.
+          next: Free disk space on that machine. starling store gc may help.
 
       - alert: StarlingThresholdBreached
         expr: starling_threshold_breached * on (job, instance) group_left (swarm, member) starling_node_info
@@ -112,8 +113,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The alerts of {{ $labels.member }} do not get out by its command or webhook.
-          next: "On that machine: starling alerts test"
+          summary: The alerts of {{ $labels.member }} cannot be delivered through its command or webhook.
+          next: "On that machine, run: starling alerts test"
 
   # Generated from the list of conditions. The node has already applied each delay.
   - name: starling-conditions
@@ -159,12 +160,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout has made no progress for 10 minutes beyond its soak time."
-          next: "starling rollout explain shows what it is waiting for."
+          next: "starling rollout explain shows what the rollout is waiting for."
       - alert: StarlingRobotsPending
         expr: max by (swarm, member, name) (starling_condition{code="rollout_missing"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Online robots have not switched although the rollout has ended."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Online robots have not updated although the rollout has completed."
           next: "starling rollout explain ROBOT shows the reason."
       - alert: StarlingBothReleasesFail
         expr: max by (swarm, member, name) (starling_condition{code="both_fail"} * on (job, instance) group_left (swarm) starling_node_info)
@@ -206,14 +207,14 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="rollout_rolled_back"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A gate rolled a rollout back. The condition ends with the component's next rollout, or after 24 hours."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout was rolled back automatically after a failed check. The condition ends with the component's next rollout, or after 24 hours."
           next: "Read starling rollout show ID and the logs of the failed robots, then ship a fix."
       - alert: StarlingReleaseBlocked
         expr: max by (swarm, member, name) (starling_condition{code="release_blocked"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on a release that was rolled back and blocked."
-          next: "starling rollout explain ROBOT shows why it does not switch. If there is no earlier release, ship a fix."
+          next: "starling rollout explain ROBOT shows why the robot does not roll back. If there is no earlier release, ship a fix."
       - alert: StarlingReleaseAbandoned
         expr: max by (swarm, member, name) (starling_condition{code="release_abandoned"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -224,7 +225,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="former_component"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program still runs although robot.yaml has dropped its component, or changed its driver or directory."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program is still running although its component was removed from robot.yaml, or its driver or directory was changed."
           next: "Restore the component, or run starling program stop NAME."
       - alert: StarlingRobotFormerComponent
         expr: max by (swarm, member, name) (starling_condition{code="robot_former_component"} * on (job, instance) group_left (swarm) starling_node_info)
@@ -255,7 +256,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm is close to a limit that only a re-bootstrap resets."
-          next: "Run starling begin --renew on the operator's laptop."
+          next: "Run starling bootstrap --renew on the operator's laptop."
       - alert: StarlingInstallsNothing
         expr: max by (swarm, member, name) (starling_condition{code="installs_nothing"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -303,13 +304,13 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program writes files into its release's directory, and the next release discards them."
-          next: "Make the program write to $STARLING_DATA."
+          next: "Change the program to write to $STARLING_DATA."
       - alert: StarlingImageChanged
         expr: max by (swarm, member, name) (starling_condition{code="image_changed"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download them from there."
-          next: "Make the program write to $STARLING_DATA."
+          next: "Change the program to write to $STARLING_DATA."
       - alert: StarlingRecordDamaged
         expr: max by (swarm, member, name) (starling_condition{code="record_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -350,7 +351,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="not_published"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release or a change of the members did not reach the voters, within the last hour."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release or a change to the member list did not reach the voters within the last hour."
           next: "Repeat the command."
       - alert: StarlingMetricsMissing
         expr: max by (swarm, member, name) (starling_condition{code="metrics_missing"} * on (job, instance) group_left (swarm) starling_node_info)

@@ -65,12 +65,14 @@ func TestMistakesInAlertsShowTheirLine(t *testing.T) {
 }
 
 func TestThePageOfAlertsIsGood(t *testing.T) {
-	page, err := os.ReadFile("../../cmd/docs/guides/alerts.md")
-	require.NoError(t, err)
-	shown := regexp.MustCompile("(?s)```yaml\n((?:alerts|prometheus):.*?)```").FindAllStringSubmatch(string(page), -1)
-	require.NotEmpty(t, shown)
-	for _, m := range shown {
-		_, _, err := loadTelling(t, m[1])
+	for _, name := range []string{"alerts.md", "prometheus.md"} {
+		page, err := os.ReadFile("../../cmd/docs/guides/" + name)
 		require.NoError(t, err)
+		shown := regexp.MustCompile("(?s)```yaml\n((?:alerts|prometheus):.*?)```").FindAllStringSubmatch(string(page), -1)
+		require.NotEmpty(t, shown, name)
+		for _, m := range shown {
+			_, _, err := loadTelling(t, m[1])
+			require.NoError(t, err, name)
+		}
 	}
 }

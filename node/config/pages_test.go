@@ -17,7 +17,7 @@ func TestPagesAreGood(t *testing.T) {
 	require.NoError(t, err)
 	shown := 0
 	for _, path := range paths {
-		if name := filepath.Base(path); name == "simulator.md" || name == "alerts.md" {
+		if name := filepath.Base(path); name == "simulator.md" || name == "alerts.md" || name == "prometheus.md" {
 			continue // a scenario, and alternatives that TestThePageOfAlertsIsGood loads one by one
 		}
 		page, err := os.ReadFile(path)

@@ -3,7 +3,7 @@ rule_files: [../prometheus-rules.yml]
 evaluation_interval: 1m
 group_eval_order: [starling-swarm, starling-machines, starling-conditions]
 tests:
-  - name: a robot is silent after ten minutes, if no base hears it; a laptop never is
+  - name: a robot is silent after ten minutes, if no base station reaches it; a laptop is never silent
     interval: 1m
     input_series:
       - {series: 'starling_node_info{job="s",instance="a",swarm="orchard",member="a"}', values: 1x30}
@@ -21,11 +21,11 @@ tests:
         alertname: StarlingRobotSilent
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, member: r07}
-            exp_annotations: {summary: "r07 has been silent for 10 minutes, and said no goodbye.", next: "Look for it; if it is gone for good: starling node revoke r07"}
+            exp_annotations: {summary: "r07 has been unreachable for 10 minutes, and did not announce a shutdown.", next: "Find the machine. If it is permanently lost, run: starling node revoke r07"}
       - {eval_time: 17m, alertname: StarlingRobotSilent}
       - {eval_time: 17m, alertname: StarlingNotWatched}
 
-  - name: deciding robots go one after the other, and then all
+  - name: voters go offline one by one, and then all members do
     interval: 1m
     input_series:
       - {series: 'starling_node_info{job="s",instance="a",swarm="orchard",member="a"}', values: 1x30}
@@ -34,7 +34,7 @@ tests:
       - {series: 'starling_deciding_needed{job="s",instance="a"}', values: 3x30}
       - {series: 'starling_deciding_on{job="s",instance="a"}', values: 4x4 3x4 2x4 0x4}
       - {series: 'starling_members{job="s",instance="a",state="alive"}', values: 5x4 4x4 3x4 1x4}
-      # One robot alone decides in this swarm: that is no danger that anybody could end.
+      # This swarm has a single voter, so there is no offline voter to switch on.
       - {series: 'starling_node_info{job="s",instance="z",swarm="small",member="z"}', values: 1x30}
       - {series: 'starling_member_up{job="s",instance="z",member="z"}', values: 1x30}
       - {series: 'starling_deciding_seats{job="s",instance="z"}', values: 1x30}
@@ -46,16 +46,16 @@ tests:
         alertname: StarlingQuorumInDanger
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard}
-            exp_annotations: {summary: "3 deciding robots are on: with one less nothing new can start.", next: Switch on a deciding robot that is off; starling status names them.}
+            exp_annotations: {summary: "3 voters are online. One more failure would lose the quorum.", next: Switch on a voter. starling status lists the offline voters.}
       - {eval_time: 8m, alertname: StarlingQuorumLost}
       - eval_time: 12m
         alertname: StarlingQuorumLost
         exp_alerts:
           - exp_labels: {severity: critical, swarm: orchard}
-            exp_annotations: {summary: "Only 2 deciding robots are on: nothing new can start.", next: Switch on a deciding robot that is off; starling status names them.}
+            exp_annotations: {summary: "Only 2 voters are online, so no rollout can start or advance.", next: Switch on a voter. starling status lists the offline voters.}
       - {eval_time: 18m, alertname: StarlingQuorumLost}
 
-  - name: what all nodes say of the swarm is one alert
+  - name: a condition that several nodes report raises one alert
     interval: 1m
     input_series:
       - {series: 'starling_node_info{job="s",instance="a",swarm="orchard",member="a"}', values: 1x5}
@@ -80,14 +80,14 @@ tests:
         alertname: StarlingUpdatesFrozen
         exp_alerts:
           - exp_labels: {severity: info, swarm: orchard}
-            exp_annotations: {summary: Updates are frozen., next: "When it is safe: starling freeze --clear"}
+            exp_annotations: {summary: Updates are frozen., next: "When it is safe, run: starling freeze --clear"}
       - eval_time: 2m
         alertname: StarlingTrustAges
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, code: trust_expires}
-            exp_annotations: {summary: "The trust metadata expires soon, or has expired.", next: "On the operator's laptop: starling key renew"}
+            exp_annotations: {summary: "The trust metadata expires soon, or has expired.", next: "On the operator's laptop, run: starling key renew"}
 
-  - name: a robot that is scraped speaks for itself, while its values are fresh; the base speaks for the others
+  - name: a scraped robot's own metrics are used while they are fresh; the base station covers the other robots
     interval: 1m
     input_series:
       - {series: 'starling_node_info{job="s",instance="a",swarm="orchard",member="a"}', values: 1x20}
@@ -109,13 +109,13 @@ tests:
         alertname: StarlingBatteryLow
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, member: r01, job: s, instance: r, metric: battery_percent}
-            exp_annotations: {summary: The battery of r01 is at 12 %., next: Charge it.}
+            exp_annotations: {summary: The battery of r01 is at 12%., next: Charge the robot.}
       - {eval_time: 16m, alertname: StarlingBatteryLow}
       - eval_time: 5m
         alertname: StarlingDiskFull
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, member: r01, job: s, instance: r, metric: disk_percent}
-            exp_annotations: {summary: The disk of r01 is 97 % full., next: Make room there; starling store gc on that machine may help.}
+            exp_annotations: {summary: The disk of r01 is 97% full., next: Free disk space on that machine. starling store gc may help.}
       - eval_time: 5m
         alertname: StarlingThresholdBreached
         exp_alerts:
@@ -125,17 +125,17 @@ tests:
         alertname: StarlingMemberAlert
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, member: r02, rule: battery}
-            exp_annotations: {summary: The alert battery is on for r02., next: starling alerts}
+            exp_annotations: {summary: The alert battery is firing for r02., next: starling alerts}
           - exp_labels: {severity: warning, swarm: orchard, member: r01, rule: lies}
-            exp_annotations: {summary: The alert lies is on for r01., next: starling alerts}
+            exp_annotations: {summary: The alert lies is firing for r01., next: starling alerts}
       - {eval_time: 5m, alertname: StarlingAlertsDoNotGetOut}
       - eval_time: 11m
         alertname: StarlingAlertsDoNotGetOut
         exp_alerts:
           - exp_labels: {severity: warning, swarm: orchard, member: a, job: s, instance: a, code: alerts_unsent}
-            exp_annotations: {summary: The alerts of a do not get out by its command or webhook., next: "On that machine: starling alerts test"}
+            exp_annotations: {summary: The alerts of a cannot be delivered through its command or webhook., next: "On that machine, run: starling alerts test"}
 
-  - name: robots alone are scraped
+  - name: only robots are scraped
     interval: 1m
     input_series:
       - {series: 'starling_node_info{job="s",instance="r",swarm="orchard",member="r01"}', values: 1x20}
@@ -144,4 +144,4 @@ tests:
         alertname: StarlingNotWatched
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "No operator's node and no base is scraped, so nothing is known of the swarm.", next: "Start one with prometheus: true in its configuration."}
+            exp_annotations: {summary: "Prometheus scrapes no operator's node or base station, so the swarm is not monitored.", next: "Set prometheus: true on a base station or an operator's node, and scrape that node."}

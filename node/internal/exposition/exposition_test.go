@@ -72,7 +72,7 @@ func TestRulesAndManualNameWhatThereIs(t *testing.T) {
 	for _, name := range regexp.MustCompile(`starling_\w+`).FindAllString(string(rules), -1) {
 		require.Contains(t, page, "# TYPE "+name+" ")
 	}
-	manual, err := os.ReadFile("../../../cmd/docs/guides/alerts.md")
+	manual, err := os.ReadFile("../../../cmd/docs/guides/prometheus.md")
 	require.NoError(t, err)
 	for _, m := range regexp.MustCompile(`# TYPE starling_(\w+)`).FindAllStringSubmatch(page, -1) {
 		require.Contains(t, string(manual), "`"+m[1]+"`")

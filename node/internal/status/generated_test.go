@@ -18,7 +18,7 @@ import (
 var rewrite = flag.Bool("update", false, "rewrite the generated parts of the manual and the Prometheus rules")
 
 const (
-	manualFile = "../../../cmd/docs/guides/alerts.md"
+	manualFile = "../../../cmd/docs/reference/alerts.md"
 	rulesFile  = "../../../cmd/starling/prometheus-rules.yml"
 )
 
