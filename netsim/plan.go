@@ -98,10 +98,10 @@ func planFlags(p *rollout.Plan) string {
 		name      string
 		is, usual uint32
 	}{
-		{"watch", p.CanaryGate.SoakSeconds, d.CanaryGate.SoakSeconds},
+		{"soak", p.CanaryGate.SoakSeconds, d.CanaryGate.SoakSeconds},
 		{"robot-hours", uint32(p.CanaryGate.ExposureSeconds), 10 * p.CanaryGate.SoakSeconds},
-		{"wave-watch", p.WaveGate.SoakSeconds, d.WaveGate.SoakSeconds},
-		{"final-watch", p.SoakGate.SoakSeconds, d.SoakGate.SoakSeconds},
+		{"wave-soak", p.WaveGate.SoakSeconds, d.WaveGate.SoakSeconds},
+		{"final-soak", p.SoakGate.SoakSeconds, d.SoakGate.SoakSeconds},
 		{"min-healthy", p.MinHealthySeconds, d.MinHealthySeconds},
 		{"healthy-deadline", p.HealthyDeadlineSeconds, d.HealthyDeadlineSeconds},
 		{"silence-deadline", p.SilenceDeadlineSeconds, d.SilenceDeadlineSeconds},
