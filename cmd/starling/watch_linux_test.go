@@ -159,6 +159,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Restored()
 	term.Shows(`^#1 app(.|\n)*^stopped watching`)
 	require.NotContains(t, term.Written(), "horse")
+	require.NotContains(t, term.Written(), `\x1b`, "color codes must not be printed as text")
 
 	s.leavesInEveryWay()
 	s.printsLinesElsewhere()

@@ -195,7 +195,7 @@ func (m *model) keys(keys ...string) (line string) {
 
 func (m *model) ending() Result {
 	clear(m.typed)
-	end := Result{Quit: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
+	end := Result{Quit: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.lastKnown}
 	for _, a := range []*task{m.control, m.freeze} {
 		if a.pending() {
 			if a.err = errNotDone; a.step == running {

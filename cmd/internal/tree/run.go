@@ -72,7 +72,7 @@ type Result struct {
 	// Quit reports that the user pressed q. Interrupted reports Ctrl-C or a signal. If neither is
 	// set, Done was closed.
 	Quit, Interrupted bool
-	// Scene is the last scene that was shown. Its Frame is nil if there was none.
+	// Scene is the last scene that contained the rollout. Its Frame is nil if there was none.
 	Scene Scene
 	// Notes holds the results of actions that the user may not have seen yet.
 	Notes []string

@@ -15,6 +15,7 @@ type screen struct {
 	style         Style
 	width, height int
 	scene         Scene
+	lastKnown     Scene              // the last scene that contained the rollout
 	rollout       *viewmodel.Rollout // the last known state; nil before the first
 
 	selected rowID
@@ -49,7 +50,7 @@ func Render(scene Scene, style Style, width, height int) string {
 
 func (s *screen) show(scene Scene) {
 	if r := scene.Frame.Rollout(scene.Rollout); r != nil {
-		s.rollout = r
+		s.rollout, s.lastKnown = r, scene
 	}
 	s.scene = scene
 }

@@ -101,7 +101,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 		w.print(end.Scene)
 	}
 	for _, line := range end.Notes {
-		c.Print("%s", plain.Lines(line))
+		c.Print("%s", plain.Safe(line)) // the tree has sanitized and colored it
 	}
 	if err != nil && end.Quit {
 		c.Print("%s", problem.Of(err).Reason) // quitting is not reported as an error
