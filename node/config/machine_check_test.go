@@ -13,6 +13,10 @@ import (
 func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "robot.yaml")
+	missingUnit := "cannot start no-such.service, because this machine does not use systemd"
+	if exists(systemdRuns) {
+		missingUnit = "systemd cannot load no-such.service"
+	}
 	for yaml, want := range map[string]string{
 		`listen: {gossip: ":70000"}`:                                  `listen.gossip: invalid port "70000"`,
 		`listen: {bulk: "127.0.0.1:7946"}`:                            "port 7946 is also used by listen.gossip",
@@ -28,7 +32,7 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 		`components: {app: {dir: robot.yaml/slots}}`:                  "is a file",
 		`components: {app: {user: no-such-user}}`:                     "useradd",
 		`components: {app: {groups: [no-such-group]}}`:                "groupadd",
-		`components: {app: {unit: no-such.service}}`:                  "components.app.unit: systemd",
+		`components: {app: {unit: no-such.service}}`:                  "components.app.unit: " + missingUnit,
 		`components: {app: {unit: a.service, run: [nav]}}`:            "components.app.run: this key has no effect",
 		`components: {app: {script: /bin/sh}}`:                        "components.app.script: this key has no effect",
 		`components: {app: {driver: exec, script: robot.yaml}}`:       "components.app.script: cannot run",
