@@ -43,6 +43,7 @@ func TestPagesParse(t *testing.T) {
 		}
 		for _, m := range append(block.FindAllStringSubmatch(text, -1), inline.FindAllStringSubmatch(text, -1)...) {
 			code, _, _ := strings.Cut(m[1], " #")
+			code, _, _ = strings.Cut(code, " > ")
 			for command := range strings.SplitSeq(code, " && ") {
 				if strings.HasPrefix(command, "starling help") {
 					continue
