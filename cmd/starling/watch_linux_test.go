@@ -220,7 +220,11 @@ func (s watched) printsLinesElsewhere() {
 		term.Shows(c.has)
 		term.Type("\x03")
 		require.Equal(s.t, 130, exit())
-		require.NotContains(s.t, term.Written(), "\x1b", "%v", c)
+		written := term.Written()
+		if c.has == line && c.env != "TERM=dumb" { // the progress bar erases its line
+			written = strings.ReplaceAll(written, "\x1b[K", "")
+		}
+		require.NotContains(s.t, written, "\x1b", "%v", c)
 	}
 	var piped bytes.Buffer
 	cmd := s.command("watch --timeout 500ms")
