@@ -88,7 +88,7 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	stop := r.start()
 	r.until("health", func(s component.Snapshot) bool { return s.Healthy > 0 })
 
-	const why = "stopped by hand: start it when you are out of the arm"
+	const why = "stopped by hand: start it when you are clear of the arm"
 	d.ByHand(t.Context(), false)
 	r.until("the reason", func(s component.Snapshot) bool { return s.Stopped == why })
 	h := r.node.programs.Components[0].Health()

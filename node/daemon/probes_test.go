@@ -48,6 +48,6 @@ func TestANodeWarnsOfAProbeThatCanNeverSucceed(t *testing.T) {
 		run := newAttempt(file, nil, &log, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
 		require.ErrorIs(t, run(t.Context()), node.ErrNotJoined)
 		require.Equal(t, warns, strings.Contains(log.String(), "no release can be kept here"), log.String())
-		require.Equal(t, warns, strings.Contains(log.String(), "write http://localhost:8080/ok"), log.String())
+		require.Equal(t, warns, strings.Contains(log.String(), "use http://localhost:8080/ok"), log.String())
 	}
 }

@@ -95,7 +95,7 @@ func TestAReleaseThatTakesTheMachineDown(t *testing.T) {
 		w.play(time.Hour)
 		w.settled("at the end")
 		require.Equal(t, "v1", w.runs())
-		require.Contains(t, w.u.Status().Reason, "5 boots that did not go well")
+		require.Contains(t, w.u.Status().Reason, "5 failed boots")
 	})
 }
 

@@ -33,7 +33,7 @@ func TestNotStarted(t *testing.T) {
 		{"no interpreter", "#!/opt/none/python3.13 -u\nimport nav\n", "run needs /opt/none/python3.13, which is missing"},
 		{"a good script", "#!/bin/sh\nexec sleep 1\n", ""},
 		{"no script", "hello", ""},
-		{"another processor", program(183, "/lib/ld-linux-aarch64.so.1"), "run is built for arm64, this is amd64"},
+		{"another processor", program(183, "/lib/ld-linux-aarch64.so.1"), "run is built for arm64, not amd64"},
 		{"an unknown processor", program(8, ""), ""},
 		{"another C library", program(62, "/opt/none/ld-musl-x86_64.so.1"), "run needs /opt/none/ld-musl-x86_64.so.1, which is missing"},
 		{"a good program", program(62, "/bin/sh"), ""},

@@ -77,5 +77,5 @@ func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
 	require.NoError(t, err, "a program's own file may be private")
 	require.Equal(t, "secret 1", string(data))
 	require.NoError(t, os.Chmod(key, 0o644))
-	require.EqualError(t, p.Probe(t.Context()), `health says "secret 1", not "ok"`)
+	require.EqualError(t, p.Probe(t.Context()), `health contains "secret 1", not "ok"`)
 }
