@@ -54,7 +54,7 @@ func goodConfig(t *testing.T) Config {
 
 func TestNewComplains(t *testing.T) {
 	for what, spoil := range map[string]func(*Config){
-		"roster":            func(c *Config) { c.Self = member.MaxMembers },
+		"Self is 1024":      func(c *Config) { c.Self = member.MaxMembers },
 		"swarm":             func(c *Config) { c.Swarm = "" },
 		"swarm \"sssss":     func(c *Config) { c.Swarm = strings.Repeat("s", 33) },
 		"0 gossip keys":     func(c *Config) { c.Keys = nil },

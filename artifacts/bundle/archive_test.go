@@ -326,5 +326,5 @@ func TestLook(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, f.Warnings, 2)
 	require.Contains(t, f.Warnings[0], "setgid bits are removed (2 in total)")
-	require.Contains(t, f.Warnings[1], "1 devices")
+	require.Contains(t, f.Warnings[1], "devices, pipes and sockets are omitted (1 in total)")
 }

@@ -48,7 +48,7 @@ func TestAllFaultsAtOnce(t *testing.T) {
 		what = append(what, fmt.Sprintf("%.6s %d %d", f.What, len(f.Names), f.More))
 		require.NotEmpty(t, f.Advice)
 	}
-	require.Equal(t, []string{"1 file 1 0", "105 li 100 5", "1 link 1 0", "1 link 1 0"}, what)
+	require.Equal(t, []string{"1 file 1 0", "105 sy 100 5", "1 syml 1 0", "1 syml 1 0"}, what)
 	for _, want := range []string{`"su"`, `"n000.py" -> ` + ws, " and 101 more", `"python3" -> /usr/bin/env`, `"gone" -> ../gone`} {
 		require.ErrorContains(t, err, want)
 	}

@@ -115,7 +115,7 @@ func TestChoiceOfAnImage(t *testing.T) {
 		"its tag":                       {layout: one("arm64"), tag: ":v1", got: "v1"},
 		"no such tag":                   {layout: one("arm64"), tag: ":v3", err: bundle.ErrTags, says: "tag not found (available: v1 (linux/arm64))"},
 		"several tags":                  {layout: three, err: bundle.ErrTags, says: "latest (linux/arm64), pc (linux/amd64), v1 (linux/arm64), v2 (linux/arm64)"},
-		"several tags for the platform": {layout: three, platform: "linux/arm64", err: bundle.ErrTags, says: "latest (linux/arm64), v1 (linux/arm64), v2 (linux/arm64): name"},
+		"several tags for the platform": {layout: three, platform: "linux/arm64", err: bundle.ErrTags, says: "latest (linux/arm64), v1 (linux/arm64), v2 (linux/arm64)): select an image"},
 		"one tag for the platform":      {layout: three, platform: "linux/amd64", got: "pc"},
 		"one of several":                {layout: three, tag: ":v1", got: "v1"},
 		"one image under two tags":      {layout: three, tag: ":latest", got: "v2"},

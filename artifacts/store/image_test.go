@@ -62,7 +62,7 @@ func TestConfig(t *testing.T) {
 		{"no journal", Config{Dir: dir, Manifest: good}, "Journal must be set"},
 		{"journal in the tree", Config{Dir: dir, Journal: filepath.Join(dir, "bin", "j"), Manifest: good}, "inside the image directory"},
 		{"journal is the tree", Config{Dir: dir, Journal: dir, Manifest: good}, "inside the image directory"},
-		{"manifest invalid", Config{Dir: dir, Journal: "j", Manifest: &bad}, "format 9"},
+		{"manifest invalid", Config{Dir: dir, Journal: "j", Manifest: &bad}, "format is 9"},
 		{"nothing to read", Config{Dir: filepath.Join(dir, "none"), Manifest: good, ReadOnly: true}, "no such file"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
