@@ -112,7 +112,7 @@ type Config struct {
 func (c Config) Validate() error {
 	var errs []error
 	if c.Peers == nil {
-		errs = append(errs, errors.New("artifacts: an exchange needs Peers"))
+		errs = append(errs, errors.New("artifacts: the exchange's Peers field must be set"))
 	}
 	if c.UploadBytesPerSec < 0 || c.DownloadBytesPerSec < 0 || c.PeerBytesPerSec < 0 || c.ControlBytesPerSec < 0 || c.Retry < 0 {
 		errs = append(errs, errors.New("artifacts: rates and Retry cannot be negative; zero is the default"))

@@ -437,6 +437,6 @@ func TestManyAtOnce(t *testing.T) {
 
 func TestConfig(t *testing.T) {
 	_, err := artifacts.New(artifacts.Config{UploadBytesPerSec: -1})
-	require.ErrorContains(t, err, "needs Peers")
+	require.ErrorContains(t, err, "Peers field must be set")
 	require.ErrorContains(t, err, "negative")
 }

@@ -41,7 +41,7 @@ func (t *frameLimit) check(f wire.Frame) error {
 		return fmt.Errorf("%w: sent too many control frames", errProtocol)
 	}
 	if i := slices.IndexFunc(pieces, func(i uint32) bool { return i >= uint32(t.pieces) }); i >= 0 {
-		return fmt.Errorf("%w: %T refers to piece %d of %d", errProtocol, f, pieces[i], t.pieces)
+		return fmt.Errorf("%w: message %T refers to piece %d, but the image has %d pieces", errProtocol, f, pieces[i], t.pieces)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func newCodec() (*codec, error) {
 }
 
 // errEncoding means that a chunk cannot be decompressed or has the wrong length.
-var errEncoding = errors.New("artifacts: wrong length, or not zstd")
+var errEncoding = errors.New("artifacts: the compressed data has the wrong length or is not valid zstd")
 
 // decode returns the content of a chunk that must have the given length. A compressed chunk is
 // decompressed into buf. The output never exceeds length bytes.

@@ -146,7 +146,7 @@ func readHello(s Stream, r *wire.Reader) (wire.Hello, error) {
 	}
 	hello, ok := f.(wire.Hello)
 	if !ok {
-		return wire.Hello{}, fmt.Errorf("%w: started with %T", errProtocol, f)
+		return wire.Hello{}, fmt.Errorf("%w: sent the unexpected message %T first", errProtocol, f)
 	}
 	return hello, s.SetReadDeadline(time.Time{})
 }
@@ -175,7 +175,7 @@ func (v *server) read(r *wire.Reader) error {
 		case wire.Cancel:
 			v.cancel(f)
 		default:
-			err = fmt.Errorf("%w: sent %T to an uploader", errProtocol, f)
+			err = fmt.Errorf("%w: sent message %T, which is not valid for a downloading peer", errProtocol, f)
 		}
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (v *server) read(r *wire.Reader) error {
 // enqueue validates a request and queues it for the writer.
 func (v *server) enqueue(f wire.Ask) error {
 	if n := v.h.pieces[f.Piece].Count; slices.ContainsFunc(f.Chunks.All(), func(k int) bool { return k >= n }) {
-		return fmt.Errorf("%w: requested chunks beyond the %d in piece %d", errProtocol, n, f.Piece)
+		return fmt.Errorf("%w: requested chunks beyond the %d chunks of piece %d", errProtocol, n, f.Piece)
 	}
 	v.mu.Lock()
 	full := len(v.requests) >= maxRequests(v.s)

@@ -423,5 +423,5 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	case wire.Data:
 		return in.data(ctx, f)
 	}
-	return fmt.Errorf("%w: sent %T to a downloader", errProtocol, f)
+	return fmt.Errorf("%w: sent message %T, which is not valid for an uploading peer", errProtocol, f)
 }

@@ -164,7 +164,7 @@ func (t *tree) openArchive(real string) error {
 		}
 	}
 	if t.tag != "" {
-		return fmt.Errorf("image %s: not a container image, so it has no tags; remove :%s", t.path, t.tag)
+		return fmt.Errorf("image %s: not a container image, so it has no tags; remove :%s from the path", t.path, t.tag)
 	}
 	if isSystemRoot(func(name string) bool { return l.names[name] != nil }) {
 		t.adaptSystemRoot(l.names)

@@ -147,7 +147,7 @@ func TestTarRefuses(t *testing.T) {
 		"absolute link":   {packTar(t, named{"a", "->/etc/passwd", 0}), "outside the image"},
 		"device":          {packTar(t, named{"a", "dev", 0}), `"a" (device)`},
 		"set-id":          {packTar(t, named{"a", "x", 0o4755}), "setuid or setgid"},
-		"hard link":       {packTar(t, named{"a", "=>gone", 0}), `has no earlier target file in the archive: "a" => gone`},
+		"hard link":       {packTar(t, named{"a", "=>gone", 0}), `points to a file that does not appear earlier in the archive: "a" => gone`},
 		"link to itself":  {packTar(t, named{"d/", "", 0}, named{"a", "=>d", 0}), `"a" => d`},
 		"empty":           {packTar(t), "is empty"},
 		"xz":              {[]byte("\xfd7zXZ\x00 and so on"), "the xz format is not supported"},

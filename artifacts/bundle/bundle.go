@@ -163,10 +163,10 @@ func (b *Bundle) locate() error {
 		}
 	}
 	if b.index.Format > packsFormat && b.index.Format != need {
-		return b.damaged("index", fmt.Errorf("format is %d, but the images need format %d", b.index.Format, need))
+		return b.damaged("index", fmt.Errorf("the index has format %d, but the images need format %d", b.index.Format, need))
 	}
 	if at = b.locatePacks(at); at != headerBytes+int64(b.header.data) || len(b.chunks) != len(b.index.Stored) {
-		return b.damaged("data", fmt.Errorf("found %d chunks in %d bytes, expected %d chunks and %d packs in %d bytes",
+		return b.damaged("data", fmt.Errorf("found %d chunks in %d bytes, expected %d chunks and %d delta packs in %d bytes",
 			len(b.index.Stored), b.header.data, len(b.chunks), len(b.packs), at-headerBytes))
 	}
 	return nil
@@ -190,7 +190,7 @@ func (b *Bundle) locateChunks(m *manifest.Manifest, at int64) (int64, error) {
 	for _, c := range m.Chunks {
 		if s, ok := b.chunks[c.Digest]; ok {
 			if s.bytes != c.Bytes {
-				return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("listed with two sizes, %d and %d bytes", s.bytes, c.Bytes))
+				return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("the chunk is listed with two sizes, %d and %d bytes", s.bytes, c.Bytes))
 			}
 			continue
 		}

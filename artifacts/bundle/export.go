@@ -115,7 +115,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	}
 	for i, p := range e.packs {
 		if err := e.pack(ctx, w, p.Image); err != nil {
-			return fmt.Errorf("export %s, pack %d: %w", e.release.Describe(), i, err)
+			return fmt.Errorf("export %s, delta pack %d: %w", e.release.Describe(), i, err)
 		}
 	}
 	_, err := w.Write(e.index)

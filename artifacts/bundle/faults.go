@@ -100,7 +100,7 @@ var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
 		"rename the targets", ""},
 	unreadable:     {"path is not readable by your user", "paths are not readable by your user", "remove the files, or run: sudo chown -R \"$USER\" IMAGE", ""},
 	escapesArchive: {"path points outside the archive", "paths point outside the archive", "create the archive from inside the directory: tar -C DIR .", ""},
-	hardLink: {"hard link has no earlier target file in the archive", "hard links have no earlier target file in the archive",
+	hardLink: {"hard link points to a file that does not appear earlier in the archive", "hard links point to files that do not appear earlier in the archive",
 		"create the archive again from the complete directory", ""},
 	unsupportedType: {"archive entry has an unsupported type", "archive entries have unsupported types", "create the archive again with GNU tar or zip", ""},
 	parentNotDir:    {"path has a parent that is not a directory", "paths have a parent that is not a directory", "create the archive again from a directory", ""},

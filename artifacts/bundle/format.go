@@ -114,7 +114,7 @@ func readHeader(f file, path string) (header, error) {
 	case h.index > maxIndexBytes:
 		return h, &DamagedError{path, "header", fmt.Errorf("the index has %d bytes, the limit is %d", h.index, maxIndexBytes)}
 	case h.data > size || size-h.data != h.index+headerBytes:
-		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, but the header specifies %d + %d + %d", sizeSubject(f), size, headerBytes, h.data, h.index)}
+		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, but the header specifies %d + %d + %d bytes (header, data and index)", sizeSubject(f), size, headerBytes, h.data, h.index)}
 	}
 	return h, nil
 }
@@ -140,7 +140,7 @@ func readIndex(f file, path string) (header, index, error) {
 		return h, index{}, &DamagedError{path, "index", canonical.ErrTooLarge}
 	}
 	if uint64(x.Format) != uint64(h.format) {
-		return h, index{}, &DamagedError{path, "index", fmt.Errorf("format %d in a file of format %d", x.Format, h.format)}
+		return h, index{}, &DamagedError{path, "index", fmt.Errorf("the index has format %d, but the file header has format %d", x.Format, h.format)}
 	}
 	if err := x.checkPacks(h); err != nil {
 		return h, index{}, &DamagedError{path, "index", err}

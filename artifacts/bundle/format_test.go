@@ -78,17 +78,17 @@ func TestForgedBundles(t *testing.T) {
 		"a bomb":               {data: bomb(good), index: func(x *index) { x.Stored = []uint32{uint32(len(bombFrame(t)))} }, want: "chunk"},
 		"fat metadata":         {index: func(x *index) { x.Metadata = make([]byte, MaxMetadataBytes+1) }, want: "too large"},
 		"format 5 inside":      {index: func(x *index) { x.Format = 5 }, want: "format is too new", older: 1},
-		"format 4 for nothing": {index: func(x *index) { x.Format = 4 }, want: "format is 4, but the images need format 3"},
-		"another in front":     {older: 1, want: "format 3 in a file of format 2"},
-		"format 2, no packs":   {index: func(x *index) { x.Format = 2 }, want: "with 0 packs"},
-		"packs in format 1":    {index: func(x *index) { x.Format, x.Packs = 1, make([]packEntry, 1) }, want: "with 1 packs"},
+		"format 4 for nothing": {index: func(x *index) { x.Format = 4 }, want: "the index has format 4, but the images need format 3"},
+		"another in front":     {older: 1, want: "the index has format 3, but the file header has format 2"},
+		"format 2, no packs":   {index: func(x *index) { x.Format = 2 }, want: "with 0 delta packs"},
+		"packs in format 1":    {index: func(x *index) { x.Format, x.Packs = 1, make([]packEntry, 1) }, want: "with 1 delta packs"},
 		"an empty pack":        {index: packs(make([]packEntry, 1))}, // useless but harmless
-		"packs and packs":      {index: packs(make([]packEntry, MaxPacks+1)), want: "65 packs"},
+		"packs and packs":      {index: packs(make([]packEntry, MaxPacks+1)), want: "65 delta packs"},
 		"a million packs":      {index: packs(make([]packEntry, 1<<20)), want: "too large"},
 		"an endless pack":      {index: packs([]packEntry{{Bytes: 1 << 63}}), want: "larger than the data section"},
 		"packs that go round":  {index: packs([]packEntry{{Bytes: 1 << 63}, {Bytes: 1 << 63}}), want: "larger than the data section"},
 		"a pack beyond all":    {index: packs([]packEntry{{Bytes: 1<<64 - 1, Manifest: 2}}), want: "larger than the data section"},
-		"a pack too many":      {index: packs([]packEntry{{Bytes: 1}}), want: "and 1 packs in"},
+		"a pack too many":      {index: packs([]packEntry{{Bytes: 1}}), want: "and 1 delta packs in"},
 		"fat manifest of one":  {index: packs([]packEntry{{Manifest: manifest.MaxBytes + 1}}), want: "too large"},
 		"fat notice":           {index: packs([]packEntry{{Notice: make([]byte, 1<<16)}}), want: "too large"},
 	} {
@@ -134,7 +134,7 @@ func TestAForgedPackLength(t *testing.T) {
 	require.NoError(t, err)
 	defer b.Close()
 	_, err = b.Packs()[0].Image()
-	require.ErrorContains(t, err, "the manifest lists 4500 bytes, but the pack has 4501")
+	require.ErrorContains(t, err, "the manifest lists 4500 bytes, but the delta pack has 4501")
 }
 
 // packs returns a function that sets the packs of an index.

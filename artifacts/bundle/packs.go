@@ -29,19 +29,19 @@ func (e *packEntry) bytes() uint64 { return uint64(e.Manifest) + e.Bytes }
 // data section whose length header h states.
 func (x *index) checkPacks(h header) error {
 	if len(x.Packs) > MaxPacks {
-		return fmt.Errorf("%w: %d packs, the limit is %d", canonical.ErrTooLarge, len(x.Packs), MaxPacks)
+		return fmt.Errorf("%w: %d delta packs, the limit is %d", canonical.ErrTooLarge, len(x.Packs), MaxPacks)
 	}
 	if x.Format == plainFormat && len(x.Packs) > 0 || x.Format == packsFormat && len(x.Packs) == 0 {
-		return fmt.Errorf("format %d with %d packs", x.Format, len(x.Packs))
+		return fmt.Errorf("format %d is not valid for a file with %d delta packs", x.Format, len(x.Packs))
 	}
 	left := h.data
 	for i := range x.Packs {
 		e := &x.Packs[i]
 		if len(e.Notice) > envelope.MaxBytes(envelope.Delta) || e.Manifest > manifest.MaxBytes {
-			return fmt.Errorf("pack %d: %w", i, canonical.ErrTooLarge)
+			return fmt.Errorf("delta pack %d: %w", i, canonical.ErrTooLarge)
 		}
 		if e.Bytes > left || e.bytes() > left {
-			return fmt.Errorf("pack %d is larger than the data section", i)
+			return fmt.Errorf("delta pack %d is larger than the data section", i)
 		}
 		left -= e.bytes()
 	}
@@ -90,12 +90,12 @@ func (b *Bundle) verifyPacks(ctx context.Context) error {
 	return nil
 }
 
-func (p *Pack) damaged(err error) error { return p.b.damaged(fmt.Sprintf("pack %d", p.n), err) }
+func (p *Pack) damaged(err error) error { return p.b.damaged(fmt.Sprintf("delta pack %d", p.n), err) }
 
 // read fills b from the given offset of the pack.
 func (p *Pack) read(b []byte, at int64) error {
 	if _, err := p.b.file.ReadAt(b, p.at+at); err != nil {
-		return p.b.readError(fmt.Sprintf("pack %d", p.n), err)
+		return p.b.readError(fmt.Sprintf("delta pack %d", p.n), err)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (p *Pack) Image() (*PackImage, error) {
 		return nil, p.damaged(err)
 	}
 	if uint64(m.Bytes()) != p.entry.Bytes {
-		return nil, p.damaged(fmt.Errorf("the manifest lists %d bytes, but the pack has %d", m.Bytes(), p.entry.Bytes))
+		return nil, p.damaged(fmt.Errorf("the manifest lists %d bytes, but the delta pack has %d", m.Bytes(), p.entry.Bytes))
 	}
 	return &PackImage{p: p, layout: manifest.NewLayout(m), m: m}, nil
 }
@@ -141,7 +141,7 @@ func (i *PackImage) HasChunk(n int) bool { return n >= 0 && n < len(i.m.Chunks) 
 // ErrNotHeld, a *DamagedError or a file system error.
 func (i *PackImage) ReadChunk(n int, buf []byte) ([]byte, error) {
 	if !i.HasChunk(n) {
-		return nil, fmt.Errorf("%w: chunk %d of a pack", ErrNotHeld, n)
+		return nil, fmt.Errorf("%w: chunk %d of a delta pack", ErrNotHeld, n)
 	}
 	c := i.m.Chunks[n]
 	if cap(buf) < int(c.Bytes) {

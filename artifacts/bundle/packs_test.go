@@ -84,7 +84,7 @@ func TestTooManyPacksAreNotExported(t *testing.T) {
 		packs = append(packs, one)
 	}
 	_, err := bundle.NewExport(b.ReleaseBytes(), b.ProvenanceBytes(), nil, stored(t, b), packs)
-	require.ErrorContains(t, err, "65 packs")
+	require.ErrorContains(t, err, "65 delta packs")
 	_, err = bundle.NewExport(b.ReleaseBytes(), b.ProvenanceBytes(), nil, stored(t, b), packs[1:])
 	require.NoError(t, err)
 }

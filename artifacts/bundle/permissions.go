@@ -123,7 +123,7 @@ func (m *modes) add(p string, mode fs.FileMode) {
 func (w *warnings) warnModes(t *tree) {
 	if o := t.modes.owners; len(o) > 1 {
 		users := slices.Sorted(maps.Keys(o))
-		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("is owned by user %d and other files by user %d, but a release does not preserve owners", users[1], users[0]),
+		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("is owned by user %d while other files are owned by user %d, but a release does not preserve owners", users[1], users[0]),
 			"on robots, the user that runs starlingd owns all files, and the program should write only to $STARLING_DATA")
 	}
 	if n := t.modes.dirs; len(n) > 0 {

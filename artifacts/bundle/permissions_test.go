@@ -70,7 +70,7 @@ func TestOwnersAreTold(t *testing.T) {
 	f, err = bundle.Examine(packed(0, 33, 0), bundle.Reading{})
 	require.NoError(t, err)
 	require.Len(t, f.Odd, 1)
-	require.Contains(t, f.Warnings[0], ":b: is owned by user 33 and other files by user 0, but a release does not preserve owners")
+	require.Contains(t, f.Warnings[0], ":b: is owned by user 33 while other files are owned by user 0, but a release does not preserve owners")
 }
 
 // Only the lost modes that matter cause a warning.

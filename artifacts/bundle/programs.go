@@ -52,7 +52,7 @@ func isPythonPathFile(p string) bool {
 // that exists only on the build machine. head holds the first bytes of the file, and shown is its
 // name for messages.
 func (w *warnings) python(shown, p string, head []byte) {
-	advice := "install a copy of the package: colcon build without --symlink-install, pip install without -e"
+	advice := "install a copy of the package: run colcon build without --symlink-install, or pip install without -e"
 	for line := range strings.Lines(string(head)) {
 		line = strings.TrimSpace(line)
 		if path.Base(p) == venvFile {

@@ -96,7 +96,7 @@ func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key
 	bare.Provenance = manifest.Digest{}
 	want := provenanceOf(&bare, p.Tool, p.Source)
 	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes || !p.equal(want) {
-		return nil, envelope.Key{}, errors.New("the statement describes a different release")
+		return nil, envelope.Key{}, errors.New("the provenance statement describes a different release")
 	}
 	return &p, key, nil
 }

@@ -188,7 +188,7 @@ func (c *imageSelector) choose() (*candidate, error) {
 	case c.platform == "":
 		return nil, fmt.Errorf("%w (available: %s); select one with the variant's platform= label", ErrPlatforms, strings.Join(have, ", "))
 	}
-	return nil, fmt.Errorf("%w (available: %s): found %d for %s", ErrPlatforms, strings.Join(have, ", "), len(fit), c.platform)
+	return nil, fmt.Errorf("%w (available: %s): found %d images for %s", ErrPlatforms, strings.Join(have, ", "), len(fit), c.platform)
 }
 
 // tags formats the tags of the images with their platforms.

@@ -24,10 +24,10 @@ func isSystemRoot(has func(name string) bool) bool {
 // image of a root file system.
 func (o *dropped) warnings(image string) (out []Warning) {
 	if o.setID > 0 {
-		out = append(out, Warning{Name: image, What: fmt.Sprintf("setuid and setgid bits are removed (%d in total), because a release does not support them", o.setID), Advice: "grant the privilege in a systemd unit (AmbientCapabilities=)"})
+		out = append(out, Warning{Name: image, What: fmt.Sprintf("setuid and setgid bits are removed (%d in total), because a release does not support them", o.setID), Advice: "if a program needs privileges, grant them in a systemd unit (AmbientCapabilities=)"})
 	}
 	if o.special > 0 {
-		out = append(out, Warning{Name: image, What: fmt.Sprintf("devices, pipes and sockets are omitted (%d in total)", o.special), Advice: "the program must use those of the robot"})
+		out = append(out, Warning{Name: image, What: fmt.Sprintf("devices, pipes and sockets are omitted (%d in total)", o.special), Advice: "the program must use the robot's own devices, pipes and sockets"})
 	}
 	return out
 }

@@ -46,7 +46,7 @@ func (v *virtualEnvs) warning(reader string) *Warning {
 	if v.activate == "" {
 		return nil
 	}
-	return &Warning{Name: reader, What: "sources " + v.activate + ", which hard-codes " + v.createdIn + ", but the venv has a different path on robots",
+	return &Warning{Name: reader, What: "sources " + v.activate + ", which hard-codes the path " + v.createdIn + ", but the venv has a different path on robots",
 		Advice: "run the venv's bin/python3 directly, which needs no activation", Fails: true}
 }
 

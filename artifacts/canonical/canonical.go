@@ -84,7 +84,7 @@ func Decode(data []byte, limit int, v any) error {
 		return fmt.Errorf("%w: %v", ErrMalformed, err)
 	}
 	if !bytes.Equal(again, data) {
-		return fmt.Errorf("%w: not the deterministic encoding", ErrMalformed)
+		return fmt.Errorf("%w: the CBOR encoding is not canonical", ErrMalformed)
 	}
 	return nil
 }

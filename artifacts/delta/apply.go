@@ -46,7 +46,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 	}
 	d, err := newDecoder()
 	if err != nil {
-		return a, fmt.Errorf("apply pack: %w", err)
+		return a, fmt.Errorf("apply delta pack: %w", err)
 	}
 	defer d.Close()
 	base, work := NewReader(old), &buffers{zstd: d}
@@ -112,7 +112,7 @@ func (p *Pack) segment(i int, old io.ReaderAt, into Slot, w *buffers, a *Applied
 	w.raw = resized(w.raw, int(s.Raw))
 	raw, err := w.zstd.DecodeAll(w.frame, w.raw[:0:s.Raw])
 	if err != nil || len(raw) != int(s.Raw) {
-		return bad("%d bytes decompress to %d, but the index lists %d: %v", s.Stored, len(raw), s.Raw, err)
+		return bad("%d bytes decompress to %d bytes, but the index lists %d bytes: %v", s.Stored, len(raw), s.Raw, err)
 	}
 	if err := applyPayload(raw, w.base, w.made); err != nil {
 		return err

@@ -38,7 +38,7 @@ type Stats struct {
 func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(done, total int64)) (Stats, error) {
 	b := newBuilder(old, fresh, w)
 	if b.index.From == b.index.To {
-		return Stats{}, fmt.Errorf("%w: both are image %s", ErrOther, b.index.To.Short())
+		return Stats{}, fmt.Errorf("%w: the old and the new image are the same (%s)", ErrOther, b.index.To.Short())
 	}
 	if err := b.write(binary.BigEndian.AppendUint32([]byte(magic), Format)); err != nil {
 		return Stats{}, err
@@ -145,7 +145,7 @@ func newBuilder(old, fresh Image, w io.Writer) *builder {
 func (b *builder) write(data []byte) error {
 	b.stats.Pack += int64(len(data))
 	if _, err := b.w.Write(data); err != nil {
-		return fmt.Errorf("write pack: %w", err)
+		return fmt.Errorf("write delta pack: %w", err)
 	}
 	return nil
 }
@@ -282,7 +282,7 @@ func (b *builder) expectedStart(n int) int64 {
 func (b *builder) finish() error {
 	x := b.index.Encode()
 	if len(x) > MaxIndexBytes {
-		return fmt.Errorf("build pack: an index of %d bytes, the limit is %d", len(x), MaxIndexBytes)
+		return fmt.Errorf("build delta pack: the index has %d bytes, the limit is %d", len(x), MaxIndexBytes)
 	}
 	sum := manifest.Sum(x)
 	if err := b.write(x); err != nil {

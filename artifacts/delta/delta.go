@@ -53,12 +53,12 @@ const (
 
 var (
 	// ErrNotPack is returned by Open for data that is not a pack.
-	ErrNotPack = errors.New("delta: not a pack")
+	ErrNotPack = errors.New("delta: not a delta pack")
 	// ErrBad means that a pack is inconsistent or produces wrong output, through a mistake of its
 	// signer. Discard the pack and download the chunks.
-	ErrBad = errors.New("delta: the pack is not useful")
+	ErrBad = errors.New("delta: invalid delta pack")
 	// ErrOther is returned for a pack between two other images.
-	ErrOther = errors.New("delta: the pack is for other images")
+	ErrOther = errors.New("delta: the delta pack is for other images")
 )
 
 // An Image can be read chunk by chunk. The images of packages store and bundle implement it.

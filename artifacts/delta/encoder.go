@@ -85,7 +85,7 @@ func (k *encoder) segment(p *piece, runs []Run, data []byte) error {
 	}
 	made := make([]byte, len(data))
 	if err := applyPayload(raw, base, made); err != nil || string(made) != string(data) {
-		return fmt.Errorf("build pack: a segment of %d bytes does not reproduce its chunks; this is a bug: %v", len(made), err)
+		return fmt.Errorf("build delta pack: a segment of %d bytes does not reproduce its chunks; this is a bug: %v", len(made), err)
 	}
 	p.segments = append(p.segments, encodedSegment{Segment{Runs: runs, Base: ranges, Stored: uint32(len(frame)), Raw: uint32(len(raw))}, frame, wire})
 	return nil

@@ -90,7 +90,7 @@ func (x *Index) Encode() []byte { return canonical.Encode(x) }
 // DecodeIndex parses and checks an index.
 func DecodeIndex(data []byte) (*Index, error) {
 	var x Index
-	if err := canonical.DecodeFormat(data, MaxIndexBytes, "index of a pack", Format, &x); err != nil {
+	if err := canonical.DecodeFormat(data, MaxIndexBytes, "index of a delta pack", Format, &x); err != nil {
 		return nil, err
 	}
 	if err := x.check(); err != nil {
@@ -102,7 +102,7 @@ func DecodeIndex(data []byte) (*Index, error) {
 // check returns the first problem in x that does not depend on the images.
 func (x *Index) check() error {
 	if x.Format != Format || x.From.IsZero() || x.To.IsZero() || x.From == x.To {
-		return bad("format %d, from %s to %s", x.Format, x.From.Short(), x.To.Short())
+		return bad("the index has an invalid format (%d), old image (%s) or new image (%s)", x.Format, x.From.Short(), x.To.Short())
 	}
 	if len(x.Segments) > MaxSegments {
 		return bad("%d segments, the limit is %d", len(x.Segments), MaxSegments)
@@ -111,14 +111,14 @@ func (x *Index) check() error {
 	for i := range x.Segments {
 		s := &x.Segments[i]
 		if len(s.Runs) == 0 || len(s.Runs) > MaxRuns || len(s.Base) > MaxRanges {
-			return bad("segment %d: %d runs of chunks, %d ranges", i, len(s.Runs), len(s.Base))
+			return bad("segment %d has an invalid number of chunk ranges (%d) or of byte ranges in the old image (%d)", i, len(s.Runs), len(s.Base))
 		}
 		if s.Stored == 0 || s.Stored > MaxRawBytes || s.Raw == 0 || s.Raw > MaxRawBytes {
-			return bad("segment %d: %d bytes unpack to %d", i, s.Stored, s.Raw)
+			return bad("segment %d has an invalid size: %d bytes compressed, %d bytes uncompressed", i, s.Stored, s.Raw)
 		}
 		for _, r := range s.Runs {
 			if r.Count == 0 || uint64(r.First) < next {
-				return bad("segment %d: chunks %d+%d are out of order", i, r.First, r.Count)
+				return bad("segment %d: the chunk range (start %d, length %d) is empty or out of order", i, r.First, r.Count)
 			}
 			next = uint64(r.First) + uint64(r.Count)
 		}
@@ -133,7 +133,7 @@ func (s *Segment) checkBase() error {
 	sum, next := uint64(0), uint64(0)
 	for _, r := range s.Base {
 		if r.Bytes == 0 || r.Offset < next || r.end() < r.Offset {
-			return bad("range %d+%d is out of order", r.Offset, r.Bytes)
+			return bad("the byte range (offset %d, length %d) is empty or out of order", r.Offset, r.Bytes)
 		}
 		next = r.end()
 		if sum += uint64(r.Bytes); sum > MaxBaseBytes {
@@ -148,7 +148,7 @@ func (s *Segment) checkBase() error {
 // not have, it returns ErrBad.
 func (x *Index) fits(from, to *manifest.Manifest) error {
 	if f, t := from.Digest(), to.Digest(); f != x.From || t != x.To {
-		return fmt.Errorf("%w: from %s to %s, expected from %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
+		return fmt.Errorf("%w: it converts image %s to %s, but the update is from image %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
 	}
 	old := uint64(from.Bytes())
 	for i := range x.Segments {
@@ -179,7 +179,7 @@ type Pack struct {
 func Open(r io.ReaderAt, size int64) (*Pack, error) {
 	head, tail := make([]byte, headBytes), make([]byte, tailBytes)
 	if size < headBytes+tailBytes {
-		return nil, fmt.Errorf("%w: %d bytes", ErrNotPack, size)
+		return nil, fmt.Errorf("%w: the data has only %d bytes", ErrNotPack, size)
 	}
 	if err := readAt(r, head, 0); err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 	}
 	switch f := binary.BigEndian.Uint32(head[len(magic):]); {
 	case f > Format:
-		return nil, fmt.Errorf("pack: %w: format %d, this version supports up to %d; update starling", canonical.ErrFuture, f, Format)
+		return nil, fmt.Errorf("delta pack: %w: format %d, this version supports up to %d; update starling", canonical.ErrFuture, f, Format)
 	case f == 0:
 		return nil, bad("format 0")
 	}
@@ -198,7 +198,7 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 	}
 	n := binary.BigEndian.Uint64(tail)
 	if n > MaxIndexBytes || int64(n) > size-headBytes-tailBytes {
-		return nil, bad("an index of %d bytes in a pack of %d, the limit is %d", n, size, MaxIndexBytes)
+		return nil, bad("the index is too large: %d bytes in a delta pack of %d bytes (the limit is %d bytes)", n, size, MaxIndexBytes)
 	}
 	data := make([]byte, n)
 	if err := readAt(r, data, size-tailBytes-int64(n)); err != nil {
@@ -236,5 +236,5 @@ func readAt(r io.ReaderAt, b []byte, at int64) error {
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: truncated after %d bytes", ErrNotPack, at+int64(n))
 	}
-	return fmt.Errorf("read pack: %w", err)
+	return fmt.Errorf("read delta pack: %w", err)
 }

@@ -55,10 +55,10 @@ func (n *Notice) Seal(root manifest.Digest, key ed25519.PrivateKey) *envelope.En
 // check validates the digests and sizes of n.
 func (n *Notice) check() error {
 	if n.From.IsZero() || n.To.IsZero() || n.From == n.To || n.Pack.IsZero() {
-		return bad("invalid announcement of pack %s from %s to %s", n.Pack.Short(), n.From.Short(), n.To.Short())
+		return bad("invalid announcement of delta pack %s from image %s to image %s", n.Pack.Short(), n.From.Short(), n.To.Short())
 	}
 	if n.Bytes == 0 || n.Bytes >= n.Wire || n.Wire > n.Covers {
-		return bad("invalid announcement: a pack of %d bytes replaces %d bytes that cover %d", n.Bytes, n.Wire, n.Covers)
+		return bad("invalid sizes in the announcement: the delta pack has %d bytes, replaces a download of %d bytes, and produces %d bytes", n.Bytes, n.Wire, n.Covers)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func OpenNotice(data []byte, root manifest.Digest, keys envelope.Keys, from, to 
 		return nil, err
 	}
 	if n.From != from || n.To != to {
-		return nil, fmt.Errorf("%w: from %s to %s", ErrOther, n.From.Short(), n.To.Short())
+		return nil, fmt.Errorf("%w: it converts image %s to %s", ErrOther, n.From.Short(), n.To.Short())
 	}
 	return n, nil
 }
@@ -126,7 +126,7 @@ func (n *Notice) Worth(missing int64) bool {
 // error is ErrOther or ErrBad.
 func (n *Notice) Fits(m *manifest.Manifest) error {
 	if got := m.Digest(); got != n.Pack {
-		return fmt.Errorf("%w: the pack is %s, but the announcement is for %s", ErrOther, got.Short(), n.Pack.Short())
+		return fmt.Errorf("%w: its digest is %s, but the announced digest is %s", ErrOther, got.Short(), n.Pack.Short())
 	}
 	if len(m.Entries) != 1 || m.Entries[0].Kind != manifest.File || m.Entries[0].Path != PackFile || m.Entries[0].Bytes != n.Bytes {
 		return bad("image %s is not one file of %d bytes", n.Pack.Short(), n.Bytes)

@@ -28,7 +28,7 @@ func NewReader(img Image) *Reader {
 // of its stream.
 func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
-		return 0, fmt.Errorf("read image at %d", off)
+		return 0, fmt.Errorf("read image: negative offset %d", off)
 	}
 	n := sort.Search(len(r.m.Chunks), func(n int) bool { return r.layout.Offset(n)+int64(r.m.Chunks[n].Bytes) > off })
 	done := 0

@@ -171,7 +171,7 @@ func TrustScope(root manifest.Digest) string { return "trust:" + root.String() }
 func New(k Kind, format uint, scope string, body any) *Envelope {
 	b := canonical.Encode(body)
 	if limit, ok := maxBody[k]; !ok || len(b) > limit {
-		panic(fmt.Sprintf("envelope: %s with a body of %d bytes, the limit is %d", k, len(b), limit))
+		panic(fmt.Sprintf("envelope: the body of the %s document has %d bytes, the limit is %d", k, len(b), limit))
 	}
 	return &Envelope{Envelope: Format, Kind: k, Format: format, Scope: scope, Body: b}
 }
@@ -236,7 +236,7 @@ func Decode(data []byte, k Kind) (*Envelope, error) {
 		return nil, err
 	}
 	if e.Kind != k {
-		return nil, fmt.Errorf("%w: %q, expected %q", ErrKind, e.Kind, k)
+		return nil, fmt.Errorf("%w: the type is %q, expected %q", ErrKind, e.Kind, k)
 	}
 	if len(e.Body) > maxBody[k] || len(e.Signatures) > maxSignatures(k) || len(e.Scope) > 128 {
 		return nil, fmt.Errorf("%s: %w", k, canonical.ErrTooLarge)
@@ -252,7 +252,7 @@ func Decode(data []byte, k Kind) (*Envelope, error) {
 // ErrKind or ErrUnsigned.
 func (e *Envelope) Verify(scope string, keys Keys) error {
 	if e.Scope != scope {
-		return fmt.Errorf("%w: %s for %q, expected %q", ErrKind, e.Kind, e.Scope, scope)
+		return fmt.Errorf("%w: the %s document has scope %q, expected %q", ErrKind, e.Kind, e.Scope, scope)
 	}
 	if keys.Threshold == 0 {
 		return fmt.Errorf("%w: no key is authorized to sign a %s", ErrUnsigned, e.Kind)
@@ -272,7 +272,7 @@ func (e *Envelope) Verify(scope string, keys Keys) error {
 		good++
 	}
 	if good < keys.Threshold {
-		return fmt.Errorf("%w: %s has %d of %d signatures", ErrUnsigned, e.Kind, good, keys.Threshold)
+		return fmt.Errorf("%w: %s has %d of %d required signatures", ErrUnsigned, e.Kind, good, keys.Threshold)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func groupedError(s, number, unit string) error {
 	if fraction == number {
 		fraction += "0"
 	}
-	return &Error{s, "has a point that may separate thousands",
+	return &Error{s, "has a point that could be a decimal point or a thousands separator",
 		strings.Replace(number, ".", "", 1) + unit + " or " + fraction + unit}
 }
 

@@ -70,7 +70,7 @@ func parseDate(s, text string, now time.Time, recent bool) (time.Time, error) {
 	}
 	date, other := readings[0], readings[len(readings)-1]
 	if !date.Equal(other) {
-		return time.Time{}, &Error{s, "may have the day or the month first",
+		return time.Time{}, &Error{s, "could be day/month or month/day",
 			date.Format(time.DateOnly) + " or " + other.Format(time.DateOnly)}
 	}
 	if weekday != nil && !strings.EqualFold(weekday[1], date.Format("Mon")) {

@@ -16,7 +16,7 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%q %s: write %s", e.Text, e.Why, e.Write) }
 
-const commaWhy = "has a comma that may separate thousands"
+const commaWhy = "has a comma that could be a decimal comma or a thousands separator"
 
 // Percent parses "5%", "2.5 %" or "2,5%" and returns the text before the percent sign. A decimal
 // comma is replaced with a point. The caller must check that the text is a valid number. All errors

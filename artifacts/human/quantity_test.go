@@ -27,7 +27,7 @@ func TestDuration(t *testing.T) {
 		"1h30":            `"1h30" has no unit: write 30s for seconds, 30m for minutes or 30h for hours`,
 		"1:30":            `"1:30" may be minutes or hours: write 1m30s or 1h30m`,
 		"5M":              `"5M" may be minutes or months: write 5m for minutes`,
-		"1,500 ms":        `"1,500 ms" has a comma that may separate thousands: write the number without a comma`,
+		"1,500 ms":        `"1,500 ms" has a comma that could be a decimal comma or a thousands separator: write the number without a comma`,
 		"1 month":         `is not a duration`,
 		"":                `is not a duration`,
 		"s":               `is not a duration`,
@@ -72,7 +72,7 @@ func TestBytes(t *testing.T) {
 		"1.5":                 `is not a size`,
 		"0x10":                `is not a size`,
 		"0.0001kB":            `is not a size`,
-		"1,000 B":             `has a comma that may separate thousands`,
+		"1,000 B":             `has a comma that could be a decimal comma or a thousands separator`,
 		"":                    `is not a size`,
 		"-1":                  `is not a size`,
 		"MiB":                 `is not a size`,
@@ -133,7 +133,7 @@ func TestPercent(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for text, want := range map[string]string{"5": `"5" has no % sign: write a percentage such as 5%`, "0,125%": "has a comma that may separate thousands: write the number with a decimal point", "": "has no %"} {
+	for text, want := range map[string]string{"5": `"5" has no % sign: write a percentage such as 5%`, "0,125%": "has a comma that could be a decimal comma or a thousands separator: write the number with a decimal point", "": "has no %"} {
 		_, err := Percent(text)
 		require.ErrorContains(t, err, want, text)
 	}

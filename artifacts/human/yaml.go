@@ -218,7 +218,7 @@ func Hint(line string) string {
 	case strings.HasPrefix(body, "–"), strings.HasPrefix(body, "—"):
 		return ": the line starts with a long dash: write -"
 	case strings.Contains(line, "："):
-		return ": the line has a wide colon: write : and a space"
+		return ": the line has a full-width colon: write : and a space"
 	case colon && value != "" && !strings.ContainsAny(value[:1], " \r\n") && !strings.ContainsAny(key, " \"'{["):
 		return ": write a space after the colon"
 	}

@@ -34,7 +34,7 @@ func TestYAML(t *testing.T) {
 
 func TestHint(t *testing.T) {
 	for line, want := range map[string]string{
-		"\tlevel: info": "tab", "name: \"r07”": `write "`, "– a": "long dash", "name：r07": "wide colon", "name:r07": "a space after the colon", "name: J\ufffdrg": "save the file as UTF-8",
+		"\tlevel: info": "tab", "name: \"r07”": `write "`, "– a": "long dash", "name：r07": "full-width colon", "name:r07": "a space after the colon", "name: J\ufffdrg": "save the file as UTF-8",
 	} {
 		require.Contains(t, Hint(line), want, line)
 	}

@@ -243,7 +243,7 @@ func (m *Manifest) Check() error {
 		return err
 	}
 	if files != stream {
-		return fmt.Errorf("%w: files hold %d bytes, chunks %d", ErrInvalid, files, stream)
+		return fmt.Errorf("%w: the files total %d bytes, but the chunks total %d bytes", ErrInvalid, files, stream)
 	}
 	return nil
 }
@@ -278,19 +278,19 @@ func (m *Manifest) checkEntries(stream uint64) (uint64, error) {
 			return 0, fmt.Errorf("%w: entry %q has no parent directory in the manifest", ErrInvalid, e.Path)
 		}
 		if e.Mode&^0o755 != 0 || (e.Kind != File && e.Bytes != 0) || (e.Kind != Link && e.Target != "") {
-			return 0, fmt.Errorf("%w: entry %q has a mode, length or target that its kind cannot have", ErrInvalid, e.Path)
+			return 0, fmt.Errorf("%w: entry %q has a mode, size or link target that is invalid for its file type", ErrInvalid, e.Path)
 		}
 		switch e.Kind {
 		case File:
 			if e.Bytes > stream-files {
-				return 0, fmt.Errorf("%w: files hold more than the %d bytes of the chunks", ErrInvalid, stream)
+				return 0, fmt.Errorf("%w: the files are larger than the total size of the chunks (%d bytes)", ErrInvalid, stream)
 			}
 			files += e.Bytes
 		case Dir:
 			dirs[e.Path] = true
 		case Link:
 			if err := checkTarget(e.Path, e.Target); err != nil || e.Mode != 0 {
-				return 0, fmt.Errorf("%w: link %q to %q leaves the tree or is not clean", ErrInvalid, e.Path, e.Target)
+				return 0, fmt.Errorf("%w: symlink %q to %q points outside the image or is malformed", ErrInvalid, e.Path, e.Target)
 			}
 		default:
 			return 0, fmt.Errorf("%w: entry %q has unknown kind %d", ErrInvalid, e.Path, e.Kind)
@@ -306,7 +306,7 @@ func checkPath(p string) error {
 	case !utf8.ValidString(p) || strings.Contains(p, "\x00"):
 		return fmt.Errorf("path %q contains an invalid character", p)
 	case path.IsAbs(p) || path.Clean(p) != p || p == "." || p == ".." || strings.HasPrefix(p, "../"):
-		return fmt.Errorf("path %q is not clean and relative", p)
+		return fmt.Errorf("path %q must be relative, without empty, \".\" or \"..\" parts", p)
 	}
 	for name := range strings.SplitSeq(p, "/") {
 		if len(name) > MaxNameBytes {

@@ -79,7 +79,7 @@ func (m *Measure) Fails() bool {
 func (m *Measure) Encode() ([]byte, error) {
 	data, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
-		return nil, fmt.Errorf("%w: measure: %v", ErrInvalid, err)
+		return nil, fmt.Errorf("%w: \"measure\" section: %v", ErrInvalid, err)
 	}
 	data = append(data, '\n')
 	_, err = ParseMeasure(data)
@@ -91,13 +91,13 @@ func (m *Measure) Encode() ([]byte, error) {
 // required feature. Errors wrap ErrInvalid.
 func ParseMeasure(data []byte) (Measure, error) {
 	if len(data) > MaxSettingsBytes {
-		return Measure{}, fmt.Errorf("%w: the measure section exceeds %d bytes", ErrInvalid, MaxSettingsBytes)
+		return Measure{}, fmt.Errorf("%w: the \"measure\" section exceeds %d bytes", ErrInvalid, MaxSettingsBytes)
 	}
 	var m Measure
 	err := json.Unmarshal(data, &m)
 	m.Check(func(_, format string, args ...any) { err = errors.Join(err, fmt.Errorf(format, args...)) })
 	if err != nil {
-		return Measure{}, fmt.Errorf("%w: measure: %v", ErrInvalid, err)
+		return Measure{}, fmt.Errorf("%w: \"measure\" section: %v", ErrInvalid, err)
 	}
 	return m, nil
 }
@@ -108,7 +108,7 @@ func ParseMeasure(data []byte) (Measure, error) {
 func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	every := func(at string, d time.Duration) {
 		if d != 0 && d < LeastEvery {
-			bad(at, "every %s: expected %s or more", d, LeastEvery)
+			bad(at, "the interval %s in \"every\" is too short: expected %s or more", d, LeastEvery)
 		}
 	}
 	every("every", m.Every)
@@ -121,7 +121,7 @@ func (m *Measure) Check(bad func(at, format string, args ...any)) {
 		kinds := slices.DeleteFunc([]bool{len(s.Exec) > 0, s.HTTP != "", s.File != ""}, func(set bool) bool { return !set })
 		switch every(at+"/every", s.Every); {
 		case len(kinds) != 1 || !ValidName(s.Name):
-			bad(at, "source %d (%q): expected a name (a-z 0-9 . - _) and one of exec, http, file", i+1, s.Name)
+			bad(at, "source %d (%q): expected a name (a-z 0-9 . - _) and exactly one of the keys \"exec\", \"http\" and \"file\"", i+1, s.Name)
 		case seen[s.Name]:
 			bad(at+"/name", "two sources are called %q", s.Name)
 		case s.Timeout < 0 || s.MaxAge < 0:
@@ -129,7 +129,7 @@ func (m *Measure) Check(bad func(at, format string, args ...any)) {
 		case s.MaxAge != 0 && s.File == "":
 			bad(at+"/max_age", "source %q: max_age applies only to a file source", s.Name)
 		case len(s.Pick) > MaxPicks:
-			bad(at+"/pick", "source %q: pick can list at most %d metrics", s.Name, MaxPicks)
+			bad(at+"/pick", "source %q: \"pick\" can list at most %d metrics", s.Name, MaxPicks)
 		}
 		seen[s.Name] = true
 	}
@@ -137,11 +137,11 @@ func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	for i, t := range m.Thresholds {
 		switch at := fmt.Sprintf("thresholds/%d", i); {
 		case t.Metric == "" || t.Above == nil && t.Below == nil:
-			bad(at, "threshold %d: expected a metric, and above or below", i+1)
+			bad(at, "threshold %d: expected the key \"metric\", and \"above\" or \"below\"", i+1)
 		case t.Name != "" && !ValidName(t.Name):
 			bad(at+"/name", "threshold %q: the name may contain only a-z 0-9 . - _", t.Name)
 		case t.Above != nil && t.Below != nil && *t.Below > *t.Above:
-			bad(at+"/below", "threshold %q: every value would violate it; above and below define the unhealthy ranges, so swap them", t)
+			bad(at+"/below", "threshold %q: every value would violate it; \"above\" and \"below\" define the unhealthy ranges, so swap their values", t)
 		case t.For < 0:
 			bad(at+"/for", "threshold %q: durations cannot be negative", t)
 		case seen[t.String()]:

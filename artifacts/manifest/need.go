@@ -26,16 +26,16 @@ func (r *Release) format() uint {
 // checkNeeds returns the first problem in r.Needs.
 func (r *Release) checkNeeds() error {
 	if len(r.Needs) > MaxNeeds {
-		return fmt.Errorf("needs %d components, the limit is %d", len(r.Needs), MaxNeeds)
+		return fmt.Errorf("the release depends on %d components, the limit is %d", len(r.Needs), MaxNeeds)
 	}
 	for i, n := range r.Needs {
 		switch {
 		case !ValidName(n.Component) || n.Counter == 0:
-			return fmt.Errorf("dependency %q with counter %d is not a valid release", n.Component, n.Counter)
+			return fmt.Errorf("a dependency has an invalid component name (%q) or release counter (%d)", n.Component, n.Counter)
 		case n.Component == r.Component:
-			return fmt.Errorf("needs %s, which is its own component", n.Component)
+			return fmt.Errorf("the release cannot depend on its own component (%s)", n.Component)
 		case i > 0 && n.Component <= r.Needs[i-1].Component:
-			return fmt.Errorf("needs are not sorted by component, or %q appears twice", n.Component)
+			return fmt.Errorf("dependencies are not sorted by component, or %q appears twice", n.Component)
 		}
 	}
 	return nil

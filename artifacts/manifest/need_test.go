@@ -56,10 +56,10 @@ func TestNeedsAreChecked(t *testing.T) {
 		needs []manifest.Need
 		want  string
 	}{
-		"too many":     {nine, "needs 9 components, the limit is 8"},
+		"too many":     {nine, "depends on 9 components, the limit is 8"},
 		"itself":       {[]manifest.Need{{Component: "nav", Counter: 1}}, "its own component"},
-		"no component": {[]manifest.Need{{Counter: 1}}, "is not a valid release"},
-		"no counter":   {[]manifest.Need{{Component: "maps"}}, "is not a valid release"},
+		"no component": {[]manifest.Need{{Counter: 1}}, "a dependency has an invalid component name"},
+		"no counter":   {[]manifest.Need{{Component: "maps"}}, "a dependency has an invalid component name"},
 		"unsorted":     {[]manifest.Need{{Component: "models", Counter: 1}, {Component: "maps", Counter: 1}}, "not sorted"},
 		"twice":        {[]manifest.Need{{Component: "maps", Counter: 1}, {Component: "maps", Counter: 2}}, "appears twice"},
 	} {

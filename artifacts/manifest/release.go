@@ -135,7 +135,7 @@ func DecodeRelease(data []byte) (*Release, error) {
 		return nil, err
 	}
 	if r.Format != r.format() { // Encode never writes this
-		return nil, fmt.Errorf("%w release: format %d without needs", ErrInvalid, r.Format)
+		return nil, fmt.Errorf("%w release: format %d requires dependencies, but the release has none", ErrInvalid, r.Format)
 	}
 	return &r, nil
 }
@@ -158,7 +158,7 @@ func (r *Release) Check() error {
 		bad("version %q: expected 1 to 32 characters (letters, digits and . + - _)", r.Version)
 	}
 	if r.Counter == 0 {
-		bad("counter 0: counters start at 1")
+		bad("the release counter is 0, but must be at least 1")
 	}
 	if len(r.Variants) == 0 || len(r.Variants) > MaxVariants {
 		bad("%d variants, expected 1 to %d", len(r.Variants), MaxVariants)
@@ -173,11 +173,11 @@ func (r *Release) Check() error {
 	}
 	for _, f := range r.Fallbacks {
 		if !ValidVersion(f.Version) || f.Counter == 0 || f.IsZero() {
-			bad("fallback %q with counter %d is not a valid release", f.Version, f.Counter)
+			bad("fallback release %q (release counter %d) has an invalid version, counter or digest", f.Version, f.Counter)
 		}
 	}
 	if r.SecurityFloor > r.Counter {
-		bad("security floor %d is above the release's counter %d", r.SecurityFloor, r.Counter)
+		bad("the security floor (%d) must not be higher than the release counter (%d)", r.SecurityFloor, r.Counter)
 	}
 	if len(r.Notes) > 200 {
 		bad("the notes have %d bytes, the limit is 200", len(r.Notes))

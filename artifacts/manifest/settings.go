@@ -123,7 +123,7 @@ func (s *Settings) Check(bad func(at, format string, args ...any)) {
 	}
 	s.Limits.check(bad)
 	if s.User != "" && !accountPattern.MatchString(s.User) {
-		bad("user", "user %q: expected one name or number; list the user's groups under groups", s.User)
+		bad("user", "user %q: expected one name or number; list the user's groups under the key \"groups\"", s.User)
 	}
 	for _, g := range s.Groups {
 		if !accountPattern.MatchString(g) {
@@ -164,7 +164,7 @@ func checkProbes(all []Probe, bad func(at, format string, args ...any)) {
 			}
 		}
 		if n != 1 || !ValidName(p.Name) {
-			bad(at, "probe %d (%q): expected a name (a-z 0-9 . - _) and one of exec, http, file", i+1, p.Name)
+			bad(at, "probe %d (%q): expected a name (a-z 0-9 . - _) and exactly one of the keys \"exec\", \"http\" and \"file\"", i+1, p.Name)
 		}
 		if p.Every < 0 || p.Timeout < 0 || p.FailAfter < 0 || p.StartAfter < 0 {
 			bad(at, "probe %q: values cannot be negative", p.Name)

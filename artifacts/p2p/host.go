@@ -87,7 +87,7 @@ func (h *Host) Handle(protocol string, handler func(ctx context.Context, s *Stre
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if _, twice := h.handlers[protocol]; twice || protocol == "" || len(protocol) > maxProtocol {
-		panic(fmt.Sprintf("p2p: protocol %q is handled twice, empty or longer than %d bytes", protocol, maxProtocol))
+		panic(fmt.Sprintf("p2p: protocol %q is already registered, or its name is empty or longer than %d bytes", protocol, maxProtocol))
 	}
 	h.handlers[protocol] = handler
 }

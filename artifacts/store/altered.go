@@ -25,7 +25,7 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 	if i.journal != "" {
 		st, err := os.Stat(i.journal)
 		if err != nil {
-			return nil, fmt.Errorf("when the image was sealed: %w", err)
+			return nil, fmt.Errorf("read the modification time of the image's journal: %w", err)
 		}
 		sealed = st.ModTime()
 	}

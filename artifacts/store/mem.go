@@ -160,7 +160,7 @@ func (s *Mem) Seal(ctx context.Context) error {
 	case s.sealed:
 		return nil
 	case s.heldChunks.chunks > 0:
-		return fmt.Errorf("%w: %d chunks of %d bytes are missing", ErrIncomplete, s.heldChunks.chunks, s.heldChunks.bytes)
+		return fmt.Errorf("%w: %d chunks (%d bytes in total) are missing", ErrIncomplete, s.heldChunks.chunks, s.heldChunks.bytes)
 	}
 	for n := range s.m.Chunks {
 		if err := ctx.Err(); err != nil {

@@ -31,7 +31,7 @@ func (i *Image) Seal(ctx context.Context) error {
 		return nil
 	}
 	if chunks, bytes := i.Missing(); chunks > 0 {
-		return fmt.Errorf("%w: %d chunks of %d bytes are missing", ErrIncomplete, chunks, bytes)
+		return fmt.Errorf("%w: %d chunks (%d bytes in total) are missing", ErrIncomplete, chunks, bytes)
 	}
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
@@ -73,7 +73,7 @@ func (i *Image) finalize(ctx context.Context) error {
 		return i.compareShape()
 	}
 	i.dropAll(bad)
-	return errors.Join(fmt.Errorf("%w: %d chunks, the first is %d: download them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
+	return errors.Join(fmt.Errorf("%w: %d chunks, starting with chunk %d: download them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
 }
 
 // syncTree syncs every file and directory.

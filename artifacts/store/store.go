@@ -106,7 +106,7 @@ func (c *Config) validate() error {
 		return nil
 	}
 	if c.Journal == "" {
-		return fmt.Errorf("open image %s: Journal must be set unless ReadOnly is", c.Dir)
+		return fmt.Errorf("open image %s: Journal must be set unless ReadOnly is true", c.Dir)
 	}
 	dir, err := filepath.Abs(c.Dir)
 	if err != nil {

@@ -184,7 +184,7 @@ func (p *parts) finished() (*Bundle, error) {
 // signers never sign content that an attacker has inserted into b.
 func reopen(b *Bundle) (*Set, *parts, error) {
 	if len(b.Roots) == 0 {
-		return nil, nil, fmt.Errorf("%w: no root", ErrMalformed)
+		return nil, nil, fmt.Errorf("%w: the root metadata is missing", ErrMalformed)
 	}
 	set, err := Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
 	if err != nil {
@@ -229,7 +229,7 @@ func checkVacant(known []Listed, l Listed) (bool, error) {
 		}
 	}
 	if l.Ref.Counter <= newest.Ref.Counter {
-		return false, fmt.Errorf("%w: %s %s has counter %d, but %s already has counter %d: build the release with a counter of at least %d",
+		return false, fmt.Errorf("%w: %s %s has release counter %d, but %s already has counter %d: build the release with a counter of at least %d",
 			ErrTaken, l.Component, l.Ref.Version, l.Ref.Counter, newest.Ref.Version, newest.Ref.Counter, newest.Ref.Counter+1)
 	}
 	return true, nil

@@ -58,7 +58,7 @@ func IsBackup(file []byte) bool {
 func OpenBackup(file, passphrase []byte) ([]byte, error) {
 	var f backupFile
 	if err := json.Unmarshal(file, &f); err != nil || len(file) > MaxBackupBytes || f.Kind != backupKind || f.Format == 0 {
-		return nil, fmt.Errorf("%w: %d bytes, kind %q, format %d", ErrBackup, len(file), f.Kind, f.Format)
+		return nil, fmt.Errorf("%w: unexpected size (%d bytes), kind (%q) or format (%d)", ErrBackup, len(file), f.Kind, f.Format)
 	}
 	if f.Format > BackupFormat {
 		return nil, fmt.Errorf("backup: %w: format %d, this build reads up to %d; update starling", canonical.ErrFuture, f.Format, BackupFormat)

@@ -35,7 +35,7 @@ func DecodeBundle(data []byte) (*Bundle, error) {
 		return nil, err
 	}
 	if len(b.Roots) == 0 || len(b.Roots) > MaxRoots {
-		return nil, fmt.Errorf("%w: %d roots, expected 1 to %d", ErrMalformed, len(b.Roots), MaxRoots)
+		return nil, fmt.Errorf("%w: %d root versions, expected 1 to %d", ErrMalformed, len(b.Roots), MaxRoots)
 	}
 	return &b, nil
 }

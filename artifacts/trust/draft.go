@@ -47,7 +47,7 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	}
 	if !sameKeys(c.Owner.Keys, set.owner.Keys) || c.Owner.Threshold != set.owner.Threshold || !sameKeys(c.Operator, set.operator.Keys) {
 		if len(p.roots) == MaxRoots {
-			return fmt.Errorf("%w: the root chain has reached the limit of %d roots", ErrInvalid, MaxRoots)
+			return fmt.Errorf("%w: the trust metadata has reached the limit of %d root versions", ErrInvalid, MaxRoots)
 		}
 		if err := p.renewRoot(set.bundle, at); err != nil {
 			return err

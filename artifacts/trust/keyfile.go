@@ -142,7 +142,7 @@ func readKeyFile(data []byte) (*keyFile, error) {
 		return nil, fmt.Errorf("%w: %v", ErrKeyFile, err)
 	}
 	if head.Kind != keyKind || head.Format == 0 {
-		return nil, fmt.Errorf("%w: kind %q, format %d", ErrKeyFile, head.Kind, head.Format)
+		return nil, fmt.Errorf("%w: unexpected kind (%q) or format (%d)", ErrKeyFile, head.Kind, head.Format)
 	}
 	if head.Format > KeyFormat {
 		return nil, fmt.Errorf("key file: %w: format %d, this build reads up to %d; update starling", canonical.ErrFuture, head.Format, KeyFormat)

@@ -27,7 +27,7 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 	var old *parts
 	if stored != nil {
 		if old, err = pinned(rootDigest, stored); err != nil {
-			return nil, fmt.Errorf("stored bundle: %w", err)
+			return nil, fmt.Errorf("stored trust metadata: %w", err)
 		}
 		if err := compareRoots(p, old); err != nil {
 			return nil, err
@@ -45,7 +45,7 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 // pinned parses b and checks that the digest of its first root equals pin.
 func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 	if len(b.Roots) > 0 && manifest.Sum(b.Roots[0]) != pin {
-		return nil, fmt.Errorf("%w: root %s, expected %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
+		return nil, fmt.Errorf("%w: its digest is %s, expected %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
 	}
 	return parseBundle(b, false)
 }
@@ -54,10 +54,10 @@ func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 func compareRoots(p, old *parts) error {
 	for i, r := range old.roots {
 		if i >= len(p.roots) {
-			return fmt.Errorf("%w: root version %d, stored version %d", ErrRollback, len(p.roots), len(old.roots))
+			return fmt.Errorf("%w: received root version %d, but version %d is stored", ErrRollback, len(p.roots), len(old.roots))
 		}
 		if !sameSigned(r, p.roots[i]) {
-			return fmt.Errorf("%w: root %d", ErrFork, i+1)
+			return fmt.Errorf("%w: root version %d", ErrFork, i+1)
 		}
 	}
 	return nil
@@ -97,7 +97,7 @@ func (v *verifier) timestamp() error {
 	if v.old != nil {
 		err := v.updateTimestamp(v.stored.Timestamp)
 		if err != nil && !errors.Is(err, ErrUnsigned) {
-			return fmt.Errorf("stored bundle: %w", err)
+			return fmt.Errorf("stored trust metadata: %w", err)
 		}
 	}
 	before := v.tm.Timestamp
@@ -110,9 +110,9 @@ func (v *verifier) timestamp() error {
 	case errors.Is(err, errEqual) && sameSigned(before, v.new.timestamp):
 		return nil
 	case errors.Is(err, errEqual):
-		return fmt.Errorf("%w: timestamp %d", ErrFork, is)
+		return fmt.Errorf("%w: timestamp version %d", ErrFork, is)
 	case errors.Is(err, errVersion):
-		return fmt.Errorf("%w: timestamp version %d, stored version %d: %v", ErrRollback, is, was, err)
+		return fmt.Errorf("%w: received timestamp version %d, but version %d is stored: %v", ErrRollback, is, was, err)
 	case err != nil:
 		return err
 	}
@@ -131,7 +131,7 @@ func (v *verifier) snapshot() error {
 		err := v.updateSnapshot(v.stored.Snapshot, true)
 		// errVersion only means that the stored snapshot is not the newest. It is still loaded.
 		if err != nil && !errors.Is(err, ErrUnsigned) && !errors.Is(err, errVersion) {
-			return fmt.Errorf("stored bundle: %w", err)
+			return fmt.Errorf("stored trust metadata: %w", err)
 		}
 	}
 	before := v.tm.Snapshot
@@ -170,7 +170,7 @@ func (v *verifier) targets() error {
 	if v.old != nil && signed(v.old.targets) == nil {
 		was, is := v.old.targets.Signed.Version, v.new.targets.Signed.Version
 		if is < was {
-			return fmt.Errorf("%w: targets version %d, stored version %d", ErrRollback, is, was)
+			return fmt.Errorf("%w: received targets version %d, but version %d is stored", ErrRollback, is, was)
 		}
 		if err := checkLeap(metadata.TARGETS, was, is); err != nil {
 			return err
@@ -188,7 +188,7 @@ func (v *verifier) targets() error {
 
 func checkLeap(what string, was, is int64) error {
 	if is-was > MaxLeap {
-		return fmt.Errorf("%w: %s version %d, stored version %d", ErrLeap, what, is, was)
+		return fmt.Errorf("%w: received %s version %d, but version %d is stored", ErrLeap, what, is, was)
 	}
 	return nil
 }

@@ -421,7 +421,7 @@ func TestForeignTargetsArePassedOver(t *testing.T) {
 	})
 	_, err := Open(pin(b), twice, nil, day0)
 	require.ErrorIs(t, err, ErrMalformed)
-	require.ErrorContains(t, err, "the same counter")
+	require.ErrorContains(t, err, "the same release counter")
 }
 
 func TestDecodeBundleLimits(t *testing.T) {

@@ -47,7 +47,7 @@ func (p *parts) root() *rootMeta { return p.roots[len(p.roots)-1] }
 // timestamp and snapshot yet.
 func parseBundle(b *Bundle, draft bool) (*parts, error) {
 	if b.Format != Format || len(b.Roots) == 0 || len(b.Roots) > MaxRoots {
-		return nil, fmt.Errorf("%w: bundle of format %d with %d roots", ErrMalformed, b.Format, len(b.Roots))
+		return nil, fmt.Errorf("%w: invalid format (%d) or number of root versions (%d)", ErrMalformed, b.Format, len(b.Roots))
 	}
 	p := &parts{}
 	for i, data := range b.Roots {
@@ -130,7 +130,7 @@ func parse[T metadata.Roles](what string, data []byte) (*metadata.Metadata[T], e
 		return nil, err
 	}
 	if len(m.UnrecognizedFields) > 0 || len(m.Signatures) > 2*MaxKeys {
-		return nil, fmt.Errorf("%w: %s: %d unsigned fields, %d signatures", ErrMalformed, what, len(m.UnrecognizedFields), len(m.Signatures))
+		return nil, fmt.Errorf("%w: %s has unsigned fields (%d) or too many signatures (%d)", ErrMalformed, what, len(m.UnrecognizedFields), len(m.Signatures))
 	}
 	for _, s := range m.Signatures {
 		if len(s.UnrecognizedFields) > 0 {
@@ -172,7 +172,7 @@ func refuseNull(data []byte) error {
 		case err != nil:
 			return err
 		case tok == nil:
-			return fmt.Errorf("null at byte %d", d.InputOffset())
+			return fmt.Errorf("unexpected JSON null at byte %d", d.InputOffset())
 		}
 	}
 }
@@ -221,7 +221,7 @@ func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 	s, _ := v.(string)
 	at, err := time.Parse(time.RFC3339, s)
 	if err != nil || at.After(expires) {
-		return time.Time{}, fmt.Errorf("%w: %s is %v, expiry %s", ErrMalformed, signedAtField, v, expires.Format(time.RFC3339))
+		return time.Time{}, fmt.Errorf("%w: %s is %v, expected a time no later than the expiry (%s)", ErrMalformed, signedAtField, v, expires.Format(time.RFC3339))
 	}
 	return at.UTC(), nil
 }
@@ -257,7 +257,7 @@ func checkRoot(r *rootMeta, version int64) error {
 func checkPin(what string, version int64, meta map[string]*metadata.MetaFiles, file string) error {
 	f := meta[file]
 	if version < 1 || f == nil || f.Version < 1 || len(f.Hashes["sha256"]) != manifest.DigestBytes {
-		return fmt.Errorf("%w: %s does not bind %s by version and sha256", ErrMalformed, what, file)
+		return fmt.Errorf("%w: %s does not list a valid version and SHA-256 hash for %s", ErrMalformed, what, file)
 	}
 	return nil
 }
@@ -294,7 +294,7 @@ func listed(t *targetsMeta) ([]Listed, error) {
 	slices.SortStableFunc(out, byCounter)
 	for i := 1; i < len(out); i++ {
 		if byCounter(out[i-1], out[i]) == 0 {
-			return nil, fmt.Errorf("%w: %s %s and %s have the same counter", ErrMalformed, out[i].Component, out[i-1].Ref.Version, out[i].Ref.Version)
+			return nil, fmt.Errorf("%w: %s %s and %s have the same release counter", ErrMalformed, out[i].Component, out[i-1].Ref.Version, out[i].Ref.Version)
 		}
 	}
 	return out, nil

@@ -36,7 +36,7 @@ func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*
 		return nil, err
 	}
 	if len(p.roots) == MaxRoots {
-		return nil, fmt.Errorf("%w: the root chain has reached the limit of %d roots: start a new trust root with Init", ErrInvalid, MaxRoots)
+		return nil, fmt.Errorf("%w: the trust metadata has reached the limit of %d root versions: start a new trust root with Init", ErrInvalid, MaxRoots)
 	}
 	owner, operator := set.Owner(), set.Operator()
 	if len(change.Owner) > 0 {

@@ -206,7 +206,7 @@ func (s *Set) VerifyRelease(doc []byte) (*manifest.Release, error) {
 		return nil, fmt.Errorf("%w: %s is listed with digest %s, but this release has digest %s", ErrNotListed, r.Target(), l.Ref.Digest.Short(), manifest.Sum(doc).Short())
 	}
 	if l.Ref.Counter != r.Counter {
-		return nil, fmt.Errorf("%w: %s is listed with counter %d, but this release has counter %d", ErrNotListed, r.Target(), l.Ref.Counter, r.Counter)
+		return nil, fmt.Errorf("%w: %s is listed with release counter %d, but this release has counter %d", ErrNotListed, r.Target(), l.Ref.Counter, r.Counter)
 	}
 	return r, nil
 }

@@ -206,7 +206,7 @@ func (r *Reader) Read() (Frame, error) {
 		limit = MaxFrameBytes
 	}
 	if n == 0 || n > limit {
-		return nil, fmt.Errorf("%w: type %d of %d bytes", ErrFrame, head[4], n)
+		return nil, fmt.Errorf("%w: invalid length for type %d: %d bytes", ErrFrame, head[4], n)
 	}
 	bytes := int(n - 1)
 	if e, ok := r.r.(Expecter); ok {
@@ -232,7 +232,7 @@ func (r *Reader) readData(bytes int) (Frame, error) {
 		return nil, err
 	}
 	if bytes <= dataHead || head[4] > byte(Zstd) {
-		return nil, fmt.Errorf("%w: data of %d bytes", ErrFrame, bytes)
+		return nil, fmt.Errorf("%w: a data frame of %d bytes is too short or has an unknown encoding", ErrFrame, bytes)
 	}
 	d := Data{Chunk: binary.BigEndian.Uint32(head), Encoding: Encoding(head[4])}
 	if r.Place != nil {

@@ -45,7 +45,7 @@ func (d *decoder) want(n *node, what string) {
 	hint := ""
 	switch {
 	case what == kindNames[mapping] && n.kind == null:
-		hint = ": write {} if there are none"
+		hint = ": write {} for an empty section"
 	case what == kindNames[mapping] && n.kind == list:
 		hint = ": write NAME: value, without a dash"
 	case what == kindNames[mapping]:
@@ -72,7 +72,7 @@ func (d *decoder) decode(n *node, v reflect.Value, f field) {
 	}
 	if f.toggle != "" {
 		if n.isScalar() && setText(reflect.ValueOf(new(bool)).Elem(), field{}, n.text) != nil {
-			d.want(n, fmt.Sprintf("true, false or keys, as in %s: {%s}", f.key, f.tag.Get("example")))
+			d.want(n, fmt.Sprintf("true, false or a section with keys, as in %s: {%s}", f.key, f.tag.Get("example")))
 			return
 		}
 		n = expandToggle(n, f.toggle)

@@ -113,7 +113,7 @@ func (d *decoder) relax(n *node, t reflect.Type, f field) *node {
 	octal := !isString && isDecimal && strings.TrimLeft(relaxed.text, "0") != strings.TrimLeft(n.text, "0")
 	if (textChanged || octal) && len(d.doc.changed) < maxProblems {
 		d.doc.changed = append(d.doc.changed, fmt.Sprintf(
-			"%s:%d: earlier versions read %s as %q: put the intended value in quotes", d.doc.File, n.line, n.text, relaxed.text))
+			"%s:%d: earlier Starling versions read %s as %q: put the intended value in quotes", d.doc.File, n.line, n.text, relaxed.text))
 	}
 	if isText(t) {
 		relaxed.text = strings.ReplaceAll(relaxed.text, "_", "")

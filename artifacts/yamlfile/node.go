@@ -150,7 +150,7 @@ func (b *builder) scalar(n *node, y *yaml.Node) error {
 	tagged := y.Style&yaml.TaggedStyle != 0
 	if invalid, ok := b.masks[utf8.RuneError]; ok && strings.ContainsRune(y.Value, invalid) {
 		col := y.Column + max(slices.Index(b.rest(y.Line, y.Column), invalid), 0)
-		return b.doc.problem(y.Line, col, "a character that is not UTF-8: save the file as UTF-8")
+		return b.doc.problem(y.Line, col, "found a character that is not UTF-8: save the file as UTF-8")
 	}
 	switch {
 	case y.Tag == "!!binary":
@@ -227,7 +227,7 @@ func loneKey(key string, first bool) string {
 	case first || strings.Contains(key, ":"):
 		return fmt.Sprintf(`expected "key: value", got %.60q`, key)
 	case strings.TrimLeft(key, "0123456789") != key:
-		return "a comma ends the value before it: put the value in quotes, or write a fraction with a point, as in 1." + key
+		return "an unquoted comma splits the value: put the value in quotes, or write a fraction with a point, as in 1." + key
 	}
-	return `a comma ends the value before it: put the value in quotes, or write "key: value"`
+	return `an unquoted comma splits the value: put the value in quotes, or write "key: value"`
 }

@@ -148,7 +148,7 @@ func (p *parser) maskSpecial() error {
 		for j, r := range line {
 			control := r != '\t' && unicode.IsControl(r)
 			if control && !p.lenient {
-				return p.doc.problem(i+1, j+1, "a character that is not text (%U)", r)
+				return p.doc.problem(i+1, j+1, "found a character that is not text (%U)", r)
 			}
 			if control || r > unicode.MaxASCII && strings.ContainsRune("\u2028\u2029\ufeff\ufffd\ufffe\uffff", r) {
 				line[j] = p.mask(r)
@@ -199,7 +199,7 @@ func (p *parser) afterDocument(root *yaml.Node, err error) bool {
 	return false
 }
 
-const secondDocument = `a second document: remove the "---" or "..." line so that the text after it is used`
+const secondDocument = `a second document starts here: remove the "---" or "..." line so that the text after it is used`
 
 func isEmpty(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value == "" }
 

@@ -74,7 +74,7 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 		"name: a\n...\ntasks: 1": "a.yaml:3:1: a second document",
 		"Name: a\nNAME: b":       `a.yaml:2:1: key "name" appears twice`,
 		"env: {A: 1, 'A': 2}":    `key "A" appears twice`,
-		"env: {A: b,c}":          "a comma ends the value",
+		"env: {A: b,c}":          "an unquoted comma splits the value",
 		"name: ! a":              "put it in quotes",
 		"name: !secret a":        "put it in quotes",
 		"name: &a":               "put it in quotes",

@@ -71,7 +71,7 @@ func TestErrorsShowThePlace(t *testing.T) {
 			"a.yaml:1:18: key \"name\" appears twice, first on line 1: remove one\n    1 | front: {name: a, name: b}\n      |                  ^"},
 		{"list wanted", "lamps: 3\n", "a.yaml:1:8: expected a list, got \"3\": write [\"3\"]\n    1 | lamps: 3\n      |        ^"},
 		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: expected a list, got keys and values\n    2 |   a: 1\n      |   ^"},
-		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: expected keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
+		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: expected keys and values, got nothing: write {} for an empty section\n    1 | front:\n      | ^"},
 		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: expected a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
 		{"time", "front: {burn: soon}\n", "a.yaml:1:15: \"soon\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {burn: soon}\n      |               ^"},
 		{"own notation", "front: {hue: red}\n", "a.yaml:1:14: \"red\" is no hue\n    1 | front: {hue: red}\n      |              ^"},
@@ -79,7 +79,7 @@ func TestErrorsShowThePlace(t *testing.T) {
 		{"not a number", "front: {at: [1, up]}\n", "a.yaml:1:17: expected a number, got \"up\"\n    1 | front: {at: [1, up]}\n      |                 ^"},
 		{"columns count characters", "front: {name: \"é\", watts: x}\n", "a.yaml:1:27: expected a whole number, got \"x\"\n    1 | front: {name: \"é\", watts: x}\n      |                           ^"},
 		{"syntax", "front: {name: a\n", "a.yaml:1:8: did not find expected ',' or '}'\n    1 | front: {name: a\n      |        ^"},
-		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: a character that is not text (U+0001)\n    1 | front: {name: \"a\\x01\"}\n      |                 ^"},
+		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: found a character that is not text (U+0001)\n    1 | front: {name: \"a\\x01\"}\n      |                 ^"},
 		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: expected one line of text without control characters\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
 		{"many at once", "front: {watts: x, burn: y}\n", "a.yaml:1:16: expected a whole number, got \"x\"\n    1 | front: {watts: x, burn: y}\n      |                ^\n" +
 			"a.yaml:1:25: \"y\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {watts: x, burn: y}\n      |                         ^"},

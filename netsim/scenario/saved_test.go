@@ -45,7 +45,7 @@ releases:
 		{"15m", "15", `x.yaml:3:11: "15" has no unit: write 15s for seconds, 15m for minutes or 15h for hours`},
 		{"2MB", "2M", `x.yaml:17:11: "2M" has the ambiguous unit M: write 2MB (thousands) or 2MiB (times 1024)`},
 		{"  profile", "\tprofile", "x.yaml:5:1: found character that cannot start any token: the line is indented by a tab: write spaces"},
-		{"typed", "J\xf6rg", "x.yaml:1:8: a character that is not UTF-8: save the file as UTF-8"},
+		{"typed", "J\xf6rg", "x.yaml:1:8: found a character that is not UTF-8: save the file as UTF-8"},
 	} {
 		_, err := Parse("x.yaml", []byte(strings.Replace(clean, c[0], c[1], 1)))
 		require.ErrorIs(t, err, ErrScenario)

@@ -50,7 +50,7 @@ func TestNamesAndStateOfEarlierReleasesAreKept(t *testing.T) {
 	require.Equal(t, []string{"010", "010", "8"}, []string{filepath.Base(c.Dir), c.Name, c.FormerName()})
 	require.Contains(t, c.Components, "1.10")
 	require.Len(t, notes, 2)
-	require.Contains(t, notes[1], `robot.yaml:2: earlier versions read 010 as "8"`)
+	require.Contains(t, notes[1], `robot.yaml:2: earlier Starling versions read 010 as "8"`)
 
 	former := filepath.Join(filepath.Dir(file), "8")
 	require.NoError(t, os.MkdirAll(filepath.Join(former, "state", "1.1"), 0o700))

@@ -38,7 +38,7 @@ const (
 	preambleTimeout = 15 * time.Second
 )
 
-var errNoStream = errors.New("stripe: the lane's stream has ended or has too many lanes")
+var errNoStream = errors.New("stripe: cannot add a connection: the stream has ended or has too many connections")
 
 // An Endpoint holds the striped streams of one node. Its zero value is ready, and it is safe for
 // concurrent use.

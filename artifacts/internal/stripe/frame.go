@@ -52,7 +52,7 @@ func readHeader(r io.Reader, buf []byte) (header, error) {
 		kind == frameAck && length%laneAckBytes == 1 && length <= 1+maxLanes*laneAckBytes ||
 		kind == frameEnd && length == 0
 	if !valid || offset > math.MaxInt64-maxBody {
-		return header{}, fmt.Errorf("%w: frame of type %d with %d bytes at offset %d", ErrProtocol, kind, length, offset)
+		return header{}, fmt.Errorf("%w: invalid frame of type %d with %d bytes at offset %d", ErrProtocol, kind, length, offset)
 	}
 	return header{kind, int64(offset), int(length)}, nil
 }

@@ -102,7 +102,7 @@ func (c *Conn) detach(l *lane, err error) {
 		err = io.ErrUnexpectedEOF // only an end frame ends the stream
 	}
 	if fatal {
-		c.fail(fmt.Errorf("stripe: lane %d: %w", l.number, err))
+		c.fail(fmt.Errorf("stripe: connection %d: %w", l.number, err))
 	}
 }
 

@@ -94,7 +94,7 @@ func (c *Conn) onAck(offset int64, body []byte, now time.Time) error {
 		}
 		frames := int(int16(binary.BigEndian.Uint16(b[2:]) - l.acked))
 		if frames > len(l.flights) {
-			return fmt.Errorf("%w: %d frames acknowledged on lane %d, %d outstanding", ErrProtocol, frames, l.number, len(l.flights))
+			return fmt.Errorf("%w: %d frames acknowledged on connection %d, but only %d were outstanding", ErrProtocol, frames, l.number, len(l.flights))
 		}
 		if frames <= 0 { // nothing new, or overtaken on another lane
 			continue

@@ -55,7 +55,7 @@ func (s *sender) repeat(segment span) {
 // ack frees the bytes before an offset. Acknowledgements may arrive out of order.
 func (s *sender) ack(offset int64) error {
 	if offset > s.sent {
-		return fmt.Errorf("%w: %d bytes acknowledged, %d sent", ErrProtocol, offset, s.sent)
+		return fmt.Errorf("%w: %d bytes acknowledged, but only %d were sent", ErrProtocol, offset, s.sent)
 	}
 	s.acked = max(s.acked, offset)
 	s.buf.discard(s.acked)

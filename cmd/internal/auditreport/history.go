@@ -230,7 +230,7 @@ func (s *history) tested(e entry, data []byte) error {
 	}
 	if rel, _ := s.release(r.Release); err == nil && rel != nil && rel.Component == s.component {
 		verdict := map[bool]string{true: "passed", false: "failed"}[r.Passed]
-		s.add(e, "result signed by "+names(by), "%s of %s by %s %s, %d of %d runs failed%s", stageNames[r.Stage], rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
+		s.add(e, "result signed by "+names(by), "%s of release %s (run by %s) %s, %d of %d runs failed%s", stageNames[r.Stage], rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
 	}
 	return err
 }

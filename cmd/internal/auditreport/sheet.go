@@ -143,7 +143,7 @@ func (s *Sheet) fill(all []*account) {
 		s.note("NOT CERTAIN: no recorder was in contact with %s at that time. This report shows the robot's last known state, as of %s", s.Robot.ID, stamp(h.last, s.At))
 	}
 	if h.thinned {
-		s.note("%s reported so many changes that only one change per five minutes was recorded", s.Robot.ID)
+		s.note("%s reported changes too often, so only one change every five minutes was recorded", s.Robot.ID)
 	}
 	if !h.missed.IsZero() {
 		s.note("%s failed to record some events before %s", h.name, stamp(h.missed, s.At))

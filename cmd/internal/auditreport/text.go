@@ -104,7 +104,7 @@ func (p *page) component(c *Component) {
 		if settings, err := json.Marshal(c.Settings); c.Settings != nil && err == nil {
 			p.row("settings", "%s (read from the image by %s)", settings, c.SettingsBy)
 		} else if c.HasSettings {
-			p.row("settings", "unknown: no recorder had the image that contains them")
+			p.row("settings", "unknown: no recorder had the image that contains the settings")
 		} else {
 			p.row("settings", "none in the release")
 		}

@@ -140,7 +140,7 @@ services: {nav: {image: "nav:$TAG", env_file: nav.env, command: $NS $LITERAL $ES
 	})
 	findings := l.stage()
 	require.Contains(t, findings, "\nROBOT, SERIAL: a value for this variable;")
-	require.Contains(t, findings, "sub/.env: is resolved at build time, so it ignores a robot's SITE")
+	require.Contains(t, findings, "sub/.env: is resolved at build time, so it ignores a robot's values for SITE")
 	require.NotContains(t, findings, "otherwise empty")
 	l.write(files{"compose.yaml": `services: {nav: {image: "nav:1", volumes: ["${CAL}:/cal"]}}`})
 	l.refuses("needs a value for ROBOT")
@@ -210,7 +210,7 @@ func TestRefusedProjects(t *testing.T) {
 		{nav("depends_on: [cam]"), `undefined service "cam"`},
 		{nav("volumes: ['db:/db']"), "undefined volume db"},
 		{nav("volumes: ['./${SITE}.yaml:/m']"), "needs a value for SITE"},
-		{nav("volumes: [{type: volume, source: '${STARLING_DATA}/m', target: /m}]"), "use type bind"},
+		{nav("volumes: [{type: volume, source: '${STARLING_DATA}/m', target: /m}]"), `use type "bind"`},
 		{nav("volumes: [{type: bind, source: ./none, target: /m}]"), "none does not exist"},
 		{nav("env_file: none.env"), "none.env does not exist"},
 		{nav("env_file: ."), "is a directory"},
@@ -218,14 +218,14 @@ func TestRefusedProjects(t *testing.T) {
 		{nav("env_file: bad.env"), "bad.env: line 1: key cannot contain a space"},
 		{nav("env_file: open.env"), "the value of A has an invalid variable"},
 		{nav("env_file: doubling.env"), "exceeds the limit of 4 MiB"},
-		{nav("restart: allways"), `restart "allways": expected no, always`},
+		{nav("restart: allways"), `restart policy "allways": expected no, always`},
 		{nav("volume: []"), "services.nav.volume is not a known key"},
 		{nav("profiles: [desk]"), "set COMPOSE_PROFILES"},
 		{nav("stop_grace_period: 2h"), "the limit is 1h"},
 		{nav("extends: {service: a, file: [x]}"), "wrong type"},
 		{nav("pre_start: [{image: other, command: x}]"), "pre_start with its own image"},
 		{nav("") + "models: {m: {model: x}}", "models are not supported"},
-		{nav("") + "volumes: {v: {driver_opts: {o: bind, device: '${PWD}/v'}}}", "a volume outlives the release"},
+		{nav("") + "volumes: {v: {driver_opts: {o: bind, device: '${PWD}/v'}}}", "a volume is kept across releases"},
 		{"include: [compose.yaml]", "include cycle"},
 		{"include: ['oci://registry.example/x']", "is a remote file"},
 		{"include: [huge]", "too large"},

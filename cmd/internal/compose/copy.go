@@ -99,7 +99,7 @@ func (c *copier) list(ctx context.Context, source, name string, parents []fs.Fil
 	}
 	switch {
 	case c.bytes > maxReleaseBytes || len(c.entries) > manifest.MaxEntries:
-		return 0, fmt.Errorf("at %s, the mounts exceed the limit of %s or %d files: mount smaller directories",
+		return 0, fmt.Errorf("cannot add %s: the mounts exceed the limit of %s or %d files: mount smaller directories",
 			source, human.FormatBytes(maxReleaseBytes), manifest.MaxEntries)
 	case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
 		return 0, fmt.Errorf("%s is a socket, pipe or device, which a release cannot contain: remove it", source)

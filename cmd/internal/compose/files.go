@@ -50,7 +50,7 @@ func (set *fileSet) collect(model object) error {
 			}
 			if c["file"] = set.add(localFile{path: path}); kind == "secrets" && !strings.HasPrefix(path, onRobot) {
 				set.report.warn("secret "+name, "is included in the release, which every member can read",
-					"to keep it private, give the absolute path of a file on the robot")
+					"to keep the secret private, give the absolute path of a file on the robot")
 			}
 		}
 	}
@@ -87,8 +87,8 @@ func (set *fileSet) mount(m object) any {
 	} else if source != "" {
 		m["source"] = strings.TrimPrefix(source, onRobot)
 		if m["type"] == "volume" && m[written] == nil && strings.Contains(set.vars.preview(as[string](m["source"])), "/") {
-			set.err = errors.Join(set.err, fmt.Errorf("the mount of %s has type volume, but its source is a path: "+
-				"use type bind", display(as[string](m["source"]))))
+			set.err = errors.Join(set.err, fmt.Errorf("the mount of %s has type \"volume\", but its source is a path: "+
+				"use type \"bind\"", display(as[string](m["source"]))))
 		}
 	}
 	switch {

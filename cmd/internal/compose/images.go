@@ -67,7 +67,7 @@ func (p *project) imageUse(name, platform string) (use imageUse, err error) {
 		return use, fmt.Errorf("platform %w", err)
 	}
 	if use.name == "" {
-		return use, errors.New("no image is specified: add an image or build key")
+		return use, errors.New("no image is specified: add the key \"image\" or \"build\"")
 	}
 	if use.ref, err = imageref.ParseNormalizedNamed(use.name); err != nil {
 		return use, fmt.Errorf("image %q: %w; expected a name such as acme/nav:1.2", use.name, err)
@@ -172,7 +172,7 @@ func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*save
 	}
 	for _, tag := range image.RepoTags { // podman falls back to acme/nav:1 if nav:1 is missing
 		if ref, err := imageref.ParseNormalizedNamed(tag); err == nil && repository(ref) != repository(use.ref) {
-			return nil, fmt.Errorf("%w: %s has only %s", ErrNoImages, s.engine, tag)
+			return nil, fmt.Errorf("%w: %s has only a similarly named image, %s", ErrNoImages, s.engine, tag)
 		}
 	}
 	if use.mounted {

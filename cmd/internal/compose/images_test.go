@@ -78,7 +78,7 @@ func TestWrongImagesAreRefused(t *testing.T) {
 	require.Contains(t, l.stage(), "linux/arm64: this platform")
 
 	l.has("nav:1", testImage{savedAs: "localhost/acme/nav:1"})
-	l.refuses("has only localhost/acme/nav:1")
+	l.refuses("has only a similarly named image, localhost/acme/nav:1")
 	l.has("nav:1", testImage{damage: "x"})
 	l.refuses("layer 1 is missing or corrupt")
 }

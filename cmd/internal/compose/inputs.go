@@ -47,7 +47,7 @@ func (in *inputs) topLevel(path string, vars *variables) []string {
 			return files
 		}
 		in.report.warn("COMPOSE_FILE", "is ignored, because it does not start with "+name,
-			"to merge its files, ship "+filepath.Base(files[0]))
+			"to merge the files in COMPOSE_FILE, ship "+filepath.Base(files[0]))
 		return []string{path}
 	}
 	stems := []string{strings.TrimSuffix(name, filepath.Ext(name))}
@@ -61,11 +61,11 @@ func (in *inputs) topLevel(path string, vars *variables) []string {
 				continue
 			}
 			if standard {
-				in.report.warn(override, "is merged into the release, as docker compose up merges it",
+				in.report.warn(override, "is merged into the release, because \"docker compose up\" also merges it",
 					"to exclude it, set COMPOSE_FILE="+name+" in .env")
 				return []string{path, dir + override}
 			}
-			in.report.warn(override, "is not merged, because "+name+" is not a default name",
+			in.report.warn(override, "is not merged automatically, because "+name+" is not a standard compose file name such as compose.yaml",
 				"to merge it, set COMPOSE_FILE="+name+":"+override+" in .env")
 		}
 	}
@@ -133,8 +133,8 @@ func (in *inputs) checkFile(path string) error {
 func (in *inputs) checkEnvFile(path string) error {
 	values, err := readEnvFile(path, maxFileBytes, in.known)
 	if names := openNames(values); len(names) > 0 {
-		in.report.warn(strings.TrimPrefix(path, in.dirs[0]+"/"), "is resolved at build time, so it ignores a robot's "+
-			strings.Join(names, ", "), "move these lines to the top-level .env")
+		in.report.warn(strings.TrimPrefix(path, in.dirs[0]+"/"), "is resolved at build time, so it ignores a robot's values for "+
+			strings.Join(names, ", "), "move the lines that use these variables to the top-level .env")
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func (in *inputs) warnOfNumbers(file string, environment *yaml.Node) {
 		var value any
 		if n.Kind == yaml.ScalarNode && n.Decode(&value) == nil && value != nil && fmt.Sprint(value) != n.Value {
 			in.report.warn(fmt.Sprintf("%s:%d", file, n.Line),
-				fmt.Sprintf("compose reads %s as %v", n.Value, value), "to keep it as typed, put it in quotes")
+				fmt.Sprintf("compose reads %s as %v", n.Value, value), "to keep the value as typed, put it in quotes")
 		}
 	}
 }

@@ -152,7 +152,7 @@ func (in *interpolator) source(text string) (any, error) {
 
 func (in *interpolator) volumeDevice(text string) (any, error) {
 	if strings.HasPrefix(fromProject(in.vars.preview(text), "."), ".") {
-		return nil, errors.New("a volume outlives the release, so it cannot be bound to a directory " +
+		return nil, errors.New("a volume is kept across releases, so it cannot be bound to a directory " +
 			"of the project: use ${STARLING_DATA}, an absolute path or a bind mount")
 	}
 	return onRobot + text, nil

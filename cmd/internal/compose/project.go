@@ -100,7 +100,7 @@ func guard(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
 			err = errors.New("a key has a value of the wrong type, such as a list in place of a " +
-				"mapping: check services, include and extends")
+				"mapping: check the keys \"services\", \"include\" and \"extends\"")
 		}
 	}()
 	if err := call(); err != nil {

@@ -43,7 +43,7 @@ func (r *report) needPath(path string) {
 	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):
 	case strings.HasPrefix(path, "~") || strings.HasPrefix(path, mark+"{HOME}"):
 		r.warn(path, "on a robot under systemd, the home directory is the component's data directory, which starts empty",
-			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
+			"for a user's files, give the absolute path, or set HOME under \"env\" in robot.yaml")
 	default:
 		r.need(path, "this file or directory", "if the source of a mount is missing, compose creates an empty directory")
 	}
@@ -52,7 +52,7 @@ func (r *report) needPath(path string) {
 // reportVariables reports the variables that robots must set, and the variables whose values were
 // fixed at build time.
 func (p *project) reportVariables() {
-	const advice = "set values under env in robot.yaml or starling-release.yaml, or in .env"
+	const advice = "set values under \"env\" in robot.yaml or starling-release.yaml, or in .env"
 	unset := map[string]bool{} // true if it is required
 	var scan func(text string) string
 	scan = func(text string) string {
@@ -88,10 +88,10 @@ func (p *project) reportVariables() {
 		value := p.vars.fixed[name]
 		if shell, ok := os.LookupEnv(name); ok && shell != value {
 			p.report.warn(name, fmt.Sprintf("is set in this shell, but shell variables are ignored: the release uses %q", value),
-				"to change it, set it in .env or under env in starling-release.yaml")
+				"to change it, set it in .env or under \"env\" in starling-release.yaml")
 		}
 		p.report.note(name+"="+value, "selects images, files or services for all robots",
-			"a robot's env cannot change that selection")
+			"a different value on a robot has no effect on this selection")
 	}
 	if shell := os.Getenv("COMPOSE_FILE"); shell != "" && shell != p.vars.values["COMPOSE_FILE"] {
 		p.report.warn("COMPOSE_FILE", "is set in this shell, but shell variables are ignored", "set it in .env")
@@ -140,7 +140,7 @@ func (p *project) reportResources() {
 	}
 	for _, volume := range objects(p.model["volumes"]) {
 		if device := p.vars.preview(as[string](as[object](volume["driver_opts"])["device"])); strings.HasPrefix(device, "/") {
-			p.report.need(device, "this file or directory", "a volume is bound to it")
+			p.report.need(device, "this file or directory", "a volume is bound to this path")
 		}
 	}
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
@@ -153,7 +153,7 @@ func (p *project) reportResources() {
 				p.report.need(p.vars.preview(name), "an existing "+strings.TrimSuffix(kind, "s")+" with this name", "compose does not create external "+kind)
 			} else if kind == "volumes" && !named {
 				p.report.note(key, "this volume belongs to the component and starts empty",
-					"to reuse a volume from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
+					"to reuse a volume from an earlier \"docker compose up\", give its name, such as name: "+p.name+"_"+key)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func (p *project) validate(ctx context.Context) (checked *types.Project, err err
 	}
 	for _, name := range checked.ServiceNames() {
 		if restart := checked.Services[name].Restart; !restartPolicy.MatchString(restart) { // never passed to an engine, so check it here
-			return nil, fmt.Errorf("service %s: invalid restart %q: expected no, always, on-failure or unless-stopped", name, restart)
+			return nil, fmt.Errorf("service %s: invalid restart policy %q: expected no, always, on-failure or unless-stopped", name, restart)
 		}
 	}
 	if grace := longestGrace(checked); grace > maxGrace {

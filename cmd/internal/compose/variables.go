@@ -166,7 +166,7 @@ func (v *variables) resolve(text string) (string, error) {
 }
 
 func unsetError(subject string, names []string) error {
-	return fmt.Errorf("%s needs a value for %s at build time: use .env, or env in "+
+	return fmt.Errorf("%s needs a value for %s at build time: set it in .env, or under \"env\" in "+
 		"starling-release.yaml (the shell's environment is ignored)",
 		subject, strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
 }

@@ -23,7 +23,7 @@ type clause struct {
 
 const (
 	readInput  = "read the verb from the first argument and the slot from the JSON object on standard input, and exit with 0 only on success"
-	lookFirst  = `validate slot_dir during install, before the program is stopped: test -s "$slot_dir/run"`
+	lookFirst  = `validate slot_dir during "install", before the program is stopped: test -s "$slot_dir/run"`
 	finishWork = "make the verb idempotent: a robot repeats it after a crash, so it must complete the work of an interrupted call"
 )
 
@@ -32,15 +32,15 @@ func (p *tester) clauses() []clause {
 		return func(ctx context.Context) error { return p.checkRejectsDamage(ctx, spoil) }
 	}
 	all := []clause{
-		{text: "status responds quickly and reports no running program", test: p.checkInitialStatus, base: true,
+		{text: "\"status\" responds quickly and reports no running program", test: p.checkInitialStatus, base: true,
 			advice: `print one JSON object on standard output, {"slot":"a","committed":"a","running":"a"}, with an empty string for no slot, and print everything else on standard error`},
 		{text: "the first release is installed and runs", test: p.checkFirstRelease, base: true, advice: readInput},
-		{text: "revert without a slot stops the first release", test: p.checkRevertToNothing, advice: readInput},
-		{text: "commit marks the slot, and status reports it as committed", test: p.checkCommit, advice: readInput},
-		{text: "a second release is installed while the first runs", test: p.checkInstallWhileRunning, advice: "install must only prepare the slot, without stopping the running program"},
-		{text: "activate replaces the first release with the second", test: p.checkActivate, advice: readInput},
-		{text: "verify fails for the slot that is not running", test: p.checkVerify, advice: readInput},
-		{text: "revert runs the first release again", test: p.checkRevert, advice: readInput},
+		{text: "\"revert\" without a slot stops the first release", test: p.checkRevertToNothing, advice: readInput},
+		{text: "\"commit\" marks the slot, and \"status\" reports it as committed", test: p.checkCommit, advice: readInput},
+		{text: "a second release is installed while the first runs", test: p.checkInstallWhileRunning, advice: "\"install\" must only prepare the slot, without stopping the running program"},
+		{text: "\"activate\" replaces the first release with the second", test: p.checkActivate, advice: readInput},
+		{text: "\"verify\" fails for the slot that is not running", test: p.checkVerify, advice: readInput},
+		{text: "\"revert\" runs the first release again", test: p.checkRevert, advice: readInput},
 	}
 	for _, r := range []repeated{
 		{install.VerbInstall, update.B, update.A, update.A},
@@ -50,14 +50,14 @@ func (p *tester) clauses() []clause {
 		{install.VerbCommit, update.A, update.A, update.A},
 		{install.VerbStatus, update.A, update.A, update.A},
 	} {
-		all = append(all, clause{text: string(r.verb) + " can be repeated, even after it was killed halfway", advice: finishWork,
+		all = append(all, clause{text: `"` + string(r.verb) + "\" can be repeated, even after it was killed halfway", advice: finishWork,
 			test: func(ctx context.Context) error { return p.checkIdempotent(ctx, r) }})
 	}
 	return append(all,
 		clause{text: "an empty slot is rejected, and the current program keeps running", test: spoiled(clearDir), advice: lookFirst},
 		clause{text: "a slot with truncated files is rejected, and the current program keeps running", test: spoiled(truncateFiles), advice: lookFirst},
-		clause{text: "status detects that the program has exited, and activate restarts it", test: p.checkExitDetected, advice: readInput, watched: true},
-		clause{text: "revert without a slot stops the committed release, or refuses with exit code 22", test: p.checkStop, advice: readInput},
+		clause{text: "\"status\" detects that the program has exited, and \"activate\" restarts it", test: p.checkExitDetected, advice: readInput, watched: true},
+		clause{text: "\"revert\" without a slot stops the committed release, or refuses with exit code 22", test: p.checkStop, advice: readInput},
 	)
 }
 
@@ -69,8 +69,8 @@ func (p *tester) checkInitialStatus(ctx context.Context) error {
 		return err
 	}
 	if took > SlowStatus {
-		return &violation{fmt.Sprintf("status takes %s", took.Round(time.Millisecond)),
-			fmt.Sprintf("respond within %s: robots call status every 10s and before each start", SlowStatus)}
+		return &violation{fmt.Sprintf("\"status\" is too slow: it takes %s", took.Round(time.Millisecond)),
+			fmt.Sprintf("respond within %s: robots call \"status\" every 10s and before each start", SlowStatus)}
 	}
 	if f, err := p.d.Find(ctx); err != nil || !f.Running {
 		return err
@@ -156,7 +156,7 @@ func (p *tester) checkInstallWhileRunning(ctx context.Context) error {
 	}
 	after, err := p.programs.running(update.A)
 	if err == nil && !slices.Equal(before, after) {
-		return &violation{"install restarted the program in slot a", "install must only prepare the slot, without stopping the running program"}
+		return &violation{"\"install\" restarted the program in slot a", "\"install\" must only prepare the slot, without stopping the running program"}
 	}
 	return err
 }
@@ -180,7 +180,7 @@ func (p *tester) checkVerify(ctx context.Context) error {
 		return err
 	}
 	if _, err := p.d.Call(ctx, install.VerbVerify, p.releases[update.A]); err == nil {
-		return &violation{"verify exits with 0 for slot a while slot b is running", "compare the given slot with the running slot: a robot treats exit code 0 as a successful start"}
+		return &violation{"\"verify\" exits with 0 for slot a while slot b is running", "compare the given slot with the running slot: a robot treats exit code 0 as a successful start"}
 	}
 	return nil
 }
@@ -274,7 +274,7 @@ func (p *tester) checkRejectsDamage(ctx context.Context, spoil func(dir string) 
 	}
 	switch {
 	case refusal == nil:
-		return &violation{"install, activate and verify all accepted the damaged slot", lookFirst}
+		return &violation{"\"install\", \"activate\" and \"verify\" all accepted the damaged slot", lookFirst}
 	case errors.Is(refusal, install.ErrLater) || errors.Is(refusal, install.ErrUnsafe) || ctx.Err() != nil:
 		return refusal
 	}

@@ -171,7 +171,7 @@ func findingOf(ctx context.Context, c clause, err error) Finding {
 	case errors.Is(err, install.ErrLater):
 		f.Advice = "exit code 21 requests a later retry: meet the condition that the script waits for, then run the check again"
 	case errors.Is(err, install.ErrStopped):
-		f.Advice = `status reports "stopped", which prevents any start: start the program as that field describes, then run the check again`
+		f.Advice = `status reports "stopped", which prevents any start: follow the instructions in the "stopped" field to start the program, then run the check again`
 	}
 	return f
 }
@@ -224,7 +224,7 @@ func (p *tester) expectRunning(ctx context.Context, s update.Slot) error {
 	case !f.Running || f.Slot != s:
 		return &violation{describeMismatch("running", f.Slot, f.Running, s), `set "running" to the slot that the program was started from, after checking that the program is alive`}
 	case !f.Linked || f.Link != s:
-		return &violation{describeMismatch("slot", f.Link, f.Linked, s), `set "slot" to the slot of the last activate or revert`}
+		return &violation{describeMismatch("slot", f.Link, f.Linked, s), `set "slot" to the slot of the last "activate" or "revert" call`}
 	}
 	return p.programs.awaitOnly(ctx, s)
 }
@@ -247,7 +247,7 @@ func describeMismatch(key string, s update.Slot, there bool, want update.Slot) s
 	if there {
 		is = s.String()
 	}
-	return fmt.Sprintf("status reports %q: %q, expected %q", key, is, want)
+	return fmt.Sprintf("status reports %q as %q, expected %q", key, is, want)
 }
 
 // recover restores the state that the tests start from: slot a is running, and slot b is intact and

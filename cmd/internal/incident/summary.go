@@ -143,7 +143,7 @@ func (s *summary) writeRunning() {
 	if !s.read(operator+"member.json", &m) {
 		return
 	}
-	s.printf("state as seen by the operator's node: %s for %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
+	s.printf("state as seen by the operator's node: %s for the last %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
 	for _, r := range m.Reports {
 		s.printf("%s: last report, %s before collection: release %s, phase %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, rollout.Named(r.Reason, nil))
 		if r.Program.NotRunning() {

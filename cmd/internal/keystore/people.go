@@ -123,7 +123,7 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 			continue
 		}
 		if len(place.Keys) == envelope.MaxSignatures {
-			return problem.New(api.Refused, "remove another person from the role first. To list the holders, run: starling key ls", "a role can have at most %d people", envelope.MaxSignatures)
+			return problem.New(api.Refused, "to add this person, first remove someone else from the role. To see who has the role, run: starling key ls", "a role can have at most %d people", envelope.MaxSignatures)
 		}
 		place.Keys, place.Threshold = append(place.Keys, key), max(1, place.Threshold)
 	}
@@ -158,7 +158,7 @@ func (p *People) Remove(r Role, name string) error {
 			return problem.New(api.Refused, "grant the role to another person first; see: starling help key add", "cannot remove %s, the only holder of role %s", name, r.Name)
 		case uint(len(left.Keys)) < left.Threshold:
 			return problem.New(api.Refused, fmt.Sprintf("grant the role to another person first, or lower the threshold: starling key threshold %s %d-of-%d", r.Name, len(left.Keys), len(left.Keys)+1),
-				"role %s requires %d signatures, but without %s only %d could sign", r.Name, left.Threshold, name, len(left.Keys))
+				"role %s requires %d signatures, but without %s only %d of its keys would remain", r.Name, left.Threshold, name, len(left.Keys))
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ func (l Link) Validate() error {
 	case l.Burst > 1 && l.Loss > l.Burst/(l.Burst+1):
 		return fmt.Errorf("bursts of %g frames cannot add up to a loss of %g: use longer bursts", l.Burst, l.Loss)
 	case (l.FadeEvery != 0 || l.FadeFor != 0) && (l.FadeFor == 0 || l.FadeEvery <= l.FadeFor):
-		return fmt.Errorf("fades of %v every %v: use a duration above zero and a longer period", l.FadeFor, l.FadeEvery)
+		return fmt.Errorf("invalid fade duration %v or period %v: the duration must be above zero and shorter than the period", l.FadeFor, l.FadeEvery)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func tables[S any](text []byte) ([]table[S], error) {
 	}
 	for i, p := range doc.Package {
 		if p.Name == "" {
-			return nil, fmt.Errorf("[[package]] %d has no name", i+1)
+			return nil, fmt.Errorf("[[package]] table %d has no name", i+1)
 		}
 	}
 	return doc.Package, nil

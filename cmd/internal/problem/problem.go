@@ -109,7 +109,7 @@ func Of(err error) *api.Problem {
 // fixedTexts rewords the errors whose text cannot change, because other versions match it.
 var fixedTexts = strings.NewReplacer(
 	rollout.ErrStale.Error(), "the request is out of date",
-	rollout.ErrReplay.Error(), "the command's counter was already used",
+	rollout.ErrReplay.Error(), "the command's sequence number was already used",
 	node.ErrOvertaken.Error(), "another operator published a change first",
 	node.ErrRefused.Error(), "cannot join the swarm",
 	halt.ErrOld.Error(), "a newer freeze or unfreeze command already exists",

@@ -252,7 +252,7 @@ func (p *adoptedUnit) checkAccess(dir string) error {
 			return err
 		}
 		if info.Mode()&0o001 == 0 {
-			return problem.New(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", then run the command again", "%s runs as user %s, who cannot access the releases: other users may not enter %s", p.unit, p.user, dir)
+			return problem.New(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", then run the command again", "%s runs as user %s, who cannot access the releases: directory %s has no execute permission for other users", p.unit, p.user, dir)
 		}
 	}
 	return nil

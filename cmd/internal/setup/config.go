@@ -154,7 +154,7 @@ func (o *Network) YAML() (string, error) {
 		host, ports := strings.Trim(o.Listen, "[]"), [3]string{"7946", "7947", "7948"}
 		if h, port, err := net.SplitHostPort(o.Listen); err == nil {
 			if port != "0" {
-				return "", problem.Usage(fmt.Sprintf("invalid --listen %q: a node uses three ports, so expected HOST, or HOST:0 for any free ports", o.Listen))
+				return "", problem.Usage(fmt.Sprintf("invalid --listen %q: expected HOST, or HOST:0 for any free ports (a node needs three ports, so a single port cannot be set)", o.Listen))
 			}
 			host, ports = h, [3]string{"0", "0", "0"}
 		}

@@ -53,7 +53,7 @@ func (h Dir) ConfigFile() (string, error) {
 func (h Dir) unconfigured() error {
 	next := "restore the node through the socket of a robot's agent: starling restore " + human.ShellQuote(h.Path("keys")) + " --addr unix:SOCKET"
 	if swarm, err := node.SwarmOf(h.Path("node")); err == nil {
-		next = fmt.Sprintf(`recreate the file, adding profile: unless the swarm uses lan: printf 'swarm: %s\ndir: node\nbase: true\n' >%s`, swarm, human.ShellQuote(h.Path(OperatorFile)))
+		next = fmt.Sprintf(`recreate the file, and add a "profile:" line if the swarm's network profile is not lan: printf 'swarm: %s\ndir: node\nbase: true\n' >%s`, swarm, human.ShellQuote(h.Path(OperatorFile)))
 	}
 	return problem.New(api.Usage, next, "%s contains an operator's keys, but %s is missing", h, OperatorFile)
 }

@@ -109,7 +109,7 @@ func (d *Listener) guard(routes, files http.Handler) http.Handler {
 		case origin != "" && origin != d.scheme+"://"+r.Host || site != "" && site != "same-origin":
 			refuse(http.StatusForbidden, again, "requests from other websites are not allowed")
 		case subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+d.token)) != 1:
-			refuse(http.StatusUnauthorized, again, "the access token in the URL is missing or belongs to an earlier run")
+			refuse(http.StatusUnauthorized, again, "the access token in the URL is missing or belongs to an earlier run of the command")
 		case !d.until.IsZero() && time.Now().Round(0).After(d.until): // timers do not advance while a laptop sleeps
 			refuse(http.StatusUnauthorized, "to get a new URL, run on the laptop: starling ui --phone", "this URL has expired")
 		default:

@@ -93,7 +93,7 @@ func DeriveEvents(before, f *Frame) (out []Event) {
 	switch {
 	case was.SeenBy == "":
 	case is.StaleReason != "" && was.StaleReason == "":
-		emit(KindGap, "", Offline, "no data from this point: %s", is.StaleReason)
+		emit(KindGap, "", Offline, "no data from this time on: %s", is.StaleReason)
 	case is.StaleReason == "" && was.StaleReason != "":
 		emit(KindGap, "", Offline, "receiving data from %s after a gap of %s", is.SeenBy, formatSeconds(uint64(max(0, f.Time.Sub(was.StaleSince)/time.Second))))
 	case is.SeenBy != was.SeenBy:

@@ -133,7 +133,7 @@ func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
 	seen := BuildFrame(lookAt(0), nil)
 	lost := MarkStale(MarkStale(seen, noon.Add(time.Second), "no agent"), noon.Add(time.Minute), "no agent")
 	require.Equal(t, noon, lost.Head.StaleSince)
-	require.Equal(t, "no data from this point: no agent", DeriveEvents(seen, lost)[0].Text)
+	require.Equal(t, "no data from this time on: no agent", DeriveEvents(seen, lost)[0].Text)
 	require.Equal(t, "receiving data from laptop after a gap of 1m30s", DeriveEvents(lost, BuildFrame(lookAt(90), lost))[0].Text)
 }
 

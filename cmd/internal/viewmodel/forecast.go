@@ -60,7 +60,7 @@ func (f *Forecast) check() error {
 	}
 	for i, p := range f.Points {
 		if i > 0 && p.Seconds <= f.Points[i-1].Seconds || p.Low < 0 || p.Low > p.Median || p.Median > p.High || p.High > 1 {
-			return fmt.Errorf("point %d is out of order", i+1)
+			return fmt.Errorf("data point %d is out of order or has invalid values", i+1)
 		}
 	}
 	return nil

@@ -171,7 +171,7 @@ func TestAFileGoesOnAfterAPowerCut(t *testing.T) {
 	got, err := read(data)
 	require.NoError(t, err)
 	require.Equal(t, story(4), got[:4])
-	require.Equal(t, "no data from this point: the recording was stopped", got[4].Events[0].Text)
+	require.Equal(t, "no data from this time on: the recording was stopped", got[4].Events[0].Text)
 	require.Equal(t, "no node is running yet", got[5].Head.StaleReason)
 }
 
