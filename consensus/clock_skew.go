@@ -42,7 +42,7 @@ func (r *Replica) recordObjection(from envelope.Key, s SignedStatement) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, seated := r.tally.voter(from); !seated || s.Signature.Key != from {
-		return fmt.Errorf("%w: an objection of %s from %s", ErrStranger, s.Signature.Key.Short(), from.Short())
+		return fmt.Errorf("%w: a clock objection signed by key %s was sent by key %s", ErrStranger, s.Signature.Key.Short(), from.Short())
 	}
 	r.objections[from] = s.Statement.Index
 	return nil

@@ -78,7 +78,7 @@ func (c *Config) Validate() error {
 		}
 	}
 	bad(c.Dir != "", "Dir is empty")
-	bad(len(c.Key) == ed25519.PrivateKeySize, "Key has %d bytes", len(c.Key))
+	bad(len(c.Key) == ed25519.PrivateKeySize, "Key has %d bytes, expected an Ed25519 private key", len(c.Key))
 	bad(c.Server != "" && len(c.Server) <= 48, "Server %q must have 1 to 48 bytes", c.Server)
 	bad(c.Streams != nil, "Streams is nil")
 	bad(c.Push != nil, "Push is nil")

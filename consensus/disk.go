@@ -143,7 +143,7 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	d.mu.Unlock()
 	whole := from <= first && d.applied() == d.restored() // the log is being replaced by a snapshot
 	if d.running.Load() && from <= d.applied() && !whole {
-		d.fail(fmt.Errorf("%w: entries from %d on were replaced, and %d was applied", ErrDiverged, from, d.applied()))
+		d.fail(fmt.Errorf("%w: the log entries from index %d on were replaced, but entry %d was already applied", ErrDiverged, from, d.applied()))
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("%w: %s has %d bytes", ErrDamaged, key, len(v))
+		return 0, fmt.Errorf("%w: the value of %s has %d bytes, expected 8", ErrDamaged, key, len(v))
 	}
 	return binary.BigEndian.Uint64(v), nil
 }

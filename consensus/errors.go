@@ -18,10 +18,10 @@ var (
 	ErrStopped = errors.New("consensus: the replica is not running")
 	// ErrNotCertified is returned by an attempt to snapshot an uncertified state. The replica
 	// retries after the next certificate.
-	ErrNotCertified = errors.New("consensus: the state is not certified")
+	ErrNotCertified = errors.New("consensus: the state is not signed by a quorum")
 	// ErrForged is returned for a snapshot that has no certificate or does not match it. The sender
 	// is compromised or faulty.
-	ErrForged = errors.New("consensus: the snapshot does not match the voters' certificate")
+	ErrForged = errors.New("consensus: the Raft snapshot does not match the state that the voters signed")
 	// ErrStranger is returned for a connection to or from a peer that is not a voter.
 	ErrStranger = errors.New("consensus: not a voter")
 	// ErrBusy is returned by New while another process uses the directory: stop
@@ -32,7 +32,7 @@ var (
 	ErrOther = errors.New("consensus: the directory belongs to another swarm or generation")
 	// ErrLost is returned by New if this voter has voted before and its log is missing. Voting
 	// again could contradict its earlier votes. Remove the voter and add it under a new server ID.
-	ErrLost = errors.New("consensus: this voter's Raft log is missing; the voter must be removed and added with a new server ID")
+	ErrLost = errors.New("consensus: this voter's Raft log is missing; the voter must be removed and added with a new Raft server ID")
 	// ErrDamaged ends Run if the directory cannot be read or written. Unless the disk is merely
 	// full, delete the directory, remove the voter and add it under a new server ID.
 	ErrDamaged = errors.New("consensus: the Raft directory is damaged")

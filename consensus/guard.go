@@ -98,7 +98,7 @@ func (g *guard) receive(ctx context.Context, call raft.RPC) {
 	var all bytes.Buffer // not preallocated: the declared size is untrusted
 	_, err := all.ReadFrom(call.Reader)
 	if want := call.Command.(*raft.InstallSnapshotRequest).Size; err == nil && int64(all.Len()) < want {
-		err = fmt.Errorf("%d of %d bytes: %w", all.Len(), want, io.ErrUnexpectedEOF)
+		err = fmt.Errorf("received only %d of %d bytes: %w", all.Len(), want, io.ErrUnexpectedEOF)
 	}
 	if err != nil {
 		call.Respond(nil, fmt.Errorf("read a snapshot: %w", err))
@@ -125,7 +125,7 @@ func (g *guard) check(command any) error {
 		}
 	case *raft.InstallSnapshotRequest:
 		if c.SnapshotVersion != raft.SnapshotVersionMax || c.Size < 0 || c.Size > MaxSnapshotBytes {
-			return fmt.Errorf("%w: snapshot of version %d with %d bytes", errGuard, c.SnapshotVersion, c.Size)
+			return fmt.Errorf("%w: the snapshot has an unsupported version (%d) or size (%d bytes)", errGuard, c.SnapshotVersion, c.Size)
 		}
 		if _, err := decodeConfiguration(c.Configuration); err != nil {
 			return err // store.Create and Close check the rest of it
@@ -154,7 +154,7 @@ func (g *guard) checkEntry(e *raft.Log) error {
 	switch e.Type {
 	case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
 		if len(e.Data) > rollout.MaxDecisionBytes || len(e.Extensions) > 0 {
-			return fmt.Errorf("%w: entry %d has %d bytes", errGuard, e.Index, len(e.Data))
+			return fmt.Errorf("%w: entry %d is too large (%d bytes)", errGuard, e.Index, len(e.Data))
 		}
 	case raft.LogConfiguration:
 		c, err := decodeConfiguration(e.Data)
@@ -163,7 +163,7 @@ func (g *guard) checkEntry(e *raft.Log) error {
 		}
 		return g.fits(c)
 	default:
-		return fmt.Errorf("%w: entry %d is of type %d", errGuard, e.Index, e.Type)
+		return fmt.Errorf("%w: entry %d has the unsupported type %d", errGuard, e.Index, e.Type)
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 		}
 	}()
 	if len(b) > 4<<10 {
-		return c, fmt.Errorf("%w: configuration of %d bytes", errGuard, len(b))
+		return c, fmt.Errorf("%w: the configuration is too large (%d bytes)", errGuard, len(b))
 	}
 	return raft.DecodeConfiguration(b), nil
 }
@@ -207,7 +207,7 @@ func wellFormed(c raft.Configuration) error {
 			return err
 		}
 		if raft.ServerID(server) != s.ID || ids[s.ID] || (s.Suffrage != raft.Voter && s.Suffrage != raft.Nonvoter) {
-			return fmt.Errorf("%w: server %.60q in the configuration", errGuard, string(s.ID))
+			return fmt.Errorf("%w: invalid or duplicate Raft server %.60q in the configuration", errGuard, string(s.ID))
 		}
 		ids[s.ID] = true
 		if s.Suffrage == raft.Voter {

@@ -122,7 +122,7 @@ func (r *Replica) isVoter(k envelope.Key) bool {
 func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	g := &r.cfg.Genesis.Order
 	if s.Statement.Swarm != g.Swarm || s.Statement.Generation != g.Generation || s.Statement.Index == 0 {
-		return fmt.Errorf("%w: a signature for %q g%d/%d", order.ErrInvalid, s.Statement.Swarm, s.Statement.Generation, s.Statement.Index)
+		return fmt.Errorf("%w: a signature is for the wrong swarm, generation or index (swarm %q, generation %d, index %d)", order.ErrInvalid, s.Statement.Swarm, s.Statement.Generation, s.Statement.Index)
 	}
 	if s.Ahead {
 		return r.recordObjection(from, s)
@@ -136,10 +136,10 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	}
 	r.mu.Unlock()
 	if !sender || !signer {
-		return fmt.Errorf("%w: a signature of %s from %s", ErrStranger, s.Signature.Key.Short(), from.Short())
+		return fmt.Errorf("%w: a signature by key %s was sent by key %s", ErrStranger, s.Signature.Key.Short(), from.Short())
 	}
 	if !s.Statement.Verify(s.Signature) {
-		return fmt.Errorf("%w: invalid signature of %s", order.ErrUncertified, s.Signature.Key.Short())
+		return fmt.Errorf("%w: invalid signature by key %s", order.ErrUncertified, s.Signature.Key.Short())
 	}
 	known := true
 	if s.Statement.Index >= newest {

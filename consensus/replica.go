@@ -135,7 +135,7 @@ func (r *Replica) open() error {
 	r.loadProof()
 	for _, p := range r.cfg.Known {
 		if err := r.tally.learn(p); !nothingNew(err) {
-			return fmt.Errorf("consensus: an order in Known: %w", err)
+			return fmt.Errorf("consensus: a swarm state in Config.Known: %w", err)
 		}
 	}
 	if !Exists(r.cfg.Dir) {
@@ -183,7 +183,7 @@ func (r *Replica) lost() error {
 		was = was || seat(&p.Order.Electorate)
 	}
 	if was {
-		return fmt.Errorf("%w: server %s, the swarm is at %s", ErrLost, r.cfg.Server, l.Newest().Order.Pointer())
+		return fmt.Errorf("%w: Raft server ID %s, swarm state %s", ErrLost, r.cfg.Server, l.Newest().Order.Pointer())
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (v *signingLog) record(s order.Statement) error {
 		}
 	}
 	if w.index <= v.highest {
-		return fmt.Errorf("%w: index %d, the highest signed is %d", ErrVow, w.index, v.highest)
+		return fmt.Errorf("%w: cannot sign index %d, because the highest signed index is %d", ErrVow, w.index, v.highest)
 	}
 	return v.append(w)
 }

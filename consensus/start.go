@@ -151,7 +151,7 @@ func fitsLedger(c raft.Configuration, l *order.Ledger) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: a configuration of %d servers that matches no certified set of voters", errGuard, len(c.Servers))
+	return fmt.Errorf("%w: the Raft configuration (%d servers) matches no voter list that a quorum has signed", errGuard, len(c.Servers))
 }
 
 // fits is like fitsLedger, but also accepts electorates that are not certified yet.

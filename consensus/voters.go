@@ -129,9 +129,9 @@ func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters
 	r.mu.Unlock()
 	switch {
 	case r.State().Electorate.Version != certified:
-		return fmt.Errorf("%w: the last voter change is not certified yet", ErrRefused)
+		return fmt.Errorf("%w: the last voter change is not signed by a quorum yet", ErrRefused)
 	case length >= MaxChain:
-		return fmt.Errorf("%w: the voters have changed %d times, which is the limit; start a new generation", ErrRefused, length)
+		return fmt.Errorf("%w: the voters have changed %d times, which is the limit; to reset the count, run: starling bootstrap --renew", ErrRefused, length)
 	case d.Add == nil:
 		return nil
 	}

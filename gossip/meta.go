@@ -90,19 +90,19 @@ func (m Meta) Encode() []byte {
 // error wrapping ErrMeta.
 func DecodeMeta(b []byte) (Meta, error) {
 	if len(b) < metaHeadSize || len(b) > maxForeignMeta || b[0] == 0 {
-		return Meta{}, fmt.Errorf("%w: %d bytes", ErrMeta, len(b))
+		return Meta{}, fmt.Errorf("%w: invalid size (%d bytes) or format", ErrMeta, len(b))
 	}
 	m := Meta{Bulk: binary.BigEndian.Uint16(b[1:]), Control: binary.BigEndian.Uint16(b[3:])}
 	if b[0] > MetaFormat {
 		return m, nil
 	}
 	if len(b) != metaBytes && !planted.Is("wide-meta") {
-		return Meta{}, fmt.Errorf("%w: %d bytes, format 1 has %d", ErrMeta, len(b), metaBytes)
+		return Meta{}, fmt.Errorf("%w: %d bytes, but format 1 requires %d bytes", ErrMeta, len(b), metaBytes)
 	}
 	m.Release, m.Phase, m.Progress = b[5], member.Phase(b[6]>>4), b[6]&0x0f
 	m.Health, m.Flags, m.Level = b[7], b[8], b[9]
 	if int(m.Phase) >= member.Phases || m.Progress > 10 || m.Health > HealthBad || m.Flags&^allFlags != 0 {
-		return Meta{}, fmt.Errorf("%w: phase %d, progress %d, health %d, flags %#x", ErrMeta, m.Phase, m.Progress, m.Health, m.Flags)
+		return Meta{}, fmt.Errorf("%w: a value is out of range: phase %d, progress %d, health %d, flags %#x", ErrMeta, m.Phase, m.Progress, m.Health, m.Flags)
 	}
 	return m, nil
 }

@@ -143,7 +143,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 		// A non-voter cannot invite a voter.
 		b, err := friend.voter.RequestSeat(s.ctx, honest.cluster.Key(), electorate.Request{Kind: electorate.Invite, Generation: state.Generation, Version: state.Electorate.Version, Server: "x-v2"})
 		if err == nil {
-			require.Contains(t, b.Refusal, "not from a voter")
+			require.Contains(t, b.Refusal, "not sent by a voter")
 		}
 		return err
 	})

@@ -48,7 +48,7 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 		{[]string{"--help"}, 0, "", []string{"exit codes:", "12  another process"}},
 		{[]string{"--what"}, 2, "", []string{"-what"}},
 		{[]string{"stray"}, 2, "", []string{`"stray"`}},
-		{nil, 2, "", []string{"dir is missing", "hint: pass the configuration file with --config "}},
+		{nil, 2, "", []string{`"dir" is missing`, "hint: pass the configuration file with --config "}},
 		{[]string{"--config", filepath.Join(dir, "none.yaml")}, 2, "", []string{"none.yaml", "--config"}},
 		{[]string{"--config", typo}, 2, "", []string{"typo.yaml", ":3:3:", "gosip", "^", "hint: "}},
 		{[]string{"--config", good, "--check"}, 0, "would join swarm orchard-3", nil},

@@ -64,7 +64,7 @@ func OpenArmed(data []byte, swarm string, robot envelope.Key) (*Armed, *envelope
 		return nil, nil, err
 	}
 	if a.Format != ArmFormat || !manifest.ValidName(a.Component) {
-		return nil, nil, fmt.Errorf("%w: request to activate (format %d, component %q)", ErrInvalid, a.Format, a.Component)
+		return nil, nil, fmt.Errorf("%w: the request to activate has an invalid format (%d) or component name (%q)", ErrInvalid, a.Format, a.Component)
 	}
 	return &a, e, nil
 }

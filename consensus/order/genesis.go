@@ -80,7 +80,7 @@ func OpenGenesis(data []byte, swarm string, keys envelope.Keys) (*Genesis, *enve
 		return nil, nil, err
 	}
 	if g.Format != GenesisFormat || g.Order.Swarm != swarm || g.Order.Index != 0 || g.Order.Electorate.Version != 1 || !g.Order.Parent.IsZero() || len(g.Reason) > MaxReasonBytes || len(g.Counters) > MaxCounters {
-		return nil, nil, fmt.Errorf("%w: genesis of %q at index %d", ErrInvalid, g.Order.Swarm, g.Order.Index)
+		return nil, nil, fmt.Errorf("%w: malformed bootstrap document (swarm %q, index %d)", ErrInvalid, g.Order.Swarm, g.Order.Index)
 	}
 	if err := errors.Join(g.Order.Check(), g.Roles.Check()); err != nil {
 		return nil, nil, err

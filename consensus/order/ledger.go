@@ -66,7 +66,7 @@ func (l *Ledger) Electorate() *Electorate {
 func (l *Ledger) Accept(p Proven) error {
 	o := p.Order
 	if o.Swarm != l.newest.Order.Swarm || o.Generation != l.newest.Order.Generation {
-		return fmt.Errorf("%w: the state belongs to %s %s, but this node is at %s %s", ErrInvalid, o.Swarm, o.Pointer(), l.newest.Order.Swarm, l.newest.Order.Pointer())
+		return fmt.Errorf("%w: the state belongs to swarm %s (at %s), but this node is in swarm %s (at %s)", ErrInvalid, o.Swarm, o.Pointer(), l.newest.Order.Swarm, l.newest.Order.Pointer())
 	}
 	if p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", ErrUncertified)
@@ -88,9 +88,9 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 	e, parent := l.electorateAfter(len(l.chain))
 	switch {
 	case o.Electorate.Version < e.Version:
-		return false, fmt.Errorf("%w: %s has voter list %d, but the current list is %d", ErrOld, o.Pointer(), o.Electorate.Version, e.Version)
+		return false, fmt.Errorf("%w: %s has voter list version %d, but the current version is %d", ErrOld, o.Pointer(), o.Electorate.Version, e.Version)
 	case o.Electorate.Version > e.Version+1:
-		return false, fmt.Errorf("%w: %s has voter list %d, but this node has list %d", ErrUncertified, o.Pointer(), o.Electorate.Version, e.Version)
+		return false, fmt.Errorf("%w: %s has voter list version %d, but this node has only version %d", ErrUncertified, o.Pointer(), o.Electorate.Version, e.Version)
 	case !p.Certificate.By(e):
 		return false, l.uncertified(p)
 	case o.Electorate.Version == e.Version+1:

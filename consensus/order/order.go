@@ -93,10 +93,10 @@ func (e *Electorate) check() error {
 			return fmt.Errorf("%w: the voters are not sorted", ErrInvalid)
 		}
 		if v.Key.IsZero() || v.Server == "" || len(v.Server) > 48 {
-			return fmt.Errorf("%w: voter %d has no key or server ID", ErrInvalid, v.Member)
+			return fmt.Errorf("%w: voter %d has no key or no Raft server ID", ErrInvalid, v.Member)
 		}
 		if slices.ContainsFunc(e.Voters[:i], func(w Voter) bool { return w.Key == v.Key || w.Server == v.Server }) {
-			return fmt.Errorf("%w: voter %d has the key or server ID of another voter", ErrInvalid, v.Member)
+			return fmt.Errorf("%w: voter %d has the key or Raft server ID of another voter", ErrInvalid, v.Member)
 		}
 	}
 	return nil
@@ -273,23 +273,23 @@ func Decode(data []byte) (*Order, error) {
 // Check returns the first problem that makes o invalid. Errors wrap ErrInvalid.
 func (o *Order) Check() error {
 	if o.Format != Format || o.Swarm == "" || len(o.Swarm) > member.MaxSwarmBytes || o.Generation == 0 || o.Level == 0 {
-		return fmt.Errorf("%w: format %d, swarm %q, generation %d, level %d", ErrInvalid, o.Format, o.Swarm, o.Generation, o.Level)
+		return fmt.Errorf("%w: malformed header: format %d, swarm %q, generation %d, feature level %d", ErrInvalid, o.Format, o.Swarm, o.Generation, o.Level)
 	}
 	if err := o.Electorate.check(); err != nil {
 		return err
 	}
 	if len(o.Components) > MaxComponents || len(o.Quarantine) > MaxQuarantine {
-		return fmt.Errorf("%w: %d components, %d blocked releases", ErrInvalid, len(o.Components), len(o.Quarantine))
+		return fmt.Errorf("%w: too many components (%d) or blocked releases (%d)", ErrInvalid, len(o.Components), len(o.Quarantine))
 	}
 	for i, c := range o.Components {
 		if !manifest.ValidName(c.Name) || (i > 0 && c.Name <= o.Components[i-1].Name) {
-			return fmt.Errorf("%w: component %q", ErrInvalid, c.Name)
+			return fmt.Errorf("%w: component name %q is invalid or out of order", ErrInvalid, c.Name)
 		}
 	}
 	if r := o.Rollout; r != nil {
 		if int(r.Stage) >= len(stageNames) || int(r.Status) >= len(statusNames) || len(r.Reason) > MaxReasonBytes ||
 			!manifest.ValidName(r.Component) || len(r.Open) > member.MaxMembers/8 || len(r.Opened) > member.MaxMembers/8 || len(r.Fetch) > member.MaxMembers/8 {
-			return fmt.Errorf("%w: rollout %d", ErrInvalid, r.ID)
+			return fmt.Errorf("%w: rollout %d is malformed", ErrInvalid, r.ID)
 		}
 	}
 	return nil

@@ -29,14 +29,14 @@ func (s *State) check() error {
 		return err
 	}
 	if len(s.Counters) > order.MaxCounters {
-		return fmt.Errorf("too many counters: %d", len(s.Counters))
+		return fmt.Errorf("too many command counters: %d", len(s.Counters))
 	}
 	if len(s.Needs) > maxNeeds {
 		return fmt.Errorf("too many releases with dependencies: %d", len(s.Needs))
 	}
 	for i := range s.Counters {
 		if i > 0 && bytes.Compare(s.Counters[i-1].Key[:], s.Counters[i].Key[:]) >= 0 {
-			return errors.New("the counters are not sorted")
+			return errors.New("the command counters are not sorted")
 		}
 	}
 	for i, f := range s.Fallbacks {
@@ -77,11 +77,11 @@ func (r *Rollout) checkForm() error {
 		return err
 	}
 	if len(r.Cohorts) != len(r.Plan.Waves)+1 || int(r.Wave) > len(r.Plan.Waves) || (r.Stage == order.Wave && r.Wave == 0) || len(r.Extract.Floors) != len(r.Plan.Floors) {
-		return fmt.Errorf("inconsistent waves: %d cohorts, %d waves, current wave %d", len(r.Cohorts), len(r.Plan.Waves), r.Wave)
+		return fmt.Errorf("inconsistent waves: %d groups of robots, %d waves, current wave %d", len(r.Cohorts), len(r.Plan.Waves), r.Wave)
 	}
 	for i, rec := range r.Records {
 		if i > 0 && r.Records[i-1].Robot >= rec.Robot {
-			return errors.New("the records are not sorted")
+			return errors.New("the robots' records are not sorted")
 		}
 		if !r.Opened.Has(int(rec.Robot)) || len(rec.Reason) > member.MaxReason || !utf8.ValidString(rec.Reason) {
 			return fmt.Errorf("the record of robot %d belongs to no batch or has an invalid reason", rec.Robot)
@@ -100,12 +100,12 @@ func (r *Rollout) checkForm() error {
 func (s *State) checkRollout() error {
 	r := s.Rollout
 	if s.component(r.Plan.Component) == nil || len(r.Fallbacks) > manifest.MaxFrom || r.ID > s.Rollouts || (r.ID != s.Rollouts && s.Level < ChoiceLevel) {
-		return fmt.Errorf("rollout %d of %d has no component", r.ID, s.Rollouts)
+		return fmt.Errorf("rollout %d has an unknown component, too many fallback releases or an invalid number (the latest rollout is %d)", r.ID, s.Rollouts)
 	}
 	var seen member.Set
 	for _, set := range append([]member.Set{r.Bench}, r.Cohorts...) {
 		if !isNormalized(set) || len(intersect(seen, set)) > 0 || !subset(set, r.Extract.Robots) {
-			return errors.New("a robot is in two cohorts, or is not in the member list")
+			return errors.New("a robot is assigned to two stages, or is not in the member list")
 		}
 		seen = union(seen, set)
 	}
@@ -118,21 +118,21 @@ func (s *State) checkRollout() error {
 	}
 	for _, set := range sets {
 		if !isNormalized(set) || !subset(set, seen) {
-			return errors.New("a set contains robots that are in no cohort")
+			return errors.New("the rollout refers to robots that are assigned to no stage")
 		}
 	}
 	live := r.Status == order.Running || r.Status == order.Held
 	switch {
 	case !subset(r.Open, r.Opened):
-		return errors.New("a robot of the open batch is not recorded as opened")
+		return errors.New("a robot of the current batch is not recorded as allowed to update")
 	case !subset(r.Open, union(r.cohort(), r.Deferrals.Extra)):
-		return fmt.Errorf("a robot of the open batch does not belong to stage %s", stageName(r.Stage, r.Wave))
+		return fmt.Errorf("a robot of the current batch does not belong to stage %s", stageName(r.Stage, r.Wave))
 	case !live && len(r.Open) > 0:
-		return fmt.Errorf("a batch is open while the rollout is %s", r.Status)
+		return fmt.Errorf("a batch is in progress while the rollout is %s", r.Status)
 	case (r.Held != Nobody) != (r.Status == order.Held):
 		return fmt.Errorf("hold cause %d does not match status %s", r.Held, r.Status)
 	case r.Batch == 0 && len(r.Opened) > 0:
-		return errors.New("robots are recorded as opened before the first batch")
+		return errors.New("robots are recorded as allowed to update before the first batch")
 	case r.violatesVoterRule(r.Open, &s.Electorate):
 		return errors.New("a voter shares its batch with other robots")
 	}

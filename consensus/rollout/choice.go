@@ -90,7 +90,7 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 		return fmt.Errorf("%w: the plan selects robots of generation %d, but the swarm is at generation %d; create a new plan", ErrStale, c.Generation, s.Generation)
 	}
 	if gone := minus(c.First, x.Robots); len(gone) > 0 {
-		return fmt.Errorf("%w: selected to update first, but not in the member list: %s; create a new plan", ErrImpossible, robots(gone))
+		return fmt.Errorf("%w: some robots are selected to update first, but are not in the member list: %s; create a new plan", ErrImpossible, robots(gone))
 	}
 	return nil
 }

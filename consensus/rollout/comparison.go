@@ -214,9 +214,9 @@ func (r *Rollout) checkComparison() error {
 	case !isNormalized(c.Trial) || !isNormalized(c.Control) || !subset(both, r.Extract.Robots) || len(intersect(c.Trial, c.Control)) > 0:
 		return errors.New("a compared robot is not in the member list, or is in both groups")
 	case slices.ContainsFunc(c.Answers, func(a Answer) bool { return !both.Has(int(a.Robot)) || !validMeasures(a.Measures, &r.Plan) }), c.answered().Count() != len(c.Answers):
-		return errors.New("the comparison contains a sample that was not requested")
+		return errors.New("the comparison contains metric values that were not requested")
 	case c.Judged && len(c.Findings) != len(r.Plan.Metrics), !c.Judged && len(c.Findings) > 0:
-		return fmt.Errorf("%d findings for %d metrics", len(c.Findings), len(r.Plan.Metrics))
+		return fmt.Errorf("the comparison has the wrong number of results: %d results for %d metrics", len(c.Findings), len(r.Plan.Metrics))
 	}
 	return nil
 }

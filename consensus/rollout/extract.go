@@ -111,7 +111,7 @@ func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 		return fmt.Errorf("%w: the plan is based on trust metadata %s, but the current metadata is %s; run the command again", ErrStale, x.Trust.Short(), s.Trust.Digest.Short())
 	}
 	if len(x.Floors) != len(p.Floors) {
-		return fmt.Errorf("%w: the extract has %d availability floors, but the plan has %d", ErrDecision, len(x.Floors), len(p.Floors))
+		return fmt.Errorf("%w: the rollout's robot list has %d availability floors, but the plan has %d", ErrDecision, len(x.Floors), len(p.Floors))
 	}
 	for _, st := range x.Table {
 		if st.Variant != "" && !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Name == st.Variant }) {
@@ -125,30 +125,30 @@ func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 func (x *Extract) wellFormed() error {
 	n := x.Robots.Count()
 	if !isNormalized(x.Robots) || n == 0 || len(x.Keys) != n*len(envelope.Key{}) || len(x.Strata) != n {
-		return fmt.Errorf("%w: inconsistent extract: %d robots, %d bytes of keys, %d strata", ErrDecision, n, len(x.Keys), len(x.Strata))
+		return fmt.Errorf("%w: the rollout's robot list is inconsistent: %d robots, %d bytes of keys, %d group assignments", ErrDecision, n, len(x.Keys), len(x.Strata))
 	}
 	for i, st := range x.Table {
 		if len(st.Variant) > maxLabelBytes || len(st.Model) > maxLabelBytes || len(st.Site) > maxLabelBytes || len(st.Role) > maxLabelBytes ||
 			(i > 0 && compareStrata(x.Table[i-1], st) >= 0) || i >= MaxStrata {
-			return fmt.Errorf("%w: extract: stratum %d is unsorted, too long or beyond the limit", ErrDecision, i)
+			return fmt.Errorf("%w: the rollout's robot list: group %d is unsorted, too long or beyond the limit", ErrDecision, i)
 		}
 	}
 	for _, at := range x.Strata {
 		if int(at) >= len(x.Table) {
-			return fmt.Errorf("%w: extract: stratum %d is out of range (%d strata)", ErrDecision, at, len(x.Table))
+			return fmt.Errorf("%w: the rollout's robot list: group %d is out of range (%d groups)", ErrDecision, at, len(x.Table))
 		}
 	}
 	seen := make(map[envelope.Key]bool, n)
 	for k := range slices.Chunk(x.Keys, len(envelope.Key{})) {
 		if key := envelope.Key(k); key.IsZero() || seen[key] {
-			return fmt.Errorf("%w: extract: key %s is zero or a duplicate", ErrDecision, key.Short())
+			return fmt.Errorf("%w: the rollout's robot list: key %s is zero or a duplicate", ErrDecision, key.Short())
 		} else {
 			seen[key] = true
 		}
 	}
 	for _, f := range x.Floors {
 		if !isNormalized(f) || !subset(f, x.Robots) {
-			return fmt.Errorf("%w: extract: an availability floor covers unknown robots", ErrDecision)
+			return fmt.Errorf("%w: the rollout's robot list: an availability floor covers unknown robots", ErrDecision)
 		}
 	}
 	return nil

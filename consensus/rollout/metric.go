@@ -89,7 +89,7 @@ func (p *Plan) checkMetrics(bad func(string, ...any)) {
 		case err != nil:
 			bad("%v", err)
 		case w.LimitPermille == 0 || w.LimitPermille <= -1000 || w.LimitPermille > maxLimitPermille:
-			bad("metric %s has an invalid limit of %d per mille", w.Name, w.LimitPermille)
+			bad("metric %s has an invalid limit of %d (in units of 0.1%%)", w.Name, w.LimitPermille)
 		case slices.ContainsFunc(p.Metrics[:i], func(o Watch) bool { return o.Name == w.Name }):
 			bad("metric %s is listed twice", w.Name)
 		}

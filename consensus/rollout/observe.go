@@ -11,7 +11,7 @@ import (
 )
 
 // errNotOurs marks a report that does not apply to this rollout.
-var errNotOurs = errors.New("not about this rollout")
+var errNotOurs = errors.New("the report is not about this rollout")
 
 // observe merges signed health reports into the robots' records. One bad signature rejects the
 // whole decision, because an honest leader verifies every report. Old or unrelated reports are

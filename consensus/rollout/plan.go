@@ -179,17 +179,17 @@ func (p *Plan) Check() error {
 		bad("the expiry time is not after the creation time")
 	}
 	if p.CanaryPermille > 1000 || p.BatchPermille > 1000 {
-		bad("shares must not exceed 1000 per mille (canary %d, batch %d)", p.CanaryPermille, p.BatchPermille)
+		bad("canary_permille (%d) and batch_permille (%d) must not exceed 1000, which means 100%%", p.CanaryPermille, p.BatchPermille)
 	}
 	if p.BatchPermille == 0 && p.BatchMax == 0 {
 		bad("the batch size is missing: set batch_permille or batch_max")
 	}
 	if n := len(p.Waves); n == 0 || n > MaxWaves || p.Waves[n-1] != 1000 {
-		bad("waves %v: expected 1 to %d increasing shares that end with 1000", p.Waves, MaxWaves)
+		bad("waves %v: expected 1 to %d increasing shares that end with 1000 (100%%)", p.Waves, MaxWaves)
 	}
 	for i := range p.Waves {
 		if p.Waves[i] == 0 || p.Waves[i] > 1000 || (i > 0 && p.Waves[i] <= p.Waves[i-1]) {
-			bad("waves %v: shares must increase, from above 0 to 1000", p.Waves)
+			bad("waves %v: shares must increase, from above 0 to 1000 (100%%)", p.Waves)
 			break
 		}
 	}
@@ -198,7 +198,7 @@ func (p *Plan) Check() error {
 		Gate
 	}{{"canary", p.CanaryGate}, {"wave", p.WaveGate}, {"final soak", p.SoakGate}} {
 		if g.MaxFailuresPermille > 1000 || (g.OnFail != Hold && g.OnFail != Revert) || (g.OnPass != Advance && g.OnPass != Hold) {
-			bad("invalid settings for the %s stage: failures %d per mille, on_fail %d, on_pass %d", g.name, g.MaxFailuresPermille, g.OnFail, g.OnPass)
+			bad("invalid settings for the %s stage: failure limit %d (in units of 0.1%%), on_fail %d, on_pass %d", g.name, g.MaxFailuresPermille, g.OnFail, g.OnPass)
 		}
 	}
 	if p.MinHealthySeconds == 0 || p.HealthyDeadlineSeconds <= p.MinHealthySeconds {
@@ -211,7 +211,7 @@ func (p *Plan) Check() error {
 		bad("install_deadline must not be 0: every robot would be deferred immediately")
 	}
 	if p.Prefetch > FetchAll || p.OnOperatorLost == Revert || p.OnOperatorLost > FinishHold {
-		bad("invalid prefetch (%d) or on_operator_lost (%d)", p.Prefetch, p.OnOperatorLost)
+		bad("invalid value for \"prefetch\" (%d) or \"on_operator_lost\" (%d)", p.Prefetch, p.OnOperatorLost)
 	}
 	if len(p.Floors) > MaxFloors || len(p.Reason) > 200 || len(p.Waived) > 200 {
 		bad("more than %d availability floors, or a reason longer than 200 bytes", MaxFloors)

@@ -50,7 +50,7 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 		return nil, err
 	}
 	if len(x.Floors) != len(plan.Floors) {
-		return nil, fmt.Errorf("%w: the extract belongs to another plan", ErrDecision)
+		return nil, fmt.Errorf("%w: the rollout's robot list belongs to another plan", ErrDecision)
 	}
 	r := &Rollout{Plan: *plan, PlanDigest: plan.Seal().Digest(), Extract: x}
 	r.Cohorts, r.Bench = cohorts(plan, r.PlanDigest, &x, &e)

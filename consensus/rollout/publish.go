@@ -36,7 +36,7 @@ func (s *State) publish(data []byte) error {
 func (s *State) mayPublish(p *Publish) error {
 	t, u := s.Trust, p.Trust
 	if u.Root < t.Root || u.Timestamp < t.Timestamp || u.Snapshot < t.Snapshot || u.Targets < t.Targets || p.Roster.Epoch < s.Roster.Epoch {
-		return fmt.Errorf("%w: versions must not decrease: trust metadata %d.%d.%d.%d after %d.%d.%d.%d, member list %d after %d", ErrForbidden,
+		return fmt.Errorf("%w: versions must not decrease: trust metadata %d.%d.%d.%d (current: %d.%d.%d.%d), member list %d (current: %d)", ErrForbidden,
 			u.Root, u.Timestamp, u.Snapshot, u.Targets, t.Root, t.Timestamp, t.Snapshot, t.Targets, p.Roster.Epoch, s.Roster.Epoch)
 	}
 	sameTrust := u.Root == t.Root && u.Timestamp == t.Timestamp && u.Snapshot == t.Snapshot && u.Targets == t.Targets
@@ -55,7 +55,7 @@ func (s *State) mayPublish(p *Publish) error {
 		}
 	}
 	if p.Roles.Plan.Threshold == 0 || p.Roles.Roster.Threshold == 0 || p.Roles.Genesis.Threshold == 0 {
-		return fmt.Errorf("%w: the role plan, roster or genesis would have no signing key", ErrForbidden)
+		return fmt.Errorf("%w: the role \"plan\", \"roster\" or \"genesis\" would have no signing key", ErrForbidden)
 	}
 	if err := p.Roles.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrForbidden, err)
@@ -72,7 +72,7 @@ func (s *State) raiseLevel(level uint, reports [][]byte) error {
 		return fmt.Errorf("%w: feature level %d cannot follow level %d", ErrDecision, level, s.Level)
 	}
 	if len(reports) > order.MaxVoters {
-		return fmt.Errorf("%w: %d reports for %d voters", ErrDecision, len(reports), len(s.Electorate.Voters))
+		return fmt.Errorf("%w: too many feature level reports: %d reports for %d voters", ErrDecision, len(reports), len(s.Electorate.Voters))
 	}
 	announced := map[envelope.Key]bool{}
 	for _, data := range reports {

@@ -66,7 +66,7 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	case to != c.Previous && !slices.Contains(s.fallbacks(c.Name), to):
 		return fmt.Errorf("%w: %s does not list %s as a fallback release", ErrForbidden, c.Active, to)
 	case to.Counter < c.Floor:
-		return fmt.Errorf("%w: %s is below the security floor %d", ErrForbidden, to, c.Floor)
+		return fmt.Errorf("%w: %s is below the security floor (the lowest allowed release counter is %d)", ErrForbidden, to, c.Floor)
 	case s.quarantined(to.Digest):
 		return fmt.Errorf("%w: the rollback target %s is blocked", ErrForbidden, to)
 	}

@@ -74,7 +74,7 @@ func (s *State) question(r *Rollout) Question {
 func (s *State) CheckSample(robot member.Index, sealed []byte) error {
 	_, m, err := s.openSample(sealed)
 	if err == nil && m.Robot != robot {
-		return fmt.Errorf("%w: robot %d sent the sample of robot %d", ErrDecision, robot, m.Robot)
+		return fmt.Errorf("%w: robot %d sent the metrics of robot %d", ErrDecision, robot, m.Robot)
 	}
 	return err
 }
@@ -92,19 +92,19 @@ func (s *State) openSample(sealed []byte) (*Rollout, *Sample, error) {
 	all := s.unfinishedRollouts()
 	i := slices.IndexFunc(all, func(r *Rollout) bool { return r.comparing() && s.question(r) == m.Question })
 	if i < 0 || !all[i].unanswered().Has(int(m.Robot)) {
-		return nil, nil, fmt.Errorf("%w: no comparison is waiting for this sample of robot %d", ErrOldNews, m.Robot)
+		return nil, nil, fmt.Errorf("%w: no comparison is waiting for these metrics of robot %d", ErrOldNews, m.Robot)
 	}
 	r := all[i]
 	if err := e.Verify(envelope.SwarmScope(s.Swarm), envelope.Only(r.Extract.Key(m.Robot))); err != nil {
 		return nil, nil, err
 	}
 	if m.Format != SampleFormat || e.Format != SampleFormat || !validMeasures(m.Measures, &r.Plan) {
-		return nil, nil, fmt.Errorf("%w: the sample of robot %d does not match the plan's metrics", ErrDecision, m.Robot)
+		return nil, nil, fmt.Errorf("%w: the metrics of robot %d do not match the plan's metrics", ErrDecision, m.Robot)
 	}
 	// Otherwise a leader could collect a sample before the release had any effect, and submit it
 	// later.
 	if r.Comparison.Trial.Has(int(m.Robot)) && (m.Running != r.Plan.Release.Digest || m.RanSeconds < m.Question.Seconds/2) {
-		return nil, nil, fmt.Errorf("%w: the sample of robot %d does not cover %ds on the release", ErrDecision, m.Robot, m.Question.Seconds)
+		return nil, nil, fmt.Errorf("%w: the metrics of robot %d do not cover %ds of running the release", ErrDecision, m.Robot, m.Question.Seconds)
 	}
 	return r, &m, nil
 }
@@ -118,12 +118,12 @@ func validMeasures(all []Measure, p *Plan) bool {
 // whole decision, because an honest leader checks each one.
 func (s *State) sample(all [][]byte) error {
 	if len(all) > MaxObserved {
-		return fmt.Errorf("%w: %d samples exceed the limit of %d", ErrDecision, len(all), MaxObserved)
+		return fmt.Errorf("%w: %d metric reports exceed the limit of %d", ErrDecision, len(all), MaxObserved)
 	}
 	for i, sealed := range all {
 		r, m, err := s.openSample(sealed)
 		if err != nil {
-			return fmt.Errorf("sample %d of %d: %w", i+1, len(all), err)
+			return fmt.Errorf("metric report %d of %d: %w", i+1, len(all), err)
 		}
 		c := *r.Comparison
 		if c.Control.Has(int(m.Robot)) && !r.Plan.From.IsZero() && m.Running != r.Plan.From.Digest {

@@ -26,7 +26,7 @@ func (s *State) start(d *Start) error {
 		return fmt.Errorf("%w: the %s command does not refer to plan %s", ErrDecision, in.Verb, env.Digest().Short())
 	}
 	if got := d.Extract.Digest(); got != in.Extract {
-		return fmt.Errorf("%w: the extract is %s, but the operator signed %s", ErrDecision, got.Short(), in.Extract.Short())
+		return fmt.Errorf("%w: the rollout's robot list has digest %s, but the operator signed digest %s", ErrDecision, got.Short(), in.Extract.Short())
 	}
 	rel, err := decodeAs(d.Release, plan.Release, plan.Component)
 	if err != nil {
@@ -54,7 +54,7 @@ func decodeAs(data []byte, ref manifest.Ref, component string) (*manifest.Releas
 		return nil, err
 	}
 	if rel.Ref() != ref || rel.Component != component {
-		return nil, fmt.Errorf("%w: %s does not match the attached release %s %s (counter %d)", ErrDecision, ref, rel.Component, rel.Version, rel.Counter)
+		return nil, fmt.Errorf("%w: %s does not match the attached release %s %s (release counter %d)", ErrDecision, ref, rel.Component, rel.Version, rel.Counter)
 	}
 	return rel, nil
 }
@@ -92,7 +92,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		}
 	}
 	if p.Release.Counter < active.Floor {
-		return fmt.Errorf("%w: %s has counter %d, which is below the security floor %d", ErrForbidden, p.Release, p.Release.Counter, active.Floor)
+		return fmt.Errorf("%w: %s has release counter %d, which is below the security floor (the lowest allowed release counter is %d)", ErrForbidden, p.Release, p.Release.Counter, active.Floor)
 	}
 	if s.quarantined(p.Release.Digest) && !p.DespiteQuarantine {
 		return fmt.Errorf("%w: %s was rolled back and is blocked; ship a fixed release, or use --allow-blocked with --reason", ErrForbidden, p.Release)
@@ -113,7 +113,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 // argument from is the encoded active release.
 func mayDowngrade(p *Plan, from []byte) error {
 	if len(from) == 0 {
-		return fmt.Errorf("%w: %s is not newer than %s (counters %d and %d); a downgrade request must include the active release", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)
+		return fmt.Errorf("%w: %s is not newer than %s (release counters %d and %d); a downgrade request must include the active release", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)
 	}
 	old, err := decodeAs(from, p.From, p.Component)
 	if err != nil {

@@ -137,7 +137,7 @@ func (s *State) changeVoters(d *SetVoters) error {
 		slices.SortStableFunc(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	}
 	if len(voters) > order.MaxVoters || len(voters) < min(minVoters, len(old)) {
-		return fmt.Errorf("%w: cannot change from %d to %d voters: the range is %d to %d, and a smaller swarm can only replace voters", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
+		return fmt.Errorf("%w: cannot change from %d to %d voters: a swarm needs %d to %d voters, and a swarm with fewer voters can only replace them", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
 	}
 	s.Electorate = order.Electorate{Version: s.Electorate.Version + 1, Voters: voters}
 	return s.checkOrderSize()
@@ -146,7 +146,7 @@ func (s *State) changeVoters(d *SetVoters) error {
 // mayVote returns an error if v cannot be added to voters.
 func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 	if v.Key.IsZero() || v.Server == "" || len(v.Server) > 48 || v.Member >= member.MaxMembers {
-		return fmt.Errorf("%w: voter %d has no key or server ID", ErrElectorate, v.Member)
+		return fmt.Errorf("%w: voter %d has no key or no Raft server ID", ErrElectorate, v.Member)
 	}
 	for _, w := range voters {
 		if w.Member == v.Member || w.Key == v.Key {
@@ -155,7 +155,7 @@ func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 	}
 	for _, w := range old {
 		if w.Server == v.Server {
-			return fmt.Errorf("%w: server ID %q is in use; a voter that lost its log needs a new ID", ErrElectorate, v.Server)
+			return fmt.Errorf("%w: Raft server ID %q is in use; a voter that lost its log needs a new ID", ErrElectorate, v.Server)
 		}
 	}
 	for _, r := range s.unfinishedRollouts() {

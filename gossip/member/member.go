@@ -101,7 +101,7 @@ func (r *Roster) Check() error {
 	for i, m := range r.Members {
 		switch {
 		case int(m.Index) != i:
-			return fmt.Errorf("%w member list: member %d is at position %d", ErrInvalid, m.Index, i)
+			return fmt.Errorf("%w member list: member %d is at the wrong position (%d)", ErrInvalid, m.Index, i)
 		case !manifest.ValidName(string(m.ID)) || m.Role > Base || m.Key.IsZero():
 			return fmt.Errorf("%w member list: member %d has an invalid name, role or key", ErrInvalid, i)
 		case ids[m.ID] || keys[m.Key]:
@@ -137,7 +137,7 @@ func OpenRoster(data []byte, swarm string, keys envelope.Keys) (*Roster, *envelo
 		return nil, nil, err
 	}
 	if r.Swarm != swarm {
-		return nil, nil, fmt.Errorf("%w member list: for swarm %q inside an envelope for %q", ErrInvalid, r.Swarm, swarm)
+		return nil, nil, fmt.Errorf("%w member list: the list is for swarm %q, but it was signed for swarm %q", ErrInvalid, r.Swarm, swarm)
 	}
 	return &r, e, nil
 }

@@ -135,7 +135,7 @@ func TestWatermarks(t *testing.T) {
 	l.until("an order", func(s *node.Status) bool { return s.Order != nil })
 	_, err = l.Import(l.ctx, fresh)
 	require.NoError(t, err)
-	l.event("above store.low, and all remaining images are needed")
+	l.event(`above the limit "store.low", and all remaining images are needed`)
 	_, err = l.Import(l.ctx, old)
 	require.NoError(t, err)
 	l.event("app 1.0 all")

@@ -36,7 +36,7 @@ func (c *Config) Validate() error {
 
 func (c *Config) faults() (all faults) {
 	if c.Dir == "" {
-		all.bad("", "dir is missing: set the node's state directory, such as dir: /var/lib/starling")
+		all.bad("", "the key \"dir\" is missing: set the node's state directory, such as dir: /var/lib/starling")
 	}
 	if c.Name != "" && !manifest.ValidName(c.Name) {
 		all.bad("name", "name %q: expected 1 to 32 characters from a-z 0-9 . - _%s", c.Name, lowerCaseHint(c.Name))
@@ -104,23 +104,23 @@ func (c *Component) faults() (all faults) {
 	case "dirslot":
 	case "data":
 		if len(c.Run) > 0 || c.Unit != "" {
-			all.bad("driver", "driver data runs no program: remove run and unit, or choose another driver")
+			all.bad("driver", "driver \"data\" runs no program: remove the keys \"run\" and \"unit\", or choose another driver")
 		}
 	case "exec":
 		if c.Script == "" {
-			all.bad("driver", "driver exec requires the key script")
+			all.bad("driver", "driver \"exec\" requires the key \"script\"")
 		}
 	default:
 		all.bad("driver", "driver %q: expected dirslot, data or exec", c.Driver)
 	}
 	if len(c.Service) > 0 && (c.Driver != "dirslot" || c.Unit != "") {
-		all.bad("service", "service requires driver dirslot without a unit; set the properties of a unit with systemctl edit")
+		all.bad("service", "\"service\" requires driver \"dirslot\" without \"unit\"; to set the properties of your own unit, use systemctl edit")
 	}
 	if len(c.Reload) > 0 && c.Driver != "data" {
-		all.bad("reload", "reload requires driver data; the other drivers restart the program instead")
+		all.bad("reload", "\"reload\" requires driver \"data\"; the other drivers restart the program instead")
 	}
 	if c.RestoreData && (c.Driver != "dirslot" || c.Unit != "") {
-		all.bad("restore_data", "restore_data requires driver dirslot without a unit")
+		all.bad("restore_data", "restore_data requires driver \"dirslot\" without \"unit\"")
 	}
 	if c.Gate.Mode != "" && c.Gate.Mode != "permit" && c.Gate.Mode != "hold" {
 		all.bad("gate/mode", "gate.mode %q: expected permit or hold", c.Gate.Mode)

@@ -82,7 +82,7 @@ func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 			keep("components/"+name+"/hooks", &comp.Hooks, former.Hooks)
 			c.Components[name] = comp
 		} else if exists(filepath.Join(c.Dir, "state", name)) {
-			kept.bad("components", "an earlier version of Starling read a component name as %q, which is still in use: change the key to that name", name)
+			kept.bad("components", "an earlier version of Starling read a component name as %q, which is still in use: rename the component to that name", name)
 			c.Components = legacy.Components
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // faulty. Unset values use their defaults, and times are rounded up to whole seconds.
 func (c *Component) checkTrial() error {
 	if c.MinHealthy < 0 || c.HealthyDeadline < 0 || c.Grace < 0 {
-		return errors.New("min_healthy, healthy_deadline and grace must not be negative")
+		return errors.New("\"min_healthy\", \"healthy_deadline\" and \"grace\" must not be negative")
 	}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
 	seconds := func(d time.Duration) time.Duration { return (d + time.Second - 1) / time.Second }

@@ -87,7 +87,7 @@ func TestFaultsAreReportedTogether(t *testing.T) {
 	c.resolve(".")
 	c.Listen.Bulk = "7947"
 	err := c.Validate()
-	for _, want := range []string{"dir is missing", "profile", "listen.bulk", "requires the key script", "gate.mode", "probe 1"} {
+	for _, want := range []string{`"dir" is missing`, "profile", "listen.bulk", `requires the key "script"`, "gate.mode", "probe 1"} {
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -44,7 +44,7 @@ func (c *Config) checkMachine() (faults, []string) {
 	m.checkAPI()
 	m.checkDir("dir", c.Dir)
 	if disk := localfs.Size(nearestExisting(c.Dir)); disk > 0 && uint64(c.Reserve) >= disk {
-		m.bad("reserve", "%s is at least the size of the disk, so no release could be downloaded: set a smaller value", c.Reserve)
+		m.bad("reserve", "%s reserves the whole disk, so no release could be downloaded: set a smaller value", c.Reserve)
 	}
 	for i, s := range c.Measure.Sources {
 		m.checkCommand(fmt.Sprintf("measure/sources/%d/exec", i), s.Exec)

@@ -27,7 +27,7 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 		"api: " + strings.Repeat("x", 104):                            "set a shorter path",
 		`api: robot.yaml`:                                             "a file blocks that path",
 		`api_group: no-such-group`:                                    "groupadd",
-		`reserve: 900TiB`:                                             "size of the disk",
+		`reserve: 900TiB`:                                             "reserves the whole disk",
 		`measure: {sources: [{name: a, exec: [no-such-program]}]}`:    "measure.sources.0.exec: cannot run",
 		`components: {app: {dir: robot.yaml/slots}}`:                  "is a file",
 		`components: {app: {user: no-such-user}}`:                     "useradd",

@@ -153,7 +153,7 @@ func (m *Measure) faults() (all faults) {
 			bad(at+"metric", "%v", err)
 		}
 		if !slices.Contains([]string{"", "alert", "fail"}, human.Word(t.Then)) {
-			bad(at+"then", "then %q: expected alert or fail", t.Then)
+			bad(at+"then", "invalid value %q for \"then\": expected \"alert\" or \"fail\"", t.Then)
 		}
 	}
 	return all

@@ -71,7 +71,7 @@ func TestMeasureThatCannotBe(t *testing.T) {
 		`thresholds: [{metric: m, above: 0,5}]`:                        "with a point",
 		`thresholds: [{metric: m, above: 1, below: 2}]`:                "swap their values",
 		`thresholds: [{metric: m-1, above: 1}]`:                        "letters, digits and underscores",
-		`thresholds: [{metric: m, above: 1, then: x}]`:                 "expected alert or fail",
+		`thresholds: [{metric: m, above: 1, then: x}]`:                 `expected "alert" or "fail"`,
 		`thresholds: [{metric: m, abvoe: 1}]`:                          "did you mean above?",
 		`thresholds: [{metric: m, above: 1}, {metric: m, above: 1.0}]`: "a unique name",
 	} {

@@ -37,7 +37,7 @@ func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 	warnings := []string{yet}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
 	if p.Every > end-least {
-		warnings = append(warnings, fmt.Sprintf("with every: %s, the probe runs only once in a trial of %s, when the program starts: set a shorter interval", p.Every, end))
+		warnings = append(warnings, fmt.Sprintf("with \"every: %s\", the probe runs only once in a trial of %s, when the program starts: set a shorter interval", p.Every, end))
 	}
 	if p.Timeout >= end {
 		warnings = append(warnings, fmt.Sprintf("timeout %s is not shorter than the trial (%s), so the probe cannot detect a hung program: set a shorter timeout", p.Timeout, end))
@@ -49,7 +49,7 @@ func (p *Probe) diagnose(c *Component) (key, never, yet string) {
 func (p *Probe) diagnoseStatic() (key, never string) {
 	switch {
 	case p.File == "" && (p.Contains != "" || p.MaxAge != 0):
-		return "file", "contains and max_age require the key file: move them to a separate file probe"
+		return "file", "\"contains\" and \"max_age\" require the key \"file\": move them to a separate file probe"
 	case p.MaxAge < 0:
 		return "max_age", "max_age is negative: set the maximum age of the file, such as max_age: 10s"
 	case p.HTTP != "":
@@ -143,7 +143,7 @@ func (p *Probe) commandProblem(c *Component) string {
 // result is the reason. If only the file's directory is missing, the second result is a warning.
 func (p *Probe) fileProblem() (never, yet string) {
 	if info, err := os.Stat(p.File); err == nil && info.IsDir() && p.Contains != "" {
-		return p.File + " is a directory, but the key contains requires a file", ""
+		return p.File + " is a directory, but \"contains\" can only check a file", ""
 	}
 	for dir := filepath.Dir(p.File); ; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)

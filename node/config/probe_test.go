@@ -29,8 +29,8 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		`http: "http:/127.0.0.1/x"`:              "is not a valid HTTP URL",
 		`http: "ftp://127.0.0.1/x"`:              "is not a valid HTTP URL",
 		`http: "http://127.0.0.1:80800/x"`:       "is not a valid HTTP URL",
-		`http: "http://127.0.0.1/", contains: x`: "contains and max_age require the key file",
-		`exec: [DIR/check], max_age: 3s`:         "contains and max_age require the key file",
+		`http: "http://127.0.0.1/", contains: x`: `"contains" and "max_age" require the key "file"`,
+		`exec: [DIR/check], max_age: 3s`:         `"contains" and "max_age" require the key "file"`,
 		`exec: [DIR/nothing]`:                    "no such file or directory: install the program, or add it to the release and use ./nothing",
 		`exec: [DIR/check --quick]`:              "a command is a list of arguments: use [DIR/check, --quick]",
 		`exec: ["sh http://x/y"]`:                "use [sh, http://x/y]",
@@ -39,7 +39,7 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		`exec: [DIR]`:                            "is a directory",
 		`exec: [no-such-program]`:                "use ./no-such-program if it is part of the release",
 		`file: DIR/text/beat`:                    "DIR/text is not a directory",
-		`file: DIR, contains: ok`:                "contains requires a file",
+		`file: DIR, contains: ok`:                `"contains" can only check a file`,
 		`file: beat, max_age: -3s`:               "max_age is negative",
 	} {
 		_, err := check(probe)
@@ -63,7 +63,7 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 	}
 	notes, err := check(`file: DIR/later/beat, every: 20m, timeout: 1h`)
 	require.NoError(t, err)
-	require.Regexp(t, `"a": the directory of .*; with every: 20m.*; timeout 1h`, notes[0], "no warning replaces another")
+	require.Regexp(t, `"a": the directory of .*; with "every: 20m.*; timeout 1h`, notes[0], "no warning replaces another")
 	for _, probe := range []string{
 		`http: "http://127.0.0.1:8080/healthz"`, `http: "https://[::1]/"`, `http: "HTTP://nav.local"`, `exec: [sh, -c, "true"]`, `exec: [DIR/check]`, `exec: [./comes-later]`,
 		`exec: [DIR/state/slots/app/current/check]`, `file: beat`, `file: DIR/beat`, `file: DIR`, `file: DIR/text, contains: ok, max_age: 3s`,

@@ -84,11 +84,11 @@ func (c *Component) programFaults() (all faults) {
 	s := c.Settings()
 	s.Check(all.bad)
 	if (c.Driver != "dirslot" || c.Unit != "") && (s.Confines() || c.Limits.Log != 0) {
-		all.bad("", "limits, user, groups and devices require driver dirslot without a unit; set them for a unit with systemctl edit")
+		all.bad("", "\"limits\", \"user\", \"groups\" and \"devices\" require driver \"dirslot\" without \"unit\"; to set them for your own unit, use systemctl edit")
 	}
 	passed := func(at, word string) {
 		if key := ownKeys[word]; key != "" {
-			all.bad(at, "%s: use the component's key %s instead, which is combined with the release's setting", word, key)
+			all.bad(at, "%s: use the component's key %q instead, which is combined with the release's setting", word, key)
 		} else if slices.Contains(nodeKeys, word) {
 			all.bad(at, "%s: remove this setting, because the node itself starts, monitors and restarts the program", word)
 		}
@@ -103,7 +103,7 @@ func (c *Component) programFaults() (all faults) {
 	}
 	for _, word := range c.Can {
 		if c.Driver != "exec" || !slices.Contains([]string{"atomic", "ab", "revert", "reboot"}, word) {
-			all.bad("can", "can %q: this key requires driver exec, and accepts atomic, ab, revert and reboot", word)
+			all.bad("can", "\"can\" lists %q: this key requires driver \"exec\", and accepts only atomic, ab, revert and reboot", word)
 		}
 	}
 	return all

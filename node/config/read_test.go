@@ -109,5 +109,5 @@ func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
 		require.Equal(t, "mesh", c.Profile)
 		require.Equal(t, Bytes(64e6), c.Reserve)
 	}
-	require.EqualError(t, err, "config: STARLING_PROFILE: profile \"moon\": expected lan, mesh, narrow or local\nconfig: STARLING_STORE_LOW: store: low must be below high")
+	require.EqualError(t, err, "config: STARLING_PROFILE: profile \"moon\": expected lan, mesh, narrow or local\nconfig: STARLING_STORE_LOW: store: \"low\" must be below \"high\"")
 }

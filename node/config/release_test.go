@@ -37,11 +37,11 @@ func TestSettingsOfARelease(t *testing.T) {
 func TestNoWayAroundTheLimitsOfARelease(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "robot.yaml")
 	for text, want := range map[string]string{
-		"service: {MemoryMax: 1G}":              "key limits.memory instead",
-		"container: {options: [--user, root]}":  "key user instead",
+		"service: {MemoryMax: 1G}":              `key "limits.memory" instead`,
+		"container: {options: [--user, root]}":  `key "user" instead`,
 		"service: {Restart: always}":            "remove this setting",
-		"unit: nav.service, limits: {cpu: 50%}": "set them for a unit with systemctl edit",
-		"can: [atomic]":                         "requires driver exec",
+		"unit: nav.service, limits: {cpu: 50%}": "to set them for your own unit, use systemctl edit",
+		"can: [atomic]":                         `requires driver "exec"`,
 	} {
 		require.NoError(t, os.WriteFile(path, []byte("dir: d\ncomponents:\n  app: {"+text+"}\n"), 0o644))
 		_, err := Load(path, nil)

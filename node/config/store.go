@@ -93,13 +93,13 @@ func (s *Store) fill() {
 func (s *Store) check() error {
 	switch {
 	case s.Low == off:
-		return errors.New("low cannot be \"off\": remove the key")
+		return errors.New("\"low\" cannot be \"off\": remove the key")
 	case s.High.isZero():
 		return nil
 	case (s.High.Permille > 0) != (s.Low.Permille > 0):
-		return errors.New("high and low must both be percentages or both be sizes")
+		return errors.New("\"high\" and \"low\" must both be percentages or both be sizes")
 	case s.Low.Permille > s.High.Permille || s.Low.Bytes > s.High.Bytes:
-		return errors.New("low must be below high")
+		return errors.New("\"low\" must be below \"high\"")
 	}
 	return nil
 }

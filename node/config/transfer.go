@@ -53,7 +53,7 @@ func (c *Config) checkTransfer() (errs []error) {
 		case "charging", "still":
 		case "idle":
 			if !gated {
-				errs = append(errs, errors.New("only_when idle: no component has an update lock, so the robot would always be idle: set gate.mode for a component"))
+				errs = append(errs, errors.New("only_when \"idle\": no component has an update lock, so the robot would always be idle: set gate.mode for a component"))
 			}
 		default:
 			errs = append(errs, fmt.Errorf("only_when %q: expected charging, still or idle", w))

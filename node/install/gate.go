@@ -205,7 +205,7 @@ func (g *Gate) put(owner string, ttl time.Duration, reason string) error {
 		return fmt.Errorf("%w: owner %q, duration %v: expected a valid name, a duration of up to %v and a reason of up to 200 bytes", ErrLease, owner, ttl, MaxLease)
 	}
 	if !g.add(lease{owner, reason, time.Now().Add(ttl)}) {
-		return fmt.Errorf("%w: the limit of %d owners has been reached", ErrLease, MaxLeases)
+		return fmt.Errorf("%w: the limit of %d lock holders has been reached", ErrLease, MaxLeases)
 	}
 	g.notify()
 	return nil

@@ -82,11 +82,11 @@ func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 		return nil, err
 	}
 	if container.ComposeFile(l.dir) != "" && l.settings.Confines() { // limits would apply to the compose tool and not to the services
-		return nil, outcome.Refuse("compose releases do not support limits or user in robot.yaml", ErrUnable, ErrLater)
+		return nil, outcome.Refuse("compose releases do not support \"limits\" or \"user\" in robot.yaml", ErrUnable, ErrLater)
 	}
 	for _, o := range d.cfg.ContainerOptions {
 		if name, _, _ := strings.Cut(o, "="); l.image != nil && l.settings.Devices != nil && (name == "--device" || name == "--privileged") {
-			return nil, outcome.Refuse(name+" conflicts with devices: remove it from robot.yaml", ErrUnable, ErrLater)
+			return nil, outcome.Refuse(name+" conflicts with \"devices\": remove it from robot.yaml", ErrUnable, ErrLater)
 		}
 	}
 	if os.Getuid() == 0 || l.image != nil { // only root can switch users; otherwise the payload runs as the current user
@@ -108,7 +108,7 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 		return nil, nil // set later by PrepareCompose
 	}
 	if len(argv) == 0 || argv[0] == "" {
-		return nil, fmt.Errorf("%w: set run in the release or in robot.yaml", ErrNoCommand)
+		return nil, fmt.Errorf("%w: set \"run\" in the release or in robot.yaml", ErrNoCommand)
 	}
 	if !filepath.IsAbs(argv[0]) {
 		if !filepath.IsLocal(argv[0]) {

@@ -96,7 +96,7 @@ func (i *Invite) Encode() []byte {
 // and pasting typically cause. It does not check the expiry; the operator's node does that.
 func Parse(data []byte) (*Invite, error) {
 	if len(data) > MaxInviteBytes {
-		return nil, fmt.Errorf("%w file of %d bytes, the limit is %d", ErrInvite, len(data), MaxInviteBytes)
+		return nil, fmt.Errorf("%w file has %d bytes, the limit is %d", ErrInvite, len(data), MaxInviteBytes)
 	}
 	if data = human.Text(data); len(bytes.TrimSpace(data)) == 0 {
 		return nil, fmt.Errorf("%w is empty", ErrInvite)
@@ -152,9 +152,9 @@ func cutFile(data []byte) (file []byte, ok bool) {
 func (i *Invite) check() error {
 	switch {
 	case i.Format != InviteFormat || i.ID == "" || len(i.ID) > 32:
-		return fmt.Errorf("%w has no format or id", ErrInvite)
+		return fmt.Errorf("%w has no format number or no ID", ErrInvite)
 	case i.Swarm == "" || len(i.Swarm) > member.MaxSwarmBytes || i.Root.IsZero() || i.Operator.IsZero():
-		return fmt.Errorf("%w names no swarm, trust root or operator", ErrInvite)
+		return fmt.Errorf("%w lacks the swarm name, the digest of the trust metadata or the operator key", ErrInvite)
 	case len(i.Token) != TokenBytes || i.Role > member.Base || len(i.Addrs) > 16 || len(i.Labels) >= member.MaxLabels:
 		return fmt.Errorf("%w has an invalid token or role, or too many addresses or labels", ErrInvite)
 	case i.Profile != "" && !manifest.ValidName(i.Profile):

@@ -101,7 +101,7 @@ func (p *Packer) unzip(frame []byte, limit int) ([]byte, error) {
 	}
 	size := h.FrameContentSize
 	if !h.HasFCS || size > uint64(limit) || !fitsRatio(len(frame)+1, size) {
-		return nil, fmt.Errorf("%w: %d bytes in a frame of %d, the limit is %d", ErrPacking, size, len(frame), limit)
+		return nil, fmt.Errorf("%w: implausible size: %d bytes uncompressed, %d bytes compressed (the limit is %d bytes uncompressed)", ErrPacking, size, len(frame), limit)
 	}
 	if err := p.ready(); err != nil {
 		return nil, err

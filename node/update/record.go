@@ -136,7 +136,7 @@ func (r *Record) Encode() []byte {
 // error wrapping ErrDamaged, ErrInvalid or canonical.ErrFuture.
 func DecodeRecord(data []byte) (Record, error) {
 	if len(data) <= checksumBytes || len(data) > MaxRecordBytes {
-		return Record{}, fmt.Errorf("%w: %d bytes", ErrDamaged, len(data))
+		return Record{}, fmt.Errorf("%w: invalid size of %d bytes", ErrDamaged, len(data))
 	}
 	body := data[checksumBytes:]
 	sum := manifest.Sum(body)
@@ -162,10 +162,10 @@ func (r *Record) Check() error {
 		return fmt.Errorf("%w of %q: "+format, append([]any{ErrInvalid, r.Component}, args...)...)
 	}
 	if r.Format != RecordFormat || !manifest.ValidName(r.Component) {
-		return bad("format %d", r.Format)
+		return bad("unknown format %d, or invalid component name", r.Format)
 	}
 	if int(r.Phase) >= member.Phases || r.Result > member.Failed || r.Kind > Revert {
-		return bad("phase %d, result %d, kind %d", r.Phase, r.Result, r.Kind)
+		return bad("a value is out of range: phase %d, result %d, kind %d", r.Phase, r.Result, r.Kind)
 	}
 	if r.Current > B || r.Committed > B || r.Into > B {
 		return bad("a slot is neither a nor b")
@@ -176,23 +176,23 @@ func (r *Record) Check() error {
 		}
 	}
 	if r.HasCommitted && r.Slots[r.Committed].State != Whole {
-		return bad("committed slot %s is %s", r.Committed, r.Slots[r.Committed].State)
+		return bad("committed slot %s must hold a complete release, but is %s", r.Committed, r.Slots[r.Committed].State)
 	}
 	if r.Phase == member.Committed && !r.HasCommitted {
 		return bad("the phase is committed, but no slot is committed")
 	}
 	if r.Phase == member.Trial && (r.Slots[r.Into].State != Whole || r.HasCommitted && r.Into == r.Committed) {
-		return bad("on trial from slot %s, which is %s", r.Into, r.Slots[r.Into].State)
+		return bad("the trial needs a complete, uncommitted slot, but uses slot %s (state: %s)", r.Into, r.Slots[r.Into].State)
 	}
 	if r.Attempts > MaxAttempts || r.Transitions > MaxTransitions || len(r.Failed) > MaxFailed || len(r.Reason) > member.MaxReason {
-		return bad("attempts %d, transitions %d, failures %d, reason of %d bytes", r.Attempts, r.Transitions, len(r.Failed), len(r.Reason))
+		return bad("a value exceeds its limit: attempts %d, transitions %d, failures %d, reason of %d bytes", r.Attempts, r.Transitions, len(r.Failed), len(r.Reason))
 	}
 	return nil
 }
 
 func (s *SlotRecord) check() error {
 	if s.State > Whole || len(s.Variant) > 32 || len(s.Run) > 32 || (s.Driver != "" && !manifest.ValidName(s.Driver)) {
-		return fmt.Errorf("state %d, variant %q, driver %q, %d command arguments", s.State, s.Variant, s.Driver, len(s.Run))
+		return fmt.Errorf("a value is invalid: state %d, variant %q, driver %q, %d command arguments", s.State, s.Variant, s.Driver, len(s.Run))
 	}
 	for _, w := range s.Run {
 		if len(w) > 256 {

@@ -38,7 +38,7 @@ func (u *Updater) checkTrial() {
 	case healthy:
 		u.commit()
 	case !u.now.Before(u.trialEnd) && !planted.Is("no-revert"):
-		u.revert(fmt.Sprintf("did not stay healthy for %v within %v", u.minHealthy(),
+		u.revert(fmt.Sprintf("did not stay healthy for %v within the deadline of %v", u.minHealthy(),
 			time.Duration(u.rec.HealthyDeadline)*time.Second), member.Failed)
 	}
 }

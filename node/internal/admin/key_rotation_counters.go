@@ -28,7 +28,7 @@ const (
 )
 
 // errCounterExhausted means that a key that is still valid has signed a counter's maximum value.
-var errCounterExhausted = fmt.Errorf("%w: an operator key has set a counter to its maximum value, so the key was probably stolen; "+
+var errCounterExhausted = fmt.Errorf("%w: an operator key has set a sequence number to its maximum value, so the key was probably stolen; "+
 	"the key's holder must run: starling key rotate operator --stolen", model.ErrRequest)
 
 // nextCounter returns the next value of a counter whose current value is n and whose maximum is

@@ -62,7 +62,7 @@ func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, e
 			out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
 		}
 		if len(v.GossipKeys) == gossip.MaxKeys {
-			out.Text += fmt.Sprintf(". Each further revocation delays the new key. After this many separate revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+			out.Text += fmt.Sprintf(". Each further revocation delays the new key. Because of the many recent revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 		}
 		ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
 		ad.Disconnect(m.Key)

@@ -56,7 +56,7 @@ func checkSupervised(program string) error {
 		case bytes.Contains(buf[:n], []byte(supervisedBy)):
 			return nil
 		case errors.Is(err, io.EOF):
-			return errors.New("the release's file run does not call node.Supervise")
+			return errors.New("the release's file \"run\" does not call node.Supervise")
 		case err != nil:
 			return err
 		}

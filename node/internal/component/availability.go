@@ -59,7 +59,7 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 			continue
 		}
 		if said == "" {
-			r.note("fetch-waits", fmt.Sprintf("%s: download paused: %d of %d pieces are not available from any online member", r.cfg.Name, missing, all))
+			r.note("fetch-waits", fmt.Sprintf("%s: download paused: %d of %d parts of the image are not available from any online member", r.cfg.Name, missing, all))
 		}
 		say(fmt.Sprintf("%s%d of its %d pieces", UnavailablePrefix, missing, all))
 	}

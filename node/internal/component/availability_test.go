@@ -41,7 +41,7 @@ func TestNobodyHasTheImage(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
 		require.Empty(t, r.WaitReason())
-		require.Equal(t, []string{"fetch-waits: app: download paused: 3 of 7 pieces are not available from any online member"}, n.notes)
+		require.Equal(t, []string{"fetch-waits: app: download paused: 3 of 7 parts of the image are not available from any online member"}, n.notes)
 		cancel()
 		require.ErrorIs(t, <-done, context.Canceled)
 	})

@@ -27,7 +27,7 @@ const (
 )
 
 // errVoterBehind means that a voter has not applied the newest order's decision yet.
-var errVoterBehind = errors.New("the voter's state is older than the newest order")
+var errVoterBehind = errors.New("the voter has not applied the newest swarm state yet")
 
 // A concurrentMessage is both the request for the open rollouts and the response. In a request, At
 // is the requester's newest order. In a response, it is the order of the voter's state.

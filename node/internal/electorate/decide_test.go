@@ -229,7 +229,7 @@ func TestObjection(t *testing.T) {
 			in := s.voter(&s.Roster.Members[1])
 			c.Add = &in
 		}, "is already a voter"},
-		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Server = "r1-v1" }, "the server ID of"},
+		{"under the name of a seat that was", func(_ *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Add.Server = "r1-v1" }, "the Raft server ID of"},
 		{"the operator's node, and there are robots", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
 			s.asOperator(c.Add.Member)
 		}, "better candidates"},

@@ -21,7 +21,7 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 	case m.NoVote || n.NoVote:
 		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
-		return fmt.Errorf("the server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)
+		return fmt.Errorf("the Raft server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)
 	case m.Role == member.Operator && !s.operatorEligible(in.Member, remove, why):
 		return fmt.Errorf("%s is the operator's node, and robots are available as voters", m.ID)
 	}
@@ -69,7 +69,7 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 		return err
 	}
 	if a := answers[c.Add.Member]; a.Server != c.Add.Server {
-		return fmt.Errorf("member %d does not respond to this voter with server ID %q", c.Add.Member, c.Add.Server)
+		return fmt.Errorf("member %d does not respond to this voter with Raft server ID %q", c.Add.Member, c.Add.Server)
 	}
 	var passed []member.ID
 	for _, m := range s.BetterCandidates(c) {
@@ -78,7 +78,7 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 		}
 	}
 	if len(passed) > maxSkipped {
-		return fmt.Errorf("%v are ready and are better candidates than member %d", passed, c.Add.Member)
+		return fmt.Errorf("members %v are ready and are better candidates for voter than member %d", passed, c.Add.Member)
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func (p *page) alerts(a *api.Alerts) {
 		count[x.Rule]++
 		p.add(1, "rule", x.Rule, "member", x.Member, "name", x.Name)
 	}
-	p.family("condition", "The condition of a firing alert, by the code of its warning.")
+	p.family("condition", "A condition that causes a firing alert, labelled with its warning code.")
 	for _, x := range a.On {
 		if x.Code != "" {
 			p.add(1, "code", x.Code, "member", x.Member, "name", x.Name)
@@ -191,7 +191,7 @@ func (p *page) measured(m *node.MetricsView) {
 	for _, x := range m.Metrics {
 		p.add(float64(x.AgeSeconds), "metric", x.Name)
 	}
-	p.family("threshold_breached", "A threshold of this machine that is breached.")
+	p.family("threshold_breached", "A metric threshold that is breached on this machine.")
 	for _, x := range m.Breached {
 		p.add(1, "threshold", x.Name)
 	}

@@ -101,7 +101,7 @@ func (sy *Syncer) encodePush(before, v *verified.View) (request []byte, err erro
 		return nil, nil
 	}
 	if request = canonical.Encode(p); len(request) > maxOrderPushBytes {
-		return nil, fmt.Errorf("the push has %d bytes, the limit is %d", len(request), maxOrderPushBytes)
+		return nil, fmt.Errorf("the message with the swarm state has %d bytes, the limit is %d", len(request), maxOrderPushBytes)
 	}
 	return request, nil
 }
@@ -123,7 +123,7 @@ func (sy *Syncer) handlePush(ctx context.Context, peer envelope.Key, request []b
 		return nil, err
 	}
 	if len(p.Order) > 1 {
-		return nil, fmt.Errorf("order push: %w: %d orders", canonical.ErrMalformed, len(p.Order))
+		return nil, fmt.Errorf("order push: %w: %d swarm states, expected at most 1", canonical.ErrMalformed, len(p.Order))
 	}
 	var refused error
 	if len(p.Release) > 0 { // the documents first, because the order wakes their readers

@@ -101,5 +101,5 @@ func describeNeed(v *verified.View, need manifest.Need) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s with counter %d", need.Component, need.Counter)
+	return fmt.Sprintf("%s (release counter %d)", need.Component, need.Counter)
 }

@@ -87,7 +87,7 @@ type entry struct {
 // archive is kept in a temporary file in dir.
 func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
 	if len(q.ID) < 8 || len(q.ID) > 64 {
-		return nil, errors.New("invalid ID: expected 8 to 64 random characters")
+		return nil, errors.New("invalid request ID: expected 8 to 64 random characters")
 	}
 	p := &Piece{Format: Format}
 	h := s.findOrStart(q, dir, fill)

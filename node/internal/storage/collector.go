@@ -87,7 +87,7 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		}
 		if over > 0 && !told {
 			im.Log.Warn("above the store's high watermark, and everything here is needed", "bytes", over)
-			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("the image cache is %s above store.low, and all remaining images are needed; free disk space, or run: starling release rm VERSION", human.FormatBytes(over))})
+			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("the image cache is %s above the limit \"store.low\", and all remaining images are needed; free disk space, or run: starling release rm VERSION", human.FormatBytes(over))})
 		}
 		told = over > 0
 	}

@@ -169,7 +169,7 @@ func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Words)) {
 		if name != model.Charging && name != model.Still {
-			return nil, fmt.Errorf("%w: condition %q: expected charging or still; idle follows the update lock (see starling lock)", model.ErrRequest, name)
+			return nil, fmt.Errorf("%w: condition %q: expected \"charging\" or \"still\"; the condition \"idle\" is set by the update lock (see starling lock)", model.ErrRequest, name)
 		}
 	}
 	ts.conditions.set(q.Words, time.Now().Add(ttl))

@@ -149,7 +149,7 @@ func (ts *Service) handleEvent(e artifacts.Event) {
 		ts.Faults.Report(ts.Cluster.PeerName(e.From), e.Kind.String(), e.Text, e.Out)
 	case artifacts.SafeToLeave:
 		ts.Log.Info("safe to leave", "image", e.Image.Short())
-		ts.History.Record(model.Event{Kind: "safe-to-leave", Text: "enough members have every piece of image " + e.Image.Short() + "; this node can safely go offline"})
+		ts.History.Record(model.Event{Kind: "safe-to-leave", Text: "enough members have every chunk of image " + e.Image.Short() + "; this node can safely go offline"})
 	case artifacts.PieceVerified:
 		ts.History.NotifyChange()
 	}

@@ -195,7 +195,7 @@ func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Vo
 	switch {
 	case v.Pointer().Before(at):
 		if err := pm.Syncer.Pull(ctx, to.Key, ""); err != nil {
-			return fmt.Errorf("cannot download its newer swarm state: %w", err)
+			return fmt.Errorf("cannot download the voter's newer swarm state: %w", err)
 		}
 		return fmt.Errorf("this robot had %w and has refreshed it", errBehind)
 	case ack.OK:

@@ -92,7 +92,7 @@ func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
 		return refuse(failed, "ship a corrected release: starling ship PATH --version V", "the release was rolled back and is blocked"), true
 	case q.rollout != 0:
 		return refuse(failed, "retry once the rollout has completed; to see why it is waiting, run: starling rollout explain",
-			"rollout %d is still in progress, and the failure counts against it", q.rollout), true
+			"rollout %d is still in progress, and this failure counts toward its failure limit", q.rollout), true
 	case active != nil && active.Active == q.s.Committed && failed.Counter > active.Active.Counter:
 		return refuse(failed, fmt.Sprintf("starling rollout start %s/%s --only %s", q.s.Component, failed.Version, q.v.ID),
 			"only the active release can be retried, and that is %s", active.Active.Version), true

@@ -93,7 +93,7 @@ func (ho *Host) nextIntermediate(ctx context.Context, v *verified.View, rel *man
 		return rel, nil
 	}
 	if steps == 0 {
-		return nil, fmt.Errorf("%w: more than %d steps from %s", model.ErrNoWay, verified.MaxIntermediate, running.Version)
+		return nil, fmt.Errorf("%w: more than %d intermediate releases are needed from %s", model.ErrNoWay, verified.MaxIntermediate, running.Version)
 	}
 	for _, version := range rel.From {
 		l, ok := v.Trust.Release(rel.Component, version)

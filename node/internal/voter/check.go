@@ -72,7 +72,7 @@ func checkTime(v *verified.View, next *rollout.State) error {
 		return fmt.Errorf("%w: %s", consensus.ErrAhead, at.UTC().Format(time.RFC3339))
 	}
 	if o := v.Order; o != nil && o.Pointer().Before(order.Pointer{Generation: next.Generation, Index: next.OrderIndex}) && next.OrderTime < o.Time {
-		return fmt.Errorf("the new state's time %s is before the time of state %s (%s)", at.UTC().Format(time.RFC3339), o.Pointer(), time.Unix(o.Time, 0).UTC().Format(time.RFC3339))
+		return fmt.Errorf("the new swarm state is dated %s, which is before the current swarm state %s (dated %s)", at.UTC().Format(time.RFC3339), o.Pointer(), time.Unix(o.Time, 0).UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, 
 		return nil, errors.New("the versions of the trust metadata do not match the decision")
 	}
 	if string(canonical.Encode(set.Roles())) != string(canonical.Encode(next.Roles)) {
-		return nil, errors.New("the roles do not match the trust metadata")
+		return nil, errors.New("the signing roles in the new swarm state do not match the trust metadata")
 	}
 	return set, nil
 }

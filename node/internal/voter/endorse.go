@@ -92,7 +92,7 @@ func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *
 		return errors.New("the change adds no voter")
 	}
 	if r.Certified().Order.Electorate.Version != state.Electorate.Version {
-		return errors.New("the last change of voters has no certificate yet")
+		return errors.New("the last change of voters is not signed by a quorum yet")
 	}
 	if !r.Prepared(*c.Add) {
 		return fmt.Errorf("member %d is not in this voter's Raft configuration yet", c.Add.Member)

@@ -190,7 +190,7 @@ func levelBlockers(w *model.LevelView) string {
 		case m.Reads == 0:
 			what = "not seen yet"
 		case m.Reads >= w.Next:
-			what = "voter, report pending"
+			what = "voter, has not reported its level yet"
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", m.ID, what))
 	}

@@ -68,8 +68,8 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 		{"one is off that was older", func(l *levels) { l.announced[5] = only(1) }, 0, waits + "r05 (supports level 1)"},
 		{"one is back that was older, and has not reported", func(l *levels) { l.announced[5] = announcedLevel{gossip: 2, report: reads(1).report} }, 2, comes},
 		{"one went back to an older build", func(l *levels) { l.announced[5] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r05 (supports level 1)"},
-		{"a voter's report is not here", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (voter, report pending)"},
-		{"a voter's report is of before its update", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (voter, report pending)"},
+		{"a voter's report is not here", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2} }, 0, waits + "r02 (voter, has not reported its level yet)"},
+		{"a voter's report is of before its update", func(l *levels) { l.announced[2] = announcedLevel{gossip: 2, report: reads(1).report} }, 0, waits + "r02 (voter, has not reported its level yet)"},
 		{"a voter of an older build never reports", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1} }, 0, waits + "r02 (supports level 1)"},
 		{"a voter that was updated is off", func(l *levels) { l.announced[2] = only(2) }, 2, comes},
 		{"a voter went back to an older build", func(l *levels) { l.announced[2] = announcedLevel{gossip: 1, report: reads(2).report} }, 0, waits + "r02 (supports level 1)"},
@@ -143,7 +143,7 @@ func TestALevelThatTheOperatorAsksFor(t *testing.T) {
 			}
 		}, 3, NotLeader, "", offer + "; the upgrade does not wait for r00, r02, r03 and 3 more (offline for a month)" + command, []member.ID{"r00", "r02", "r03", "r04", "r05", "op"}},
 		{"a voter's report is to come", func(l *levels) { l.announced[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "some voters have not reported their supported feature level to the leader yet",
-			waits + "r02 (voter, report pending)", nil},
+			waits + "r02 (voter, has not reported its level yet)", nil},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 3, Refused, stands + "when rollout 4 has ended", stands + "when rollout 4 has ended", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

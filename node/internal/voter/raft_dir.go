@@ -30,7 +30,7 @@ func (vt *Voter) LogDir(v *verified.View) string {
 // full, it leaves the directory in place, because the log is then probably intact.
 func (vt *Voter) moveDamagedLog(v *verified.View) error {
 	if v.Proven.Certificate == nil {
-		return errors.New("cannot distinguish a lost log from a first start: no swarm state is certified yet")
+		return errors.New("cannot distinguish a lost Raft log from a first start: the voters have not signed a swarm state yet")
 	}
 	probe := vt.Cluster.Dir.Path("raft", "probe")
 	if err := errors.Join(durable.WriteFile(probe, make([]byte, 1<<20), 0o600), os.Remove(probe)); err != nil {

@@ -34,7 +34,7 @@ const (
 var errRenewing = errors.New("an operator is re-bootstrapping the swarm")
 
 // errCannotConfirm means that the voter's build does not support renewProtocol.
-var errCannotConfirm = errors.New("its version of Starling is too old to confirm; update it")
+var errCannotConfirm = errors.New("its version of Starling is too old to confirm the swarm state; update it")
 
 type renewRequest struct {
 	Format     uint   `cbor:"0,keyasint"`

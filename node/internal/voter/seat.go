@@ -103,9 +103,9 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 	case v.Electorate == nil || v.Generation() != q.Generation || v.Electorate.Version != q.Version:
 		return errors.New("the voter lists differ")
 	case v.Electorate.Seat(peer) < 0:
-		return errors.New("the invitation is not from a voter")
+		return errors.New("the request to become a voter was not sent by a voter")
 	case q.Server == "" || len(q.Server) > 48:
-		return errors.New("invalid server ID")
+		return errors.New("invalid Raft server ID")
 	case !vt.seatStatus(v, q.Generation).Ready:
 		return errors.New("the member cannot become a voter now")
 	}
@@ -121,7 +121,7 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 		select {
 		case <-next:
 		case <-ctx.Done():
-			return errors.New("the replica has not started yet")
+			return errors.New("the Raft replica has not started yet")
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (vt *Voter) changeVoters(ctx context.Context, r *consensus.Replica, state *
 		err = fmt.Errorf("not ready: %s", a.Refusal)
 	}
 	if err != nil {
-		return candidateError{fmt.Errorf("invite: %w", err)}
+		return candidateError{fmt.Errorf("invite the member to become a voter: %w", err)}
 	}
 	var elsewhere consensus.ErrNotLeader
 	switch err := r.PrepareVoter(ctx, c.Add); {

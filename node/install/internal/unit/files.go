@@ -131,7 +131,7 @@ func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 			}
 			state := ParseState(string(out))
 			if !slices.Contains(strings.Fields(state["Names"]), own) && (!state.down() || state["UnitFileState"] == "enabled") {
-				return outcome.Refuse(unit+" runs this program: set unit in robot.yaml, or stop and disable it", outcome.ErrUnable, outcome.ErrLater)
+				return outcome.Refuse(unit+" runs this program: set \"unit\" in robot.yaml, or stop and disable it", outcome.ErrUnable, outcome.ErrLater)
 			}
 		}
 	}
