@@ -30,7 +30,7 @@ func (w *World) unmet() []string {
 	worst := w.truth.maxOut
 	w.truth.mu.Unlock()
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
-		list = append(list, fmt.Sprintf("max_out_of_service: %d out of service at once, but the limit is %d", worst, most.Of(len(w.allRobots()))))
+		list = append(list, fmt.Sprintf("max_out_of_service: %s out of service at once, but the limit is %d", format.Count(worst, "robot"), most.Of(len(w.allRobots()))))
 	}
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
@@ -134,7 +134,7 @@ func (w *World) unmetUntouched() (list []string) {
 		}
 		for _, p := range r.payloads {
 			if slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
-				list = append(list, "untouched: "+name+" ran another release of "+p.component)
+				list = append(list, "untouched: "+name+" ran another release of "+p.component+" than its initial release")
 			}
 		}
 	}

@@ -76,7 +76,7 @@ func TestUnmet(t *testing.T) {
 		"reverted, never ran":    {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, nil, []string{"reverted 1.1: the release never ran on any robot"}},
 		"reverted, still runs":   {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, []string{"reverted 1.1: cart-2 still runs the release"}},
 		"untouched":              {scenario.Expect{Untouched: &one}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, nil},
-		"untouched, but was":     {scenario.Expect{Untouched: &one}, went, []string{"untouched: cart-1 ran another release of app"}},
+		"untouched, but was":     {scenario.Expect{Untouched: &one}, went, []string{"untouched: cart-1 ran another release of app than its initial release"}},
 		"holds": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
 			w.observer.setOrder(rolledOut(order.Held, "canary failed"), nil)
 		}, nil},
@@ -94,7 +94,7 @@ func TestUnmet(t *testing.T) {
 			w.observer.setOrder(rolledOut(order.RollingOff, "2 of 2 failed"), nil)
 		}, []string{`says "2 of 2": rollout 1 is rolling back: 2 of 2 failed`}},
 		"out of service":      {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 1 }, nil},
-		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 2 }, []string{"max_out_of_service: 2 out of service at once, but the limit is 1"}},
+		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 2 }, []string{"max_out_of_service: 2 robots out of service at once, but the limit is 1"}},
 		"at once":             {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 2 }, nil},
 		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 1 }, []string{"at_once 2: the highest number of concurrent rollouts was 1"}},
 		"converges":           {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.unsettledAt = time.Minute }, nil},

@@ -71,7 +71,7 @@ func (w *World) earlyFaults() (list []string) {
 		if robot, f := w.faultCounts[i].early, &w.scenario.Faults[i]; robot != "" {
 			own := *f.When
 			own.Robot = robot
-			list = append(list, fmt.Sprintf("faults[%d] was triggered when another robot reached %s, before %s did; to wait for that robot, write when: %s", i, own.Event, robot, own))
+			list = append(list, fmt.Sprintf("faults[%d] was triggered when another robot reached %s, before %s did; to wait for the selected robot, write \"when: %s\"", i, own.Event, robot, own))
 		}
 	}
 	return list
@@ -99,7 +99,7 @@ func (w *World) idleFaults() []string {
 	for _, r := range w.allRobots() {
 		r.mu.Lock()
 		for _, d := range r.plannedCrashes {
-			list = append(list, fmt.Sprintf("%s was to crash at step %s, but never reached that step", r.name, d.step))
+			list = append(list, fmt.Sprintf("%s was set to crash at step %s, but never reached that step", r.name, d.step))
 		}
 		r.mu.Unlock()
 	}

@@ -38,8 +38,8 @@ expect: {active: "1.1"}
 		`faults[1] (crash) had no effect: none of the selected machines was available at that time`,
 		`faults[4] (partition) had no effect: none of the selected machines was available at that time`,
 		`faults[6] (loss) had no effect: none of the selected machines was available at that time`,
-		`cart-2 was to crash at step app/reverting, but never reached that step`,
-		`cart-3 was to crash at step app/reverting, but never reached that step`,
+		`cart-2 was set to crash at step app/reverting, but never reached that step`,
+		`cart-3 was set to crash at step app/reverting, but never reached that step`,
 	}, r.Idle)
 	require.NotEmpty(t, s.first("cart-3", "crash", "node crashes"), "the step that it did come to")
 

@@ -99,7 +99,7 @@ expect: {active: "1.1"}
 	require.Empty(t, s.report.Unmet)
 	require.Equal(t, s.first("cart-3", "phase", "trial 1.1").At, s.first("netsim", "fault", "delay").At)
 	require.Equal(t, s.first("cart-1", "phase", "trial 1.1").At, s.first("netsim", "fault", "duplicate").At)
-	require.Equal(t, []string{"faults[1] was triggered when another robot reached trial, before cart-3 did; to wait for that robot, write when: trial 1.1 on cart-3"}, s.earlyFaults())
+	require.Equal(t, []string{"faults[1] was triggered when another robot reached trial, before cart-3 did; to wait for the selected robot, write \"when: trial 1.1 on cart-3\""}, s.earlyFaults())
 	require.Subset(t, s.report.Hints, s.earlyFaults())
 }
 

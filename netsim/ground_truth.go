@@ -187,7 +187,7 @@ func (t *groundTruth) verifySlot(p *payload, what install.Payload) error {
 			return err
 		}
 		if !same {
-			return fmt.Errorf("%s of %s differs from what was built", name, what.Release)
+			return fmt.Errorf("file %q of release %s differs from what was built", name, what.Release)
 		}
 	}
 	return nil

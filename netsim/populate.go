@@ -113,7 +113,7 @@ func (w *World) otherVoters(all []Electorate) (list []string) {
 	}
 	want, got := w.scenario.World.Voters, all[0].Voters
 	if want.Count != foundingVoters && len(got) != want.Count {
-		list = append(list, fmt.Sprintf("world.voters.count is %d, but the swarm was bootstrapped with %d: no other members were reachable", want.Count, len(got)))
+		list = append(list, fmt.Sprintf("world.voters.count is %d, but the swarm was bootstrapped with only %d: no other members were reachable", want.Count, len(got)))
 	}
 	preferred := w.pick(want.Prefer, 0)
 	without := slices.DeleteFunc(slices.Clone(preferred), func(name string) bool { return slices.Contains(got, name) })
@@ -211,6 +211,6 @@ func (w *World) preinstall(ctx context.Context, r *robot, rel *release) {
 		exact.As(r.number, func() { _, err = l.node.Import(ctx, rel.star) })
 	}
 	if err != nil && ctx.Err() == nil {
-		w.truth.note(r.name, "installed", "must download %s: %v", rel.spec.Ref(), err)
+		w.truth.note(r.name, "installed", "cannot preinstall %s, so the robot must download it: %v", rel.spec.Ref(), err)
 	}
 }

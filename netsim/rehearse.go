@@ -85,7 +85,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		list = append(list, scenario.Variant{Model: g.Model, Size: &size})
 	}
 	if len(list) == 0 {
-		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants require %s", ErrRehearsal, r.Version, s.Name, describeVariants(r))
+		return nil, 0, fmt.Errorf("%w: %s has no variant for any robot group of scenario %s: its variants require %s", ErrRehearsal, r.Version, s.Name, describeVariants(r))
 	}
 	return list, largest, nil
 }

@@ -71,7 +71,7 @@ func openRelease(path string) (*manifest.Release, *trust.Set, error) {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if len(docs.Roots) == 0 {
-		return nil, nil, fmt.Errorf("%w: %s has no trust root", ErrRehearsal, path)
+		return nil, nil, fmt.Errorf("%w: %s contains no root trust metadata", ErrRehearsal, path)
 	}
 	set, err := trust.Open(manifest.Sum(docs.Roots[0]), docs, nil, time.Time{})
 	if err != nil {

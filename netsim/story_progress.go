@@ -50,7 +50,7 @@ func (w *World) giveUp(failed, leave int, failure string) {
 			key, _ := s.Action()
 			w.truth.note(o.name, "gave-up", "%s", key)
 			w.noteStep(i, stepProgress{stepGivenUp, why})
-			why = fmt.Sprintf("the step comes after story[%d]", failed)
+			why = fmt.Sprintf("the step comes after story[%d], which was abandoned", failed)
 		}
 	}
 }

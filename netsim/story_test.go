@@ -82,7 +82,7 @@ story:
 	require.InDelta(t, time.Minute, s.first("operator", "step", "leave").At, float64(retryPause+shutdownTimeout))
 	require.Equal(t, []string{
 		"story[0] (skip) was abandoned: operator had to leave, and the last attempt failed: no rollout is in progress",
-		"story[1] (halt) was abandoned: the step comes after story[0]",
+		"story[1] (halt) was abandoned: the step comes after story[0], which was abandoned",
 	}, s.report.Untold)
 }
 
@@ -101,7 +101,7 @@ faults: [{from: 20s, partition: {groups: [north]}}]
 	require.Less(t, s.first("south", "step", "leave").At, 80*time.Second)
 	require.Equal(t, []string{
 		"story[0] (halt) was abandoned: north had to leave, and the last attempt failed: no robot has received the freeze yet; the laptop forwards it when it reaches a robot",
-		"story[1] (ship) was abandoned: the step comes after story[0]",
+		"story[1] (ship) was abandoned: the step comes after story[0], which was abandoned",
 	}, s.report.Untold)
 	require.Equal(t, []string{`1.1 was never shipped: see "did not happen" below`}, s.report.Answers)
 }

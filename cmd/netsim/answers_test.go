@@ -73,7 +73,7 @@ func TestVotersCount(t *testing.T) {
 	r, _ = played(t, rest, "world: {voters: {count: 1, prefer: s-2}}")
 	require.Equal(t, []string{"s-2"}, r.Voters[len(r.Voters)-1].Voters)
 	r, _ = played(t, fourCarts, twoReleases, "world: {voters: {count: 7}}")
-	require.Contains(t, r.Idle[0], "world.voters.count is 7, but the swarm was bootstrapped with 4")
+	require.Contains(t, r.Idle[0], "world.voters.count is 7, but the swarm was bootstrapped with only 4")
 }
 
 func TestAnExpectationChangesNothing(t *testing.T) {
@@ -104,7 +104,7 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	require.Contains(t, b.String(), "no effect  add a base station at the laptop's position")
 	require.Contains(t, messages.String(), fmt.Sprintf("rerunning them with seed %d to rule out chance\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
-	require.NotContains(t, b.String(), "increase duration")
+	require.NotContains(t, b.String(), `increase "duration"`)
 }
 
 func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {

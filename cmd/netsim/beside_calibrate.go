@@ -71,7 +71,7 @@ var intervals = []struct {
 	name, about, check string
 	from, to           int
 }{
-	{"start", "from command to first download", "the operator's start setting and the link latencies", atCommand, atFirstFetch},
+	{"start", "from command to first download", "the operator's \"start\" setting and the link latencies", atCommand, atFirstFetch},
 	{"transfer", "until the last robot has the image", "the link rates and loss, device.receive, device.flash, and the waves (unless prefetch is all)", atFirstFetch, atLastImage},
 	{"switch", "until the last robot has committed", "the plan's soak and health check times, device.hash and device.switch", atLastImage, atLastCommit},
 	{"images", "start and transfer", "", atCommand, atLastImage},
@@ -174,12 +174,12 @@ func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 	case len(m.Runs) == 0:
 		return nil, errors.New("the file contains no runs")
 	case i >= 0:
-		return nil, fmt.Errorf("start %d: invalid time %g: expected seconds since the command", i+1, m.Starts[i])
+		return nil, fmt.Errorf("entry %d of \"starts\": invalid time %g: expected seconds since the ship command", i+1, m.Starts[i])
 	}
 	for i, run := range m.Runs {
 		for _, p := range run {
 			if p.Seconds != 0 && odd(p.Seconds) { // 0 occurs in logs with whole seconds
-				return nil, fmt.Errorf("run %d: invalid time %g: expected seconds since the command", i+1, p.Seconds)
+				return nil, fmt.Errorf("run %d: invalid time %g: expected seconds since the ship command", i+1, p.Seconds)
 			}
 			if !isPhase(p.Phase) {
 				return nil, fmt.Errorf("run %d: unknown phase %q", i+1, p.Phase)
@@ -187,7 +187,7 @@ func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 		}
 		at, whole := milestonesOf(run)
 		if !whole || !slices.IsSorted(at[:]) {
-			return nil, fmt.Errorf("run %d: every robot must go from phase fetching to phase committed", i+1)
+			return nil, fmt.Errorf("run %d: every robot must go from phase \"fetching\" to phase \"committed\"", i+1)
 		}
 		runs = append(runs, at)
 	}

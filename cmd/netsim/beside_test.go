@@ -96,13 +96,13 @@ func TestMeasuredRunsAreChecked(t *testing.T) {
 		{"", "", ""},
 		{"0.4,", "0,", ""},
 		{"measured/v1", "demo/v1", `invalid schema "starling.demo/v1"`},
-		{"0.45", "-0.45", "start 2: invalid time -0.45"},
-		{"0.45", "null", "start 2: invalid time 0"},
+		{"0.45", "-0.45", "entry 2 of \"starts\": invalid time -0.45"},
+		{"0.45", "null", "entry 2 of \"starts\": invalid time 0"},
 		{"0.45", `"soon"`, "starts"},
 		{"22.5", "1e300", "run 1: invalid time 1e+300"},
 		{"staging", "stagign", `unknown phase "stagign"`},
-		{"0.4,", "30,", "every robot must go from phase fetching to phase committed"},
-		{"committed", "trial", "every robot must go from phase fetching to phase committed"},
+		{"0.4,", "30,", "every robot must go from phase \"fetching\" to phase \"committed\""},
+		{"committed", "trial", "every robot must go from phase \"fetching\" to phase \"committed\""},
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(example, c.right, c.bent, 1)), 0o600))
 		if _, _, err := readMeasured(path); c.says == "" {

@@ -37,7 +37,7 @@ func (l *liveSwarm) scenario() ([]byte, error) {
 	profile := l.status.Transfer.Profile
 	radio := cmp.Or(map[string]string{gossip.Mesh.String(): "wifi-mesh", gossip.Narrow.String(): "xbee-900"}[profile], "lan")
 	l.note("For all keys, see: netsim help scenario")
-	l.note("Estimated: radio %s, based on the profile. All machines are at one position. Soak times are short: set duration: 3d for the default soak times.", radio)
+	l.note("Estimated: radio %s, based on the profile. All machines are at one position. Soak times are short: set \"duration: 3d\" for the default soak times.", radio)
 	s := &scenario.Scenario{
 		Name: sanitizeName(l.status.Swarm, "swarm"), About: "The swarm installs its next release.", Duration: 6 * time.Hour,
 		World:     scenario.World{Profile: profile, Control: scenario.Bytes(l.status.Transfer.MaxControl)},
@@ -155,7 +155,7 @@ func (l *liveSwarm) setRates(s *scenario.Scenario, groups [][]node.NodeView) {
 		l.note("Not measured: the link rates are the radio's defaults. The node measures rates only while it uploads an image.")
 		return
 	}
-	l.note("Measured: up is the highest rate that this node has measured to the group, or else to any group. Concurrent downloads shared the link, so the real rate may be higher.")
+	l.note("Measured: \"up\" is the highest upload rate from this node to the group (or to any group, if there is no measurement). Concurrent downloads shared the link, so the real rate may be higher.")
 	for i := range s.Fleet {
 		s.Fleet[i].Up = cmp.Or(s.Fleet[i].Up, s.Operators[0].Up)
 	}
@@ -165,10 +165,10 @@ func (l *liveSwarm) setRates(s *scenario.Scenario, groups [][]node.NodeView) {
 func (l *liveSwarm) nextRelease(s *scenario.Scenario, groups [][]node.NodeView) scenario.Release {
 	r := scenario.Release{Version: "next"}
 	if l.newest == nil {
-		l.note("Estimated: an image size of 1MiB, because this node has no release of %s. Set the size of the release named next.", l.component)
+		l.note("Estimated: an image size of 1MiB, because this node has no release of %s. Set the size of the release named \"next\".", l.component)
 		return r
 	}
-	l.note("The release named next has the size of %s, and shares no data with the installed release.", l.newest.Describe())
+	l.note("The release named \"next\" has the size of %s, and shares no data with the installed release.", l.newest.Describe())
 	size := func(v manifest.Variant) scenario.Bytes { return scenario.Bytes(min(v.Bytes>>10+1, 4<<20) << 10) }
 	for i, g := range s.Fleet {
 		at := slices.IndexFunc(l.newest.Variants, func(v manifest.Variant) bool { return v.Match["model"] == groups[i][0].Labels["model"] })

@@ -127,7 +127,7 @@ func TestRun(t *testing.T) {
 	require.Contains(t, out, "tiny, seed 3: 4 nodes")
 	require.Contains(t, out, "all invariants held")
 	require.Regexp(t, `1\.1 +3/3`, out)
-	require.Contains(t, errs, "runs are not exact: this is a test")
+	require.Contains(t, errs, "runs are not exactly repeatable: this is a test")
 	require.Regexp(t, `swarm +order +rollout 1 of 1\.1: completed`, errs)
 	data, err := os.ReadFile(page)
 	require.NoError(t, err)

@@ -167,7 +167,7 @@ func (p *progress) sweepStatus(text string) {
 // is nil, warn prints nothing.
 func (p *progress) warn(loose error) {
 	if loose != nil && !p.quiet {
-		fmt.Fprintf(p.out, "runs are not exact: %v\n", loose)
+		fmt.Fprintf(p.out, "runs are not exactly repeatable: %v\n", loose)
 	}
 }
 

@@ -57,7 +57,7 @@ rollout of the same plan.`,
 	f.StringVar(&o.plan, "plan", "", "signed plan `file`")
 	f.StringVar(&o.release, "release", "", "signed release `file` (.star)")
 	f.StringVar(&o.swarm, "swarm", "", "scenario that models your swarm: a `file` or a built-in name")
-	f.StringVarP(&o.out, "out", "o", "", "if all runs pass, write the signed result to this `file`, and the runs to FILE.json")
+	f.StringVarP(&o.out, "out", "o", "", "if all runs pass, write the signed result to this `file`, and the details of the runs to FILE.json")
 	f.StringVar(&o.html, "html", "", "write an HTML report to this `file`")
 	f.StringVar(&o.forecast, "forecast", "", "write a forecast for starling ui to this `file`")
 	f.Uint64Var(&o.seed, "seed", 0, "random seed of the first run (default from the scenario)")

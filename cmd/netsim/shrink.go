@@ -101,7 +101,7 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 		return nil, usagef("%s passes with seed %d: there is no failure to shrink", s.Name, h.seed)
 	}
 	h.once = time.Since(began)
-	h.logf("fails: %s; %s", h.kind, sizeOf(s))
+	h.logf("the scenario fails: %s; %s", h.kind, sizeOf(s))
 	inTime, cancel := context.WithDeadline(ctx, h.end)
 	defer cancel()
 	for {

@@ -106,7 +106,7 @@ func (c Config) Validate() error {
 		addError("invalid routing delay %v", c.RouteLag)
 	}
 	if c.Window != 0 && c.Window < maxSegment {
-		addError("the window must be at least %d bytes, got %d", maxSegment, c.Window)
+		addError("the TCP window must be at least %d bytes, got %d", maxSegment, c.Window)
 	}
 	return errors.Join(errs...)
 }

@@ -190,7 +190,7 @@ func TestConfig(t *testing.T) {
 		"routing":        {Config{Routing: 7}, "fabric: invalid routing Routing(7): expected none, mesh or star"},
 		"star":           {Config{Routing: Star}, "fabric: a hub is required for star routing, and not allowed otherwise"},
 		"hub":            {Config{Hub: "x"}, "fabric: a hub is required for star routing, and not allowed otherwise"},
-		"window, routes": {Config{Window: 10, RouteLag: -1}, "fabric: invalid routing delay -1ns\nfabric: the window must be at least 65536 bytes, got 10"},
+		"window, routes": {Config{Window: 10, RouteLag: -1}, "fabric: invalid routing delay -1ns\nfabric: the TCP window must be at least 65536 bytes, got 10"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := New(c.cfg)
@@ -212,7 +212,7 @@ func TestHosts(t *testing.T) {
 		require.EqualError(t, err, `fabric: invalid host name "a": must be unique and not empty`)
 		_, err = w.AddHost("b", Radio{Name: "odd", Loss: 2}, Point{})
 		require.EqualError(t, err, "add host \"b\": fabric: radio \"odd\": the rate cannot be 0\n"+
-			"fabric: radio \"odd\": the loss cannot be 2\nfabric: radio \"odd\": the MTU cannot be 0\nfabric: radio \"odd\": the queue cannot be 0")
+			"fabric: radio \"odd\": the packet loss cannot be 2\nfabric: radio \"odd\": the MTU cannot be 0\nfabric: radio \"odd\": the queue size cannot be 0")
 
 		host, err := a.Host("10.0.0.9:80")
 		require.NoError(t, err)

@@ -147,9 +147,9 @@ func (r Radio) validate() error {
 	check(r.Overhead >= 0, "the overhead", r.Overhead)
 	check(r.Latency >= 0, "the latency", r.Latency)
 	check(r.Jitter >= 0, "the jitter", r.Jitter)
-	check(isShare(r.Loss), "the loss", r.Loss)
+	check(isShare(r.Loss), "the packet loss", r.Loss)
 	check(r.MTU >= minMTU, "the MTU", r.MTU)
-	check(r.Queue > 0, "the queue", r.Queue)
+	check(r.Queue > 0, "the queue size", r.Queue)
 	check(isShare(r.Duty), "the duty cycle", r.Duty)
 	return errors.Join(append(errs, r.Burst.validate())...)
 }

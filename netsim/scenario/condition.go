@@ -97,13 +97,13 @@ func (c Condition) Check() error {
 	alone, ofRelease := slices.Contains(plainEvents, c.Event), slices.Contains(releaseEvents, c.Event)
 	switch {
 	case !alone && !ofRelease:
-		return fmt.Errorf("unknown event %q: expected one of %s, or with a release one of %s", c.Event, strings.Join(plainEvents, ", "), strings.Join(releaseEvents, ", "))
+		return fmt.Errorf("unknown event %q: expected one of %s, or one of these followed by a release: %s", c.Event, strings.Join(plainEvents, ", "), strings.Join(releaseEvents, ", "))
 	case alone && c.Release != "":
 		return fmt.Errorf("event %q takes no release", c.Event)
 	case ofRelease && c.Release == "":
 		return fmt.Errorf("event %q needs a release, as in %s 1.1", c.Event, c.Event)
 	case c.Robot != "" && !c.IsPhase():
-		return fmt.Errorf("event %q applies to the whole swarm; the events of one robot are %s", c.Event, strings.Join(robotPhases, ", "))
+		return fmt.Errorf("event %q applies to the whole swarm; the events that can name a robot are %s", c.Event, strings.Join(robotPhases, ", "))
 	case c.Robot != "" && !manifest.ValidName(c.Robot):
 		return fmt.Errorf("invalid robot name %q", c.Robot)
 	case c.Delay < 0:

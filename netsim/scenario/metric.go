@@ -85,6 +85,6 @@ func (c *checker) planMetrics(path string, all []string) {
 
 func (c *checker) measured(path, name string) {
 	if !slices.ContainsFunc(c.s.Metrics, func(m Metric) bool { return m.Name == name }) {
-		c.fail(path, "no robot measures %q: list it under metrics", name)
+		c.fail(path, "no robot measures %q: list it under \"metrics\"", name)
 	}
 }

@@ -154,7 +154,7 @@ func (p *Pick) parseTerms(text string, words []string) error {
 func (t Term) check() error {
 	switch {
 	case !manifest.ValidName(t.Key) || (t.Value == "" && slices.Contains(grammar, t.Key)) || (t.Value != "" && !valuePattern.MatchString(t.Value)):
-		return fmt.Errorf("%q is not a name, a kind or label=value", t)
+		return fmt.Errorf("%q is not a name, a kind of machine or label=value", t)
 	case t.Value == "" && (t.Key == keyModel || t.Key == keyPhase || t.Key == keyGroup || t.Key == keyRunning):
 		return fmt.Errorf("%s= what?", t.Key)
 	case t.Key == keyPhase && !slices.Contains(robotPhases, t.Value) && t.Value != "idle":

@@ -98,7 +98,7 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 				maxTraceLineBytes>>10)
 		}
 		if cell := spreadsheetError.FindSubmatch(l); cell != nil { // it would be mistaken for a comment
-			return nil, line, fmt.Errorf("column 1 is %s: correct the formula, or widen the column", cell[1])
+			return nil, line, fmt.Errorf("column 1 contains the spreadsheet error %s: correct the formula, or widen the column", cell[1])
 		}
 	}
 	layout, body, skipped, err := findTraceLayout(text)
@@ -129,7 +129,7 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 			return nil, line, err
 		}
 		if track := trace[id]; len(track) > 0 && track[len(track)-1].At >= k.At {
-			return nil, line, fmt.Errorf("the time of %.40q does not increase: "+
+			return nil, line, fmt.Errorf("the time of robot %.40q does not increase: "+
 				"sort the rows by time and remove duplicates", id)
 		}
 		trace[id] = append(trace[id], k)
@@ -180,7 +180,7 @@ func (s *traceSet) project(p Point) (Point, error) {
 	d.X = math.Remainder(d.X, 360) * metresPerDegree * math.Cos(s.origin.Y*math.Pi/180)
 	d.Y *= metresPerDegree
 	if math.Hypot(d.X, d.Y) > maxTraceKilometres*1000 {
-		return d, fmt.Errorf("the position is more than %d km from the first one: "+
+		return d, fmt.Errorf("the position is more than %d km from the first position: "+
 			"remove rows without a GPS fix", maxTraceKilometres)
 	}
 	return d, nil

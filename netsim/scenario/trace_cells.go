@@ -54,7 +54,7 @@ func (c *traceCells) waypoint(row []string, line int) (id string, k Knot, err er
 		return "", k, fmt.Errorf("found %d columns: expected t,id,x,y or t,id,x,y,z", len(row))
 	}
 	if l.header != nil && len(row) > len(l.header) {
-		return "", k, fmt.Errorf("%d columns, but the header has %d: "+
+		return "", k, fmt.Errorf("the row has %d columns, but the header has %d: "+
 			"name every column, and quote cells that contain %q", len(row), len(l.header), l.delimiter)
 	}
 	for _, column := range []traceColumn{l.t, l.id, l.x, l.y} {
@@ -131,7 +131,7 @@ func (c *traceCells) time(text string) (time.Duration, error) {
 	scale := c.layout.t.scale
 	switch f *= cmp.Or(scale, 1); {
 	case f < 0:
-		return 0, fmt.Errorf("t %g is before the start", f)
+		return 0, fmt.Errorf("the time %g s is before the start of the run", f)
 	case scale == secondsPerDay && f > unixEpochDay*secondsPerDay:
 		f -= unixEpochDay * secondsPerDay
 	case f <= maxTraceValue:
@@ -150,7 +150,7 @@ func (c *traceCells) time(text string) (time.Duration, error) {
 
 func parseTimestamp(text string) (time.Duration, error) {
 	if minutesOnly.MatchString(text) {
-		return 0, fmt.Errorf("%q may be hours or minutes: write hh:mm:ss", text)
+		return 0, fmt.Errorf("the time %q could mean hh:mm or mm:ss: write hh:mm:ss", text)
 	}
 	t, err := time.Parse(time.RFC3339, text) // the common form, and much faster
 	if err != nil {

@@ -74,7 +74,7 @@ func (s *Scenario) Track(m Machine, trace Trace) (Track, error) {
 	case mob.Trace != "":
 		waypoints := trace[m.Name]
 		if len(waypoints) == 0 {
-			return Track{}, fmt.Errorf("%w: %s has no row for %s; its ids are %.100s",
+			return Track{}, fmt.Errorf("%w: %s has no row for %s; the IDs in the file are %.100s",
 				ErrScenario, mob.Trace, m.Name, strings.Join(slices.Sorted(maps.Keys(trace)), ", "))
 		}
 		return Track{waypoints: waypoints}, nil

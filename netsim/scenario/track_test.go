@@ -91,5 +91,5 @@ func TestTrace(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Point{6, 2, 3}, tr.At(1250*time.Millisecond))
 	_, err = s.Track(machines[3], trace)
-	require.ErrorContains(t, err, "scenario: walk.csv has no row for r-3; its ids are r-1")
+	require.ErrorContains(t, err, "scenario: walk.csv has no row for r-3; the IDs in the file are r-1")
 }

@@ -75,7 +75,7 @@ func (c *checker) head() {
 		c.fail("name", "invalid name %q: expected 1 to 32 characters from a-z 0-9 . - _", c.s.Name)
 	}
 	if strings.TrimSpace(c.s.About) == "" {
-		c.fail("about", "about is missing: describe the scenario in one sentence")
+		c.fail("about", "\"about\" is missing: describe the scenario in one sentence")
 	}
 	c.text("about", c.s.About, 300)
 }
@@ -103,14 +103,14 @@ func (c *checker) sizes() bool {
 		n, most int
 	}{{"fleet", len(c.s.Fleet), maxGroups}, {"releases", len(c.s.Releases), maxReleases}, {"story", len(c.s.Story), maxSteps}, {"faults", len(c.s.Faults), maxFaults}} {
 		if l.n > l.most {
-			c.fail(l.path, "%d %s: the limit is %d", l.n, l.path, l.most)
+			c.fail(l.path, "too many entries (%d) under %q: the limit is %d", l.n, l.path, l.most)
 		}
 	}
 	if len(c.s.Fleet) == 0 {
-		c.fail("fleet", "fleet is missing: define at least one group of robots")
+		c.fail("fleet", "\"fleet\" is missing: define at least one group of robots")
 	}
 	if len(c.s.Releases) == 0 {
-		c.fail("releases", "releases is missing: list at least the release that the robots start with")
+		c.fail("releases", "\"releases\" is missing: list at least the release that the robots start with")
 	}
 	if n := len(c.s.Operators); n < 1 || n > 2 {
 		c.fail("operators", "found %d operators: expected 1 or 2", n)
@@ -170,7 +170,7 @@ func (c *checker) fleet() {
 		}
 	}
 	if here == 0 && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Count < 1 }) { // an invalid count is already reported
-		c.fail("fleet", "every group is late: at least one group must be present at the start")
+		c.fail("fleet", "every group has \"late: true\": at least one group must be present at the start")
 	}
 	c.place("base.place", &c.s.Base.Place)
 }
@@ -192,7 +192,7 @@ func (c *checker) labels(path string, labels map[string]string, remove bool) {
 
 func (c *checker) place(path string, p *Place) {
 	if keys := setKeys(p); len(keys) > 1 {
-		c.fail(path, "%s: a group can have only one kind of place", strings.Join(keys, " and "))
+		c.fail(path, "%s: a group can have only one kind of placement", strings.Join(keys, " and "))
 	}
 }
 
@@ -206,7 +206,7 @@ func (c *checker) mobility(path string, m *Mobility) {
 		}
 	}
 	if a := c.s.World.Area; m.RandomWaypoint != nil && (a.X <= 0 || a.Y <= 0) {
-		c.fail(path+".random_waypoint", "random_waypoint requires world.area, the corner opposite [0, 0]")
+		c.fail(path+".random_waypoint", "random_waypoint requires world.area, the size of the area as [x, y] in metres")
 	}
 	if p := m.Patrol; p != nil && (len(p.Points) < 2 || len(slices.Compact(slices.Clone(p.Points))) < 2) {
 		c.fail(path+".patrol", "a patrol needs at least 2 different points")

@@ -26,28 +26,28 @@ func (c *checker) expect() {
 		if !known(name) {
 			c.fail(path, "unknown invariant %q: expected one of all, none%s", name, invariantNames())
 		} else if !slices.Equal(e.Safety, []string{"all"}) {
-			c.fail(path, "except requires safety: all")
+			c.fail(path, "\"except\" requires \"safety: all\"")
 		}
 	}
 	if e.ConvergeWithin > c.s.Duration {
-		c.fail("expect.converge_within", "%s is after the end of the run, at %s", strict.FormatDuration(e.ConvergeWithin), strict.FormatDuration(c.s.Duration))
+		c.fail("expect.converge_within", "%s is after the end of the run (%s)", strict.FormatDuration(e.ConvergeWithin), strict.FormatDuration(c.s.Duration))
 	}
 	seen := map[string]bool{}
 	for i, r := range e.Active {
 		path := fmt.Sprintf("expect.active[%d]", i)
 		component, _ := r.Split()
 		if r == "" || seen[component] {
-			c.fail(path, "active needs exactly one release for each component that it lists")
+			c.fail(path, "\"active\" needs exactly one release for each component that it lists")
 		}
 		if slices.Contains(e.Reverted, r) {
-			c.fail(path, "%s cannot be both active and reverted", r)
+			c.fail(path, "release %s cannot be under both \"active\" and \"reverted\"", r)
 		}
 		seen[component] = true
 	}
 	for i, r := range e.Reverted {
 		path := fmt.Sprintf("expect.reverted[%d]", i)
 		if c.first(r) || r == "" {
-			c.fail(path, "%q cannot be rolled back: expected a release other than the first of its component", string(r))
+			c.fail(path, "%q cannot be rolled back: name a release that has an earlier release of the same component", string(r))
 		}
 	}
 	if p := e.Untouched; p != nil {

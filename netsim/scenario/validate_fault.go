@@ -47,7 +47,7 @@ func (c *checker) timing(path string, f *Fault, a action) {
 	}
 	switch {
 	case len(starts) == 0:
-		c.fail(path, "the fault has no start: set one of at, from, every, when")
+		c.fail(path, "the fault has no start: set \"at\", \"from\", \"every\" or \"when\"")
 		return
 	case len(starts) > 1 && !slices.Equal(starts, []string{"from", "every"}):
 		c.fail(path+"."+starts[1], "%s: a fault can have only one start", strings.Join(starts, " and "))
@@ -61,7 +61,7 @@ func (c *checker) timing(path string, f *Fault, a action) {
 	if f.Every > 0 {
 		c.repeats(path, f)
 	} else if f.Jitter > 0 || f.Times > 0 {
-		c.fail(path, "jitter and times require every")
+		c.fail(path, "\"jitter\" and \"times\" require \"every\"")
 	}
 	switch {
 	case a.does == Moment && f.For > 0:
@@ -78,11 +78,11 @@ func (c *checker) repeats(path string, f *Fault) {
 	case first >= c.s.Duration:
 		c.fail(path+".every", "the first occurrence would be at %s, but the run ends at %s", strict.FormatDuration(first), strict.FormatDuration(c.s.Duration))
 	case f.Jitter >= f.Every:
-		c.fail(path+".jitter", "jitter (%s) must be less than every (%s), to keep the occurrences in order", strict.FormatDuration(f.Jitter), strict.FormatDuration(f.Every))
+		c.fail(path+".jitter", "\"jitter\" (%s) must be less than \"every\" (%s), to keep the occurrences in order", strict.FormatDuration(f.Jitter), strict.FormatDuration(f.Every))
 	case f.For > f.Every:
-		c.fail(path+".for", "for (%s) exceeds every (%s): the fault would start again before it ends", strict.FormatDuration(f.For), strict.FormatDuration(f.Every))
+		c.fail(path+".for", "\"for\" (%s) exceeds \"every\" (%s): the fault would start again before it ends", strict.FormatDuration(f.For), strict.FormatDuration(f.Every))
 	case (c.s.Duration-first)/f.Every >= maxOccurrences && f.Times == 0:
-		c.fail(path+".every", "every %s is too frequent for a run of %s", strict.FormatDuration(f.Every), strict.FormatDuration(c.s.Duration))
+		c.fail(path+".every", "repeating the fault every %s is too frequent for a run of %s", strict.FormatDuration(f.Every), strict.FormatDuration(c.s.Duration))
 	}
 }
 
@@ -91,13 +91,13 @@ func (c *checker) targets(path string, f *Fault, a action) {
 	none := a.pick == "none" || (f.Lie != nil && f.Lie.How == LieStranger)
 	switch {
 	case none && f.Pick != nil:
-		c.fail(path+".pick", "%s applies to the whole swarm: remove pick", a.key)
+		c.fail(path+".pick", "%s applies to the whole swarm: remove \"pick\"", a.key)
 	case none && f.Spread > 0:
-		c.fail(path+".spread", "%s applies to the whole swarm: remove spread", a.key)
+		c.fail(path+".spread", "%s applies to the whole swarm: remove \"spread\"", a.key)
 	case !none && (f.Pick == nil || f.Pick.IsZero()):
-		c.fail(path, "%s needs pick to select the machines", a.key)
+		c.fail(path, "%s needs \"pick\" to select the machines", a.key)
 	case f.Spread > 0 && f.Swizzle != nil:
-		c.fail(path+".spread", "swizzle does not support spread: use its gap setting")
+		c.fail(path+".spread", "\"swizzle\" does not support \"spread\": use its \"gap\" setting")
 	}
 }
 
@@ -126,7 +126,7 @@ func (c *checker) faultNet(path string, f *Fault) {
 	case f.Loss != nil:
 		rates["rate"] = &f.Loss.Rate
 		if f.Loss.Burst > 1 && f.Loss.Rate == Whole {
-			c.fail(path+".burst", "burst cannot be used with 100%% loss")
+			c.fail(path+".burst", "\"burst\" cannot be used with 100%% loss")
 		}
 	case f.Duplicate != nil:
 		rates["rate"] = &f.Duplicate.Rate
@@ -140,7 +140,7 @@ func (c *checker) faultNet(path string, f *Fault) {
 			c.fail(path+".factor", "a factor of 100%% has no effect")
 		}
 	case f.Delay != nil && f.Delay.Add == 0 && f.Delay.Jitter == 0:
-		c.fail(path, "the delay has no effect: set add or jitter")
+		c.fail(path, "the delay has no effect: set \"add\" or \"jitter\"")
 	case f.Lie != nil:
 		rates["rate"] = &f.Lie.Rate
 	case f.BadWrite != nil:
@@ -156,7 +156,7 @@ func (c *checker) faultNet(path string, f *Fault) {
 func (c *checker) partition(path string, p *Partition) {
 	keys := setKeys(p, "one_way")
 	if len(keys) != 1 {
-		c.fail(path, "a partition needs exactly one of shares, groups, x, y, circle")
+		c.fail(path, "a partition needs exactly one of the keys shares, groups, x, y, circle")
 		return
 	}
 	var sum int64
@@ -187,11 +187,11 @@ func (c *checker) faultNode(path string, f *Fault) {
 	case f.PowerCut != nil:
 		c.failPoint(path+".step", f.PowerCut.Step, f.Pick)
 	case f.Clock != nil && f.Clock.Jump == 0 && f.Clock.DriftPPM == 0:
-		c.fail(path, "the clock fault has no effect: set jump or drift_ppm")
+		c.fail(path, "the clock fault has no effect: set \"jump\" or \"drift_ppm\"")
 	case f.Clock != nil && f.Clock.DriftPPM == 0 && f.For > 0:
 		c.fail(path, "\"for\" requires drift_ppm: a clock jump is permanent")
 	case f.Move != nil && (f.Move.To == nil) == (f.Move.By == nil):
-		c.fail(path, "move needs exactly one of \"to\" and \"by\"")
+		c.fail(path, "\"move\" needs exactly one of \"to\" and \"by\"")
 	case f.Behave != nil && f.Behave.As.Model != "" && !c.hasModel(f.Behave.As.Model):
 		c.fail(path+".as", "no group has model %q", f.Behave.As.Model)
 	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil) && c.noRobot(f.Pick):
@@ -217,7 +217,7 @@ func (c *checker) failPoint(path, step string, whom *Pick) {
 	case step == "":
 		return
 	case c.noRobot(whom):
-		c.fail(path, "step applies only to robots, but %q is not a robot", whom.String())
+		c.fail(path, "\"step\" applies only to robots, but %q is not a robot", whom.String())
 		return
 	}
 	component, phase, _ := strings.Cut(step, "/")

@@ -28,7 +28,7 @@ func (c *checker) releases() {
 			c.fail(path+".shared", "%s is the first release of its component, so it has no previous release to share data with", r.Ref())
 		}
 		if seen[r.Component] && r.Installed {
-			c.fail(path+".installed", "only the first release of a component can be installed: list %s first, or ship it", r.Ref())
+			c.fail(path+".installed", "only the first release of a component can have \"installed: true\": list %s first, or ship it", r.Ref())
 		}
 		seen[r.Component] = true
 		c.variants(path, r)
@@ -67,12 +67,12 @@ func (c *checker) hasGroup(name string) bool {
 func (c *checker) references() {
 	strict.Each(c.s, func(path string, r *Ref) {
 		if *r != "" && !c.refs[*r] {
-			c.fail(path, "release %s is not listed under releases", *r)
+			c.fail(path, "release %s is not listed under \"releases\"", *r)
 		}
 	})
 	strict.Each(c.s, func(path string, w *Condition) {
 		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "release %s is not listed under releases", w.Release)
+			c.fail(path, "release %s is not listed under \"releases\"", w.Release)
 		}
 		switch {
 		case w.Robot == "" || c.kinds[w.Robot] == Robots:
@@ -84,7 +84,7 @@ func (c *checker) references() {
 	})
 	strict.Each(c.s, func(path string, w *Word) {
 		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "release %s is not listed under releases", w.Release)
+			c.fail(path, "release %s is not listed under \"releases\"", w.Release)
 		}
 	})
 	strict.Each(c.s, func(path string, p *Pick) { c.pick(path, p) })
@@ -99,7 +99,7 @@ func (c *checker) pick(path string, p *Pick) {
 		switch {
 		case t.Truth():
 			if t.Key == keyRunning && !c.refs[Ref(t.Value)] {
-				c.fail(path, "release %s is not listed under releases", t.Value)
+				c.fail(path, "release %s is not listed under \"releases\"", t.Value)
 				return
 			}
 		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
@@ -162,7 +162,7 @@ func (c *checker) labelled(p *Pick) bool {
 // requirePick checks that p is set.
 func (c *checker) requirePick(path string, p Pick) {
 	if p.IsZero() {
-		c.fail(path, "pick is missing: select at least one machine")
+		c.fail(path, "\"pick\" is missing: select at least one machine")
 	}
 }
 

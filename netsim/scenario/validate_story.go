@@ -36,7 +36,7 @@ func (c *checker) story() {
 	}
 	for i := range c.s.Fleet {
 		if g := &c.s.Fleet[i]; g.Late && !invited[g.Name] {
-			c.fail(fmt.Sprintf("fleet[%d].late", i), "group %s is late, but no step invites it", g.Name)
+			c.fail(fmt.Sprintf("fleet[%d].late", i), "group %s has \"late: true\", but no step invites it", g.Name)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (c *checker) failActionCount(path string, keys []string, choice string) {
 
 func (c *checker) inTime(path string, t time.Duration) {
 	if t >= c.s.Duration {
-		c.fail(path, "%s is not before the end of the run, at %s", strict.FormatDuration(t), strict.FormatDuration(c.s.Duration))
+		c.fail(path, "%s is not before the end of the run (%s)", strict.FormatDuration(t), strict.FormatDuration(c.s.Duration))
 	}
 }
 
@@ -76,7 +76,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	case step.Ship != nil:
 		c.ship(path+".ship", step.Ship)
 	case step.Publish != nil && *step.Publish == "":
-		c.fail(path+".publish", "publish needs a release")
+		c.fail(path+".publish", "\"publish\" needs a release")
 	case step.Skip != nil:
 		c.requirePick(path+".skip", *step.Skip)
 		if !step.Skip.Truth() {
@@ -88,7 +88,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		c.requirePick(path+".label.pick", step.Label.Pick)
 		c.requireStaticKind(path+".label.pick", step.Label.Pick, Robots)
 		if len(step.Label.Set) == 0 {
-			c.fail(path+".label", "label needs the labels to set")
+			c.fail(path+".label", "\"label\" needs the labels to set")
 		}
 		c.labels(path+".label.set", step.Label.Set, true)
 	case step.Invite != nil:
@@ -98,7 +98,7 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 
 func (c *checker) invite(path string, in *Invite, invited map[string]bool) {
 	if len(in.Groups) == 0 {
-		c.fail(path, "invite needs at least one group")
+		c.fail(path, "\"invite\" needs at least one group")
 	}
 	for i, name := range in.Groups {
 		gp := fmt.Sprintf("%s.groups[%d]", path, i)
@@ -122,7 +122,7 @@ const minPlanRate = 4 << 10
 func (c *checker) ship(path string, p *Ship) {
 	switch {
 	case p.Version == "":
-		c.fail(path+".version", "ship needs a version")
+		c.fail(path+".version", "\"ship\" needs a version")
 	case c.refs[p.Version] && c.first(p.Version):
 		c.fail(path+".version", "%s is the release that the robots start with: ship a later release", p.Version)
 	}
@@ -147,11 +147,11 @@ func (c *checker) ship(path string, p *Ship) {
 		c.fail(path+".silence_deadline", "silence_deadline %s must exceed healthy_deadline %s, or a robot that is rolling back would count as lost", strict.FormatDuration(p.SilenceDeadline), strict.FormatDuration(p.HealthyDeadline))
 	}
 	if len(p.Floors) > 8 {
-		c.fail(path+".floors", "too many floors (%d): the limit is 8", len(p.Floors))
+		c.fail(path+".floors", "too many entries (%d) under \"floors\": the limit is 8", len(p.Floors))
 	}
 	for i, f := range p.Floors {
 		if !manifest.ValidName(f.Label) || f.Value == "" || len(f.Value) > 64 {
-			c.fail(fmt.Sprintf("%s.floors[%d]", path, i), "a floor needs label, value and min_available")
+			c.fail(fmt.Sprintf("%s.floors[%d]", path, i), "each entry under \"floors\" needs \"label\", \"value\" and \"min_available\"")
 		}
 	}
 	if p.MaxRate > 0 && p.MaxRate < minPlanRate {
@@ -159,7 +159,7 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 	for i, name := range p.OnlyWhen {
 		if !slices.Contains([]string{"charging", "still", "idle"}, name) || slices.Contains(p.OnlyWhen[:i], name) {
-			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "expected charging, still or idle, each at most once")
+			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "expected \"charging\", \"still\" or \"idle\", each at most once")
 		}
 	}
 	c.planMetrics(path+".metrics", p.Metrics)

@@ -12,11 +12,11 @@ func (c *checker) world() {
 	}
 	switch {
 	case w.Routing == "star" && w.Hub == "":
-		c.fail("world.hub", "routing: star requires hub, the name of the central machine")
+		c.fail("world.hub", "\"routing: star\" requires \"hub\", the name of the central machine")
 	case w.Routing == "star" && c.kinds[w.Hub] == "":
 		c.fail("world.hub", "unknown machine %q", w.Hub)
 	case w.Routing != "star" && w.Hub != "":
-		c.fail("world.hub", "hub requires routing: star, but routing is %s", w.Routing)
+		c.fail("world.hub", "\"hub\" requires \"routing: star\", but routing is %s", w.Routing)
 	}
 	c.voters()
 	c.rates("base", c.s.Base.Radio, c.s.Base.Down)
@@ -46,7 +46,7 @@ func (c *checker) world() {
 
 func (c *checker) rates(path, radio string, down Rate) {
 	if down != 0 && slices.Contains([]string{"wifi-mesh", "tactical", "xbee-900"}, radio) {
-		c.fail(path+".down", "%s uses one channel for both directions: set its rate with \"up\" only", radio)
+		c.fail(path+".down", "radio %s uses one channel for both directions: set its rate with \"up\" only", radio)
 	}
 }
 

@@ -205,7 +205,7 @@ func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string
 		}
 	}
 	if out.Count() > 0 {
-		return fmt.Sprintf("rollout %d opened a batch for %v in %s, but these robots are not assigned to its stages", r.ID, out.All(), format.Stage(r))
+		return fmt.Sprintf("rollout %d opened a batch for the robots with IDs %v in %s, but these robots are not assigned to its stages", r.ID, out.All(), format.Stage(r))
 	}
 	return ""
 }

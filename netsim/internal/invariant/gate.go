@@ -44,7 +44,7 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 			bad++
 		case t.late:
 		case t.present && t.held >= reportDelay:
-			return fmt.Sprintf("%s has soaked for only %s of %s", t.robot, t.held, soak)
+			return fmt.Sprintf("%s has soaked for only %s of the required %s", t.robot, t.held, soak)
 		default:
 			bad++ // still on trial as far as the leader knows, or offline; at best it counts as lost
 		}

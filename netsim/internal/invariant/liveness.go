@@ -231,7 +231,7 @@ func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 		c.live.newest, c.live.moved = newest, now
 	}
 	if c.live.late.overdue("order", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
-		return []finding{newFinding("newest-order-at-last", "%v still do not have the newest state, %s, after %s", late, newest, within.order)}
+		return []finding{newFinding("newest-order-at-last", "the nodes %v still do not have the newest swarm state (%s) after %s", late, newest, within.order)}
 	}
 	return nil
 }

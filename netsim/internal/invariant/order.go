@@ -103,20 +103,20 @@ func (p *proof) check() error {
 	voters, parent := p.genesis.Order.Electorate, p.digest
 	proven := func(o *order.Order, c *order.Certificate, by *order.Electorate) error {
 		if c == nil {
-			return fmt.Errorf("%s has no certificate", o.Pointer())
+			return fmt.Errorf("state %s has no certificate", o.Pointer())
 		}
 		if s := &c.Statement; s.Order != o.Digest() || s.Generation != o.Generation || s.Index != o.Index || s.Swarm != o.Swarm {
-			return fmt.Errorf("the certificate of %s is for another state", o.Pointer())
+			return fmt.Errorf("the certificate of state %s is for another state", o.Pointer())
 		}
 		if n, q := signers(c, by), quorumOf(len(by.Voters)); n < q {
-			return fmt.Errorf("%s is signed by %d of %d voters, but the quorum is %d", o.Pointer(), n, len(by.Voters), q)
+			return fmt.Errorf("state %s is signed by %d of %d voters, but the quorum is %d", o.Pointer(), n, len(by.Voters), q)
 		}
 		return nil
 	}
 	for _, link := range p.chain {
 		o := link.Order
 		if o.Electorate.Version != voters.Version+1 || o.Parent != parent {
-			return fmt.Errorf("%s changes the voter set from version %d to %d out of sequence", o.Pointer(), voters.Version, o.Electorate.Version)
+			return fmt.Errorf("state %s changes the voter set from version %d to %d out of sequence", o.Pointer(), voters.Version, o.Electorate.Version)
 		}
 		for _, by := range []*order.Electorate{&voters, &o.Electorate} {
 			if err := proven(o, link.Certificate, by); err != nil {
@@ -130,9 +130,9 @@ func (p *proof) check() error {
 	case o.Index == 0 && o.Digest() == p.genesis.Order.Digest():
 		return nil
 	case !slices.Equal(o.Electorate.Voters, voters.Voters):
-		return fmt.Errorf("the voters of %s do not match the chain of voter changes", o.Pointer())
+		return fmt.Errorf("the voters of state %s do not match the chain of voter changes", o.Pointer())
 	case o.Parent != parent && o.Digest() != parent:
-		return fmt.Errorf("%s belongs to another chain of voter changes", o.Pointer())
+		return fmt.Errorf("state %s belongs to another chain of voter changes", o.Pointer())
 	}
 	return proven(o, p.newest.Certificate, &voters)
 }
@@ -149,7 +149,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	was, known := b.at[at]
 	switch {
 	case known && was.order != d.order:
-		findings = append(findings, newFinding("one-order", "%s: %s has state %s, but %s has %s", at, was.who, was.order.Short(), who, d.order.Short()))
+		findings = append(findings, newFinding("one-order", "two different swarm states at %s: %s has state %s, but %s has %s", at, was.who, was.order.Short(), who, d.order.Short()))
 	case known && was.state != d.state:
 		findings = append(findings, newFinding("one-leader", "%s: %s has certified state %s, but %s has %s: two commands at one log index", at, was.who, was.state.Short(), who, d.state.Short()))
 	case known:
@@ -200,7 +200,7 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 	if c == nil {
 		c = &rolloutHistory{id: r.ID, component: r.Component, replaces: b.replaces[r.Plan], generation: o.Generation, start: r.Start, voters: o.Electorate.Version}
 		if was := b.predecessor(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.ended(was, o) && c.replaces != was.id {
-			findings = append(findings, newFinding("one-active-rollout", "rollout %d appears at %s, but rollout %d, which was %s at %s, has not ended", r.ID, o.Pointer(), was.id, was.last.Rollout.Status, was.last.Pointer()))
+			findings = append(findings, newFinding("one-active-rollout", "rollout %d appears in state %s, but rollout %d has not ended (it was %s in state %s)", r.ID, o.Pointer(), was.id, was.last.Rollout.Status, was.last.Pointer()))
 		}
 		b.rollouts[r.ID] = c
 	}
@@ -212,10 +212,10 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 			continue
 		}
 		if id > r.ID && other.startedDuring(c) {
-			findings = append(findings, newFinding("one-active-rollout", "rollout %d is %s at %s, after rollout %d started at %d", r.ID, r.Status, o.Pointer(), id, other.start))
+			findings = append(findings, newFinding("one-active-rollout", "rollout %d is %s in state %s, after rollout %d started at log index %d", r.ID, r.Status, o.Pointer(), id, other.start))
 		}
 		if id < r.ID && c.startedDuring(other) {
-			findings = append(findings, newFinding("one-active-rollout", "rollout %d started at %d, but rollout %d was in progress at %d", r.ID, c.start, id, other.unfinished))
+			findings = append(findings, newFinding("one-active-rollout", "rollout %d started at log index %d, but rollout %d was still in progress at log index %d", r.ID, c.start, id, other.unfinished))
 		}
 	}
 	c.opened = c.opened.Union(r.Opened)

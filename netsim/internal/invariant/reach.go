@@ -65,7 +65,7 @@ func (c *Checker) withWeakLink(list []finding) []finding {
 	}
 	if near, far, loss := c.cfg.Network.Weakest(c.live.core[0].Host); loss >= weakLoss {
 		for i := range list {
-			list[i].detail += fmt.Sprintf("; the best link to %s is from %s and loses %.0f%% of its packets: if distance is the cause, move them closer, or add a base station between them", far, near, 100*loss)
+			list[i].detail += fmt.Sprintf("; the best link to %s is from %s and loses %.0f%% of its packets: if distance is the cause, move the two machines closer, or add a base station between them", far, near, 100*loss)
 		}
 	}
 	return list

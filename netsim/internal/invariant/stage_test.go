@@ -25,7 +25,7 @@ func TestUnearned(t *testing.T) {
 		"one failed":                  {[]robotResult{well, well, {robot: "f", activated: true, reverted: true, present: true}}, ""},
 		"two failed":                  {[]robotResult{well, well, {activated: true, reverted: true, present: true}, {activated: true, reverted: true, present: true}}, "2 of 4 robots did not keep"},
 		"went back after its soak":    {[]robotResult{well, with(func(x *robotResult) { x.reverted = true })}, ""},
-		"one too short":               {[]robotResult{well, with(func(x *robotResult) { x.held = 9 * time.Second })}, "soaked for only 9s of 10s"},
+		"one too short":               {[]robotResult{well, with(func(x *robotResult) { x.held = 9 * time.Second })}, "soaked for only 9s of the required 10s"},
 		"one has just committed":      {[]robotResult{well, well, with(func(x *robotResult) { x.held = 4 * time.Second })}, ""},
 		"two have just committed":     {[]robotResult{well, well, with(func(x *robotResult) { x.held = 1 }), with(func(x *robotResult) { x.held = 1 })}, "2 of 4 robots did not keep"},
 		"one too short, but off":      {[]robotResult{well, well, with(func(x *robotResult) { x.held, x.present = 9*time.Second, false })}, ""},

@@ -53,16 +53,16 @@ func (s *switching) forbidden() string {
 		return s.noVoter
 	}
 	if s.order.Quarantined(s.to.Digest) {
-		return "the release is blocked at " + s.order.Pointer().String()
+		return "the release is blocked in swarm state " + s.order.Pointer().String()
 	}
 	if r := s.rollout(); r != nil && !r.Status.Final() {
 		if r.Status == order.Running && r.Open.Has(int(s.me)) {
 			return ""
 		}
-		return fmt.Sprintf("rollout %d is %s at %s, and the robot is %sin the open batch", r.ID, r.Status, s.order.Pointer(), not(r.Open.Has(int(s.me))))
+		return fmt.Sprintf("rollout %d is %s in swarm state %s, and the robot is %sin the open batch", r.ID, r.Status, s.order.Pointer(), not(r.Open.Has(int(s.me))))
 	}
 	if c := s.order.Component(s.component); c == nil || c.Active.Digest != s.to.Digest {
-		return fmt.Sprintf("the release is neither active nor rolling out at %s", s.order.Pointer())
+		return fmt.Sprintf("the release is neither active nor rolling out in swarm state %s", s.order.Pointer())
 	}
 	return ""
 }
@@ -87,7 +87,7 @@ func (s *switching) ignoredHalt() string {
 		return s.stopped
 	}
 	if r := s.rollout(); r != nil && r.Status != order.Running && r.Status != order.Finished {
-		return fmt.Sprintf("rollout %d is %s at %s", r.ID, r.Status, s.order.Pointer())
+		return fmt.Sprintf("rollout %d is %s in swarm state %s", r.ID, r.Status, s.order.Pointer())
 	}
 	return ""
 }

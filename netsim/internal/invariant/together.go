@@ -65,7 +65,7 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	if len(late) == 0 || now-open >= half-reportDelay {
 		return ""
 	}
-	return fmt.Sprintf("%s activates %s, but %s, which must update together with it, was not able to", s.robot, s.to, strings.Join(late, ", "))
+	return fmt.Sprintf("%s activates %s, but other robots of its \"together\" group could not activate it: %s", s.robot, s.to, strings.Join(late, ", "))
 }
 
 // checkGroupsFollow checks the groups of robots that must switch together. After the first robot of
@@ -82,7 +82,7 @@ func (c *Checker) checkGroupsFollow(now time.Duration) (list []finding) {
 			case !goesOn || c.historyOf(q).release(g.release.Digest).activated || q.Robot.Starts() != starts || !q.Robot.Up() || !slices.Contains(c.live.core, q.Robot):
 				delete(g.due, q)
 			case now-g.began > within:
-				list = append(list, newFinding("in-step", "%s has not activated %s within %s of the first robot that it must update together with", q.Robot.Name, g.release, within))
+				list = append(list, newFinding("in-step", "%s has not activated %s, although the first robot of its \"together\" group did so more than %s ago", q.Robot.Name, g.release, within))
 				delete(g.due, q)
 			}
 		}

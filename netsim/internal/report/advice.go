@@ -176,7 +176,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	say(now.Robots > was.Robots, now.Robots < was.Robots, "the run ends with %d of %d robots updated instead of %d", now.Robots, now.For, was.Robots)
 	if now.Robots == was.Robots && now.Robots > 0 {
 		sooner("the last robot is updated", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
-		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once instead of %d", tried.OutOfService, r.OutOfService)
+		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "robots out of service at once: %d instead of %d", tried.OutOfService, r.OutOfService)
 	}
 	// If the last robot was offline and caught up later, no plan can speed it up. So also compare
 	// the end of the rollout.

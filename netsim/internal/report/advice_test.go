@@ -21,7 +21,7 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 	var b strings.Builder
 	r.textTried(&b)
 	require.Contains(t, b.String(), "advice: every change that helps also has a drawback; consider: batch: 1\n")
-	require.Regexp(t, `trade-off +batch: 1 → 1 out of service at once instead of 2; but the run violates .*done-means-done.*
+	require.Regexp(t, `trade-off +batch: 1 → robots out of service at once: 1 instead of 2; but the run violates .*done-means-done.*
   uncertain +batch: 1 → safe to leave after 20.0 s instead of 30.0 s, but not with every seed
 `, b.String())
 }

@@ -56,7 +56,7 @@ func hintStuckStep(notes []Note) []string {
 	var list []string
 	for _, machine := range slices.Sorted(maps.Keys(last)) {
 		if n := last[machine]; n.Kind == "step-failed" {
-			list = append(list, fmt.Sprintf("%s retried a step until %s without success: %s", machine, format.Seconds(n.At.Seconds()), n.Text))
+			list = append(list, fmt.Sprintf("%s retried a story step until %s without success: %s", machine, format.Seconds(n.At.Seconds()), n.Text))
 		}
 	}
 	return list
@@ -78,20 +78,20 @@ func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Du
 	if s := r.seedingOf(x.Release); s != nil && s.CutOff != nil && (s.Most < 1 || len(s.Stranded) > 0) {
 		return fmt.Sprintf("the laptop must stay within range of a robot until it has seeded %s: check the laptop's position, and the faults at %s", x.Release, format.Seconds(*s.CutOff))
 	} else if s != nil && len(s.Stranded) > 0 {
-		return fmt.Sprintf("the laptop must stay online longer, or return, to seed %s: to see how long, add {after: safe-to-leave %[1]s, leave: operator} to the story", x.Release)
+		return fmt.Sprintf("the laptop must stay online longer, or return, to seed %s: to see how long it is needed, add {after: safe-to-leave %[1]s, leave: operator} to the story", x.Release)
 	}
 	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != WhyOff }) {
 		return "" // a longer run would not switch them on
 	}
 	if p.Transfer.OnlyWhen&rollout.WhenCharging != 0 {
-		return fmt.Sprintf("robots download %s only while charging, but simulated robots never report charging: remove charging from only_when", x.Release)
+		return fmt.Sprintf("robots download %s only while charging, but simulated robots never report charging: remove \"charging\" from only_when", x.Release)
 	}
 	soak := SoakTime(p)
 	left := lasts.Seconds() - x.began()
 	if soak.Seconds() > left {
-		return fmt.Sprintf("the soak times exceed the duration: the rollout of %s had %s to run, but soak times and robot hours alone take %s; increase duration, or shorten them", x.Release, format.Seconds(left), format.Seconds(soak.Seconds()))
+		return fmt.Sprintf("the soak times exceed the duration: the rollout of %s had %s to run, but the plan needs %s for soaking alone; increase \"duration\", or shorten the soak times", x.Release, format.Seconds(left), format.Seconds(soak.Seconds()))
 	}
-	return fmt.Sprintf("%s was still in %s when the run ended at %s: increase duration to see the result", x.Release, x.Stage, format.Seconds(r.Virtual))
+	return fmt.Sprintf("%s was still in %s when the run ended at %s: increase \"duration\" to see the result", x.Release, x.Stage, format.Seconds(r.Virtual))
 }
 
 // SoakTime returns the total soak time of a plan, which is the minimum duration of its rollout.
@@ -150,7 +150,7 @@ func hintShortCanarySoak(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if late <= soak {
 		return ""
 	}
-	return fmt.Sprintf("canary soak too short: robots failed %s after activating %s, but the canaries soaked for only %s", format.Seconds(late), x.Release, format.Seconds(soak))
+	return fmt.Sprintf("canary soak too short: robots failed as late as %s after activating %s, but the canaries soaked for only %s", format.Seconds(late), x.Release, format.Seconds(soak))
 }
 
 // hintFullChannel reports the radio cell that was saturated for longest.
@@ -172,7 +172,7 @@ func hintFullChannel(r *Report) (list []string) {
 	// Changing the download order would not reduce the traffic.
 	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio reduces the airtime; set max_rate to leave bandwidth for the robots' own traffic"
 	if images < 50 {
-		cure = "the rest is Starling's control and gossip traffic, which a profile for slower links reduces"
+		cure = "the rest is Starling's control and gossip traffic; to reduce it, use a network profile for slower links"
 	}
 	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f%% busy for %s (peak %.0f%%); images were %d%% of the traffic: %s",
 		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))

@@ -73,7 +73,7 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 	if len(late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the rollout of %s continued without %s, which had not downloaded the image within --install-deadline %s; try %s, twice the time of the slowest robot",
+	return fmt.Sprintf("the rollout of %s continued without %s, which had not downloaded the image within --install-deadline %s; try %s, twice the update time of the slowest robot",
 		x.Release, format.Names(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
@@ -128,7 +128,7 @@ func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	}
 	text := fmt.Sprintf("the rollout of %s does not need to wait for %s: to continue immediately, use starling rollout skip", x.Release, format.Names(absent))
 	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
-		text += ", or set --install-deadline " + strict.FormatDuration(enough) + " (twice the time of the slowest other robot)"
+		text += ", or set --install-deadline " + strict.FormatDuration(enough) + " (twice the update time of the slowest other robot)"
 	}
 	return text
 }

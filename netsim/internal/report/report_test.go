@@ -146,14 +146,14 @@ func TestHints(t *testing.T) {
 	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "still in wave 1 when the run ended")
 	require.Empty(t, hintRunTooShort(r, x, p, time.Hour), "the run was over before its time")
 	p.Limit(rollout.Transfer{OnlyWhen: rollout.WhenCharging})
-	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "remove charging from only_when", "no duration is long enough")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "remove \"charging\" from only_when", "no duration is long enough")
 	require.Empty(t, hintWideFailure(r, x, p), "it was held in the canary stage")
 	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	x.Steps = append(x.Steps, Step{At: 100, Status: "reverting", Stage: "wave 1", Reason: "wave failed"})
 	x.Steps[1].Reason = ""
 	require.Contains(t, hintWideFailure(r, x, p), "failed in wave 1, after 3 of 4 robots had run it")
-	require.Contains(t, hintShortCanarySoak(r, x, p), "failed 6.0 s after activating")
+	require.Contains(t, hintShortCanarySoak(r, x, p), "failed as late as 6.0 s after activating")
 	p.CanaryGate.SoakSeconds = 6
 	require.Empty(t, hintShortCanarySoak(r, x, p))
 
@@ -168,7 +168,7 @@ func TestStuckStory(t *testing.T) {
 	n := func(at int, who, kind, text string) Note {
 		return Note{time.Duration(at) * time.Second, who, kind, text}
 	}
-	require.Equal(t, []string{"ana retried a step until 9.0 s without success: ship: refused"}, hintStuckStep([]Note{
+	require.Equal(t, []string{"ana retried a story step until 9.0 s without success: ship: refused"}, hintStuckStep([]Note{
 		n(1, "ana", "step", "publish"), n(2, "bo", "step-failed", "ship: off"), n(4, "bo", "step", "ship"), n(7, "ana", "step-failed", "ship: off"), n(9, "ana", "step-failed", "ship: refused"),
 	}))
 }
@@ -199,7 +199,7 @@ func TestHintOfWaitingInVain(t *testing.T) {
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
 	p := &rollout.Plan{InstallDeadlineSeconds: 300}
-	require.Equal(t, "the rollout of 1.1 does not need to wait for b: to continue immediately, use starling rollout skip, or set --install-deadline 2m (twice the time of the slowest other robot)", hintWaitedForOffline(r, x, p))
+	require.Equal(t, "the rollout of 1.1 does not need to wait for b: to continue immediately, use starling rollout skip, or set --install-deadline 2m (twice the update time of the slowest other robot)", hintWaitedForOffline(r, x, p))
 	r.Switches[0].At = 200
 	require.NotContains(t, hintWaitedForOffline(r, x, p), "--install-deadline", "one that is safe for the others would save little")
 	r.Switches[1].At = 390
@@ -212,7 +212,7 @@ func TestHintOfADeadlineThatIsTooShort(t *testing.T) {
 	r := &Report{Switches: []Switch{{130, "a", "1.1", Activated}, {290, "b", "1.1", Activated}}}
 	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{{At: 100, Open: []string{"a", "b"}}, {At: 160}}}
 	whole := map[string]float64{"a": 120, "b": 280}
-	require.Equal(t, "the rollout of 1.1 continued without b, which had not downloaded the image within --install-deadline 1m; try 7m, twice the time of the slowest robot",
+	require.Equal(t, "the rollout of 1.1 continued without b, which had not downloaded the image within --install-deadline 1m; try 7m, twice the update time of the slowest robot",
 		hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 60}, whole))
 	require.Empty(t, hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 600}, whole), "its batch ended for another reason")
 }

@@ -126,7 +126,7 @@ func (r *Report) textUnmet(b *strings.Builder) {
 	}
 	for i, l := range lines {
 		if i == shownBehind {
-			fmt.Fprintf(b, "NOT MET and %d more\n", len(lines)-i)
+			fmt.Fprintf(b, "NOT MET: %d more not shown\n", len(lines)-i)
 			break
 		}
 		switch who := robots[l]; len(who) {
