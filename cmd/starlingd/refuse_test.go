@@ -34,7 +34,7 @@ func TestAPortThatIsTaken(t *testing.T) {
 			require.Equal(t, 2, run([]string{"--config", file}, nil, &out, &errs))
 			require.Contains(t, errs.String(), "the port is in use by another process")
 			require.Contains(t, errs.String(), taken.Addr().String())
-			require.Contains(t, errs.String(), "hint: stop the other process, or set another port with listen:")
+			require.Contains(t, errs.String(), "hint: stop the other process, or set another port with \"listen\"")
 		})
 	}
 }

@@ -74,6 +74,7 @@ var frozenReasons = []rewording{
 
 	// Reasons in health reports, which the state quotes. Released builds match these texts.
 	reword(`its program keeps ending: `, "the program keeps exiting: "),
+	reword(`\bprogram ended: `, "program exited: "),
 	reword(`waits with fetching: `, "download paused: "),
 	reword(`nobody who is there has (\d+) of (?:its|the image's) (\d+) pieces`, "%s of %s parts of the image are not available from any online member"),
 	reword(`has changed its own image: `, "the program modified files of its release: "),

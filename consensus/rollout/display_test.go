@@ -56,6 +56,7 @@ func TestFrozenReasonsAreRewordedOnce(t *testing.T) {
 		{"(too few robots to show less than the limit)", "(too few robots to detect a change below the limit)"},
 		{"(that may well be chance)", "(not statistically significant)"},
 		{"robot 3: its program keeps ending: exit 1", "robot 3: the program keeps exiting: exit 1"},
+		{"program ended: exit status 3", "program exited: exit status 3"},
 		{"waits with fetching: nobody who is there has 3 of its 9 pieces", "download paused: 3 of 9 parts of the image are not available from any online member"},
 		{"has changed its own image: a", "the program modified files of its release: a"},
 		{"keeps files in its release's folder: a", "the program added files to its release directory: a"},

@@ -55,7 +55,7 @@ func allowTraversal(dir string, gid int) error {
 	}
 	for up := filepath.Dir(dir); err == nil && up != "/"; up = filepath.Dir(up) {
 		if info, err = os.Stat(up); err == nil && info.Mode().Perm()&0o001 == 0 {
-			err = fmt.Errorf("other users may not enter %s: set a socket path that all users can access, such as api: /run/starling.sock", up)
+			err = fmt.Errorf("other users may not enter %s: set a socket path that all users can access, such as \"api: /run/starling.sock\"", up)
 		}
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ func Spare(path string) string {
 func Listen(ctx context.Context, path string) (net.Listener, error) {
 	path = strings.TrimPrefix(path, "unix:")
 	if len(path) > maxSocketPath {
-		return nil, fmt.Errorf("api: the socket path is too long (%d bytes, the limit is %d): set a shorter path with api: in the configuration (%s)", len(path), maxSocketPath, path)
+		return nil, fmt.Errorf("api: the socket path is too long (%d bytes, the limit is %d): set a shorter path with \"api\" in the configuration (%s)", len(path), maxSocketPath, path)
 	}
 	if err := removeStaleSocket(ctx, path); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func removeStaleSocket(ctx context.Context, path string) error {
 	case err != nil:
 		return fmt.Errorf("api: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return fmt.Errorf("api: %s exists and is not a socket: move it, or set another path with api: in the configuration", path)
+		return fmt.Errorf("api: %s exists and is not a socket: move it, or set another path with \"api\" in the configuration", path)
 	}
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "unix", path)

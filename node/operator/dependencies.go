@@ -24,7 +24,7 @@ func DescribeNeed(t *trust.Set, n manifest.Need) string {
 	if version := needVersion(t, n); version != "" {
 		return n.Component + " " + version
 	}
-	return fmt.Sprintf("%s with counter %d", n.Component, n.Counter)
+	return fmt.Sprintf("%s with release counter %d", n.Component, n.Counter)
 }
 
 func needVersion(t *trust.Set, n manifest.Need) string {
@@ -157,7 +157,7 @@ func (s *unmetNeed) remedy(v *Operator) string {
 		return "install the Starling package on each robot and run it as a systemd service: sudo starling join FILE --service"
 	}
 	if s.need.Counter == 0 {
-		return "add the component under components in each robot's robot.yaml" + s.configHint
+		return "add the component under \"components\" in each robot's robot.yaml" + s.configHint
 	}
 	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)

@@ -39,18 +39,18 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 		return p.Warnings(v)
 	}
 	require.Subset(t, said(), []string{
-		"app 1.1 needs models with counter 21, and will not be installed on r05 r06 until that dependency is met; ship models first: starling ship PATH --component models --version V",
-		"app 1.1 needs models with counter 21, and cannot run on r07, where component models is not configured",
+		"app 1.1 needs models with release counter 21, and will not be installed on r05 r06 until that dependency is met; ship models first: starling ship PATH --component models --version V",
+		"app 1.1 needs models with release counter 21, and cannot run on r07, where component models is not configured",
 	})
 	v.Status.Components = []node.SwarmComponent{{Name: "models", Active: &node.ReleaseName{Version: "2.1", Counter: 21, Digest: manifest.Sum(nil)}}}
-	require.Contains(t, said(), "app 1.1 needs models with counter 21, and will not be installed on r05 r06 until that dependency has been updated there")
+	require.Contains(t, said(), "app 1.1 needs models with release counter 21, and will not be installed on r05 r06 until that dependency has been updated there")
 
 	// While another rollout delivers the dependency, this rollout would end before those robots can
 	// switch.
 	v.Status.Components, v.Status.Beside = nil, []node.RolloutView{{ID: 7, Component: "models", Release: node.ReleaseName{Counter: 21}}}
 	said()
 	err := checkNeedsDelivered(v, p)
-	require.ErrorContains(t, err, "app 1.1 needs models with counter 21, which rollout 7 has not installed on r05 r06 yet")
+	require.ErrorContains(t, err, "app 1.1 needs models with release counter 21, which rollout 7 has not installed on r05 r06 yet")
 	require.Equal(t, "use --only to select robots that have the dependency, or try again after: starling rollout wait 7", api.ProblemOf(err).Next)
 	v.Status.Beside = nil
 
@@ -61,7 +61,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	}
 	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
 	err = checkNeedsSatisfiable(v, p)
-	require.ErrorContains(t, err, "no robot can install app 1.1 now: the release needs models with counter 21, which is missing on r01 r02 r03")
+	require.ErrorContains(t, err, "no robot can install app 1.1 now: the release needs models with release counter 21, which is missing on r01 r02 r03")
 	require.Equal(t, "ship models first: starling ship PATH --component models --version V", api.ProblemOf(err).Next)
 }
 
@@ -81,7 +81,7 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 	divide(t, v, p, all)
 	require.NoError(t, checkNeedsSatisfiable(v, p))
 	require.False(t, p.Preview.Canaries.Has(5) || p.Preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
-	require.Contains(t, p.Warnings(v), "component app is not configured on r06 r07, which will delay the rollout; exclude these robots (--only, or variants), or add the component under components in each robot's robot.yaml")
+	require.Contains(t, p.Warnings(v), "component app is not configured on r06 r07, which will delay the rollout; exclude these robots (--only, or variants), or add the component under \"components\" in each robot's robot.yaml")
 	p.unmet = restrictToRobots(p.unmet, []string{"r01", "r07"})
 	require.Equal(t, []string{"r07"}, p.unmet[0].without, "the others do not take part")
 	require.Empty(t, restrictToRobots(p.unmet, []string{"r01"}))

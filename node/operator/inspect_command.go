@@ -22,9 +22,9 @@ func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, 
 		v.Run = []string{"run"}
 	}
 	if len(v.Run) == 0 {
-		w := bundle.Warning{Name: "variant " + v.Name, What: "has no command to run, so each robot's configuration must set run, unit, or driver: data (for files without a program)", Advice: "specify a command with --run COMMAND"}
+		w := bundle.Warning{Name: "variant " + v.Name, What: "has no command to run, so each robot's configuration must set \"run\", \"unit\", or \"driver: data\" (for files without a program)", Advice: "specify a command with --run COMMAND"}
 		if at := findByBaseName(found, "run"); strings.Count(at, "/") == 1 {
-			w.What, w.Advice = "has no command to run, and the file named run is in a subdirectory", "use --run "+human.ShellQuote(at)
+			w.What, w.Advice = "has no command to run, and the file named \"run\" is in a subdirectory", "use --run "+human.ShellQuote(at)
 		}
 		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
 			w.What, w.Advice = "has a compose file, but no command to run", "use --driver compose to ship the container images and run the compose file on robots"

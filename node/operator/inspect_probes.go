@@ -18,7 +18,7 @@ func inspectProbes(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.War
 	s, _ := manifest.ParseSettings(v.Settings) // empty, or checked by inspectSettings
 	for _, p := range s.Probes {
 		if s.Beside && len(p.Exec) == 0 {
-			odd = append(odd, bundle.Warning{Name: "probe " + p.Name, What: "may be satisfied by the previous container, which keeps running during a blue-green update (setting beside)",
+			odd = append(odd, bundle.Warning{Name: "probe " + p.Name, What: "may be satisfied by the previous container, which keeps running during a blue-green update (setting \"beside\")",
 				Advice: "use an exec probe, which runs in the new container"})
 		}
 	}

@@ -189,7 +189,7 @@ func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) e
 	}
 	on := strings.Join(names, ",")
 	return problem(api.Refused, fmt.Sprintf("ship a newer release, or run starling rollout start %s/%s --only %s and then starling rollback", component, release.Version, on),
-		"cannot roll back: %s installed %s before the swarm was re-bootstrapped, and the voters can only roll back a rollout that they know", on, release.Version)
+		"cannot roll back: %s installed %s before the swarm was re-bootstrapped, and the voters have no record of that rollout", on, release.Version)
 }
 
 // explainStillActive tries to improve the error of a failed attempt to roll back the rollout with

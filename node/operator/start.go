@@ -179,11 +179,11 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 		a := <-done
 		switch {
 		case a.err != nil && strings.Contains(api.ProblemOf(a.err).Reason, `unknown field "beside"`):
-			v.notify("no delta from %s, so robots download changed chunks in full: the local node is older than this command; restart the node", p.Plan.From.Version)
+			v.notify("no delta pack from %s, so robots download changed chunks in full: the local node is older than this command; restart the node", p.Plan.From.Version)
 		case a.err != nil:
-			v.notify("no delta from %s, so robots download changed chunks in full: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)
+			v.notify("no delta pack from %s, so robots download changed chunks in full: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)
 		case a.packs.Making:
-			v.notify("Building a delta from %s in the background; robots that are still downloading will use it", a.packs.From)
+			v.notify("Building a delta pack from %s in the background; robots that are still downloading will use it", a.packs.From)
 		default:
 			if words := formatPackSavings(a.packs); words != "" {
 				v.notify("%s", words)

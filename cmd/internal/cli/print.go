@@ -79,6 +79,13 @@ func (c *Env) Hint(format string, args ...any) {
 	}
 }
 
+// HintFor prints the next step of an explanation, unless no action is needed.
+func (c *Env) HintFor(x *node.Explanation) {
+	if x.Next != "" && x.Next != "nothing" { // nodes of all versions send this word
+		c.Hint("%s", x.Next)
+	}
+}
+
 // Note prints progress or a warning to standard error, unless --quiet is set.
 func (c *Env) Note(format string, args ...any) {
 	if !c.Quiet {
@@ -88,16 +95,19 @@ func (c *Env) Note(format string, args ...any) {
 
 // Table prints rows in aligned columns. The first row is the header.
 func (c *Env) Table(rows [][]string) {
-	w := tabwriter.NewWriter(c.Out, 0, 4, 3, ' ', 0)
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 4, 3, ' ', 0)
 	for _, r := range rows {
 		cells := make([]string, len(r))
 		for i, cell := range r {
 			cells[i] = human.Printable(cell)
 		}
-		fmt.Fprintln(w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
+		fmt.Fprintln(w, strings.Join(cells, "\t")) // an empty last cell needs its tab, or the column ends at this row
 	}
-	// A write error is ignored here, as in Print.
-	_ = w.Flush()
+	_ = w.Flush() // a strings.Builder never fails
+	for line := range strings.Lines(aligned.String()) {
+		fmt.Fprintln(c.Out, strings.TrimRight(line, " \n"))
+	}
 }
 
 // Color colors text if the output is a terminal. The meaning must not depend on the color.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,20 @@ func TestWordsForNumbers(t *testing.T) {
 	} {
 		require.Equal(t, c.want, c.got)
 	}
+}
+
+func TestTableStaysAlignedAfterAnEmptyLastCell(t *testing.T) {
+	var out strings.Builder
+	(&Env{Out: &out}).Table([][]string{{"REPORTED", "LABELS"}, {"-", ""}, {"1s ago", "a=b"}})
+	require.Equal(t, "REPORTED   LABELS\n-\n1s ago     a=b\n", out.String())
+}
+
+func TestNoHintIfNoActionIsNeeded(t *testing.T) {
+	var out strings.Builder
+	for _, next := range []string{"nothing", "", "starling watch"} {
+		(&Env{Out: &out}).HintFor(&node.Explanation{Next: next})
+	}
+	require.Equal(t, "hint: starling watch\n", out.String())
 }
 
 func TestUnknownRobotsAreNotCountedAsZero(t *testing.T) {

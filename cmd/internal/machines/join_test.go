@@ -36,7 +36,7 @@ func TestJoinLater(t *testing.T) {
 		})
 	}
 
-	require.Contains(t, r.Run("sudo starling join old.json --service --adopt nav.service"), "joins by itself")
+	require.Contains(t, r.Run("sudo starling join old.json --service --adopt nav.service"), "joins automatically")
 	statusShows("this machine has no network")
 	r.Address("10.77.0.11/24")
 	statusShows("then run on this robot: sudo starling join INVITE --service")

@@ -121,6 +121,12 @@ var fixedTexts = strings.NewReplacer(
 func Display(p *api.Problem) *api.Problem {
 	shown := *p
 	shown.Reason = fixedTexts.Replace(p.Reason)
+	if p.Reason == context.Canceled.Error() {
+		shown.Reason = "the command was interrupted"
+	}
+	if strings.HasSuffix(p.Next, "starling invite") { // the hint repeats the remedy in a refusal
+		shown.Reason = strings.TrimSuffix(shown.Reason, "; create a new invite with: starling invite")
+	}
 	return &shown
 }
 

@@ -84,7 +84,7 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 	default:
 		details := p.answer.Details
 		if p.answer.Until != "" {
-			details = append([]string{"until " + p.answer.Until}, details...)
+			details = append([]string{"waiting until " + p.answer.Until}, details...)
 		}
 		next := p.answer.Next
 		if next == "nothing" { // no action is needed

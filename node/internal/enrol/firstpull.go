@@ -41,8 +41,9 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 			continue
 		}
 		if err != nil {
-			jn.Log.Warn("roster not here yet, trying again", "err", err)
-			jn.setWaitReason("cannot download the swarm's metadata from any member: the operator's node " + rpc.WhyUnreachable(err))
+			why := "cannot download the swarm's metadata from any member: the operator's node " + rpc.WhyUnreachable(err)
+			jn.Log.Warn("roster not here yet, trying again", "err", err, "explanation", why)
+			jn.setWaitReason(why)
 		}
 		select {
 		case <-ctx.Done():

@@ -81,12 +81,14 @@ func (jn *Joiner) Join(ctx context.Context) error {
 			lastResponse = time.Now()
 		}
 		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop"
+		why := jn.describeWait(err)
+		explanation := why
 		if errors.Is(err, errWait) {
-			next = "bring an offline voter back online"
+			explanation, next = join.Wait.Text(), "bring an offline voter back online"
 		}
-		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "next", next)
+		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
-		jn.setWaitReason(jn.describeWait(err))
+		jn.setWaitReason(why)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -85,4 +85,4 @@ type Wait struct {
 
 // String returns the reason and the end condition. The text contains no times, so it stays the same
 // during the wait.
-func (w Wait) String() string { return w.Reason + "; until " + w.Until }
+func (w Wait) String() string { return w.Reason + "; waiting until " + w.Until }

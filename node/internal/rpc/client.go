@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"syscall"
 
@@ -105,6 +106,8 @@ func WhyUnreachable(err error) string {
 		return "is busy with other connections"
 	case errors.Is(err, p2p.ErrWrongKey):
 		return "responds with an unexpected key (another machine may have this address)"
+	case errors.As(err, new(*net.DNSError)):
+		return "cannot be found (its hostname does not resolve)"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "refuses the connection (Starling is not listening on that port)"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):

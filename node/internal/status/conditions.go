@@ -146,13 +146,13 @@ var Conditions = []Condition{
 	{
 		Code:   "no_network",
 		Cause:  "No network interface of this machine has a link and an address.",
-		Remedy: "Connect the machine. `silent` raises the alert.",
+		Remedy: "Connect the machine. The alert comes from the rule `silent`.",
 		warn:   func(c *localCheck) { c.warnNetwork(c.machine, c.status, c.warn) },
 	},
 	{
 		Code:   "alone",
 		Cause:  "No other member is reachable.",
-		Remedy: "Check the network and the firewall. `silent` raises the alert, unless the robots were shut down.",
+		Remedy: "Check the network and the firewall. The alert comes from the rule `silent`, unless the robots were shut down.",
 	},
 	{
 		Code: "no_leader", Rule: "quorum", Severity: Critical,
@@ -175,7 +175,7 @@ var Conditions = []Condition{
 		Remedy: "Switch on a voter. If too many voters are permanently lost, run `starling recover`.",
 		warn: func(c *localCheck) {
 			q := &c.status.Quorum
-			c.warn(c.View.Order != nil && !q.OK && !c.stillDiscovering(q), "no_quorum", noQuorumHint(c.status, c.status.Warnings), "no rollout can start or advance: %s", q.Text)
+			c.warn(c.View.Order != nil && !q.OK && !c.stillDiscovering(q), "no_quorum", noQuorumHint(c.status, c.status.Warnings), "%s, so no rollout can start or advance", q.Text)
 		},
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },
 	},
@@ -201,12 +201,12 @@ var Conditions = []Condition{
 	{
 		Code:   "rollout_waits",
 		Cause:  "A robot in the current batch is offline or lacks the component, or a wave is waiting for deferred robots.",
-		Remedy: "`starling rollout explain` shows the reasons. `rollout_stands` raises the alert if the wait lasts.",
+		Remedy: "`starling rollout explain` shows the reasons. If the wait lasts, the rule `rollout_stands` raises an alert.",
 	},
 	{
 		Code:   "watch_waits",
 		Cause:  "An updated robot became unreachable during its soak time.",
-		Remedy: "Switch the robot on. `rollout_stands` raises the alert if the wait lasts.",
+		Remedy: "Switch the robot on. If the wait lasts, the rule `rollout_stands` raises an alert.",
 	},
 	{
 		Code: "rollout_missing", Rule: "held", Severity: Warning, For: linger,
@@ -276,7 +276,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "robot_former_component", Rule: "node", Severity: Warning, For: settle,
-		Cause:  "A robot reports `former_component`.",
+		Cause:  "A robot still runs the program of a component that was removed or reconfigured.",
 		Remedy: "On that robot, restore the component, or run `starling program stop NAME`.",
 		find:   findFormerComponents,
 	},
@@ -416,7 +416,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "image_changed", Rule: "node", Severity: Warning, For: linger, scope: robotReports,
-		Cause:  "A program has modified the files of its release, so other robots cannot download them from there.",
+		Cause:  "A program has modified the files of its release, so other robots cannot download those files from this robot.",
 		Remedy: "Change the program to write to `$STARLING_DATA`.",
 	},
 	{
@@ -459,7 +459,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "name_taken", Rule: "node", Severity: Info,
-		Cause:  "A robot requested a name that another member has, within the last hour.",
+		Cause:  "Within the last hour, a robot requested the name of another member.",
 		Remedy: "Set `name` in its `robot.yaml`, and restart its node.",
 	},
 	{

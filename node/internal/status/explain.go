@@ -142,7 +142,7 @@ func (sn *Snapshot) explainComponents(v *verified.View, w *model.NodeView, main 
 	x.Code, x.Text, x.Next, x.Until = all[0].Code, all[0].Text, all[0].Next, all[0].Until
 	for _, other := range all[1:] {
 		if other.Until != "" {
-			other.Text += "; until " + other.Until
+			other.Text += "; waiting until " + other.Until
 		}
 		x.Details = append(x.Details, other.Text)
 	}
@@ -230,19 +230,19 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	switch phase := rep.Phase; {
 	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial.String() && phase != member.Reverting.String() &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
-		code, next := "ill", unhealthyHint(v.Order, name, running(rep))
+		code, next := "ill", unhealthyHint(v.Order, w.ID, name, running(rep))
 		if rep.Result == member.Failed.String() && !unhealthy(rep) { // both releases fail
 			code, next = "failed", repairHint(w.ID, open)
 		}
 		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
-		explainAs(x, "ill", unhealthyHint(v.Order, name, running(rep)), "%s runs %s and is unhealthy%s", w.ID, rep.Running, because)
+		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s runs %s and is unhealthy%s", w.ID, rep.Running, because)
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", logsHint(name), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", logsHint(w.ID), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand):
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():

@@ -29,7 +29,7 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 		}
 	}
 	if w := sn.waitOf(v, r.Component); w.Reason != "" {
-		out = append(out, "waiting: "+w.String())
+		out = append(out, w.String())
 	}
 	if t := sn.PlanLimits; t != nil {
 		out = append(out, t.Text)
@@ -127,7 +127,7 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 		text += fmt.Sprintf("; total soak time %s of %s", seconds(int64(sum)), seconds(int64(g.ExposureSeconds)))
 	}
 	if p.Choice.InUse {
-		text += "; only time in use counts"
+		text += "; only the time in which a robot is working counts"
 	}
 	return text
 }

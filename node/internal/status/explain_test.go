@@ -112,7 +112,7 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 	n.explainNode(v, w, x)
 	require.Equal(t, "app: r01 has 1.0.0 installed, but the program is crash-looping", x.Text)
 	require.Empty(t, x.Until)
-	require.Equal(t, []string{waiting + "; until " + until}, x.Details)
+	require.Equal(t, []string{waiting + "; waiting until " + until}, x.Details)
 }
 
 func TestNextIsSaidForEveryStatus(t *testing.T) {

@@ -111,22 +111,23 @@ func furtherRollbackHint(o *order.Order) string {
 }
 
 // unhealthyHint returns the next step for a release that is unhealthy on a robot.
-func unhealthyHint(o *order.Order, component string, d manifest.Digest) string {
+func unhealthyHint(o *order.Order, robot member.ID, component string, d manifest.Digest) string {
 	r, c := o.Rollout, o.Component(component)
+	repair := fmt.Sprintf("find the cause (starling logs %s) and repair the robot; if the release is at fault, ", robot)
 	switch {
 	case r != nil && r.Release.Digest == d && r.Status == order.Running:
-		return fmt.Sprintf("to roll back: starling rollout rollback %d", r.ID)
+		return repair + fmt.Sprintf("run: starling rollout rollback %d", r.ID)
 	case r != nil && r.Release.Digest == d && !r.Status.Final():
 		return rolloutHint(r)
 	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
-		return "to roll back: starling rollback --to " + c.Previous.Version
+		return repair + "run: starling rollback --to " + c.Previous.Version
 	}
-	return logsHint(component)
+	return repair + "ship a fix: starling ship PATH --version V"
 }
 
-// logsHint describes where to find the output of a component that has failed on a robot.
-func logsHint(component string) string {
-	return "read the program's output (starling logs ROBOT, or slots/" + component + "/log in the node's directory, or the journal), then ship a fix: starling ship PATH --version V"
+// logsHint returns the next step for a release that has failed on a robot and is no longer its target.
+func logsHint(robot member.ID) string {
+	return "read the program's output (starling logs " + string(robot) + "), then ship a fix: starling ship PATH --version V"
 }
 
 // repairHint returns the next step for a robot on which a release has failed for what may be a local

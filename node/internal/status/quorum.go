@@ -43,15 +43,19 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	q.Need = order.Quorum(len(q.Voters))
 	q.OK = q.Alive >= q.Need
 	q.Term = sn.Term
+	voters := "voters"
+	if len(q.Voters) == 1 {
+		voters = "voter"
+	}
 	switch {
 	case sn.stillDiscovering(&q):
 		q.Text = fmt.Sprintf("%d of %d voters seen so far; this node has just started", q.Alive, len(q.Voters))
 	case !q.OK:
 		q.Text = fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed (%s unreachable)", q.Alive, len(q.Voters), q.Need, strings.Join(off, ", "))
 	case q.Leader == "":
-		q.Text = fmt.Sprintf("%d of %d voters online, no leader yet", q.Alive, len(q.Voters))
+		q.Text = fmt.Sprintf("%d of %d %s online, no leader yet", q.Alive, len(q.Voters), voters)
 	default:
-		q.Text = fmt.Sprintf("%d of %d voters online, leader %s", q.Alive, len(q.Voters), q.Leader)
+		q.Text = fmt.Sprintf("%d of %d %s online, leader %s", q.Alive, len(q.Voters), voters, q.Leader)
 	}
 	return q
 }

@@ -89,7 +89,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 func batchWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
 	return model.Wait{
 		Reason: fmt.Sprintf("batch %d is updating (%s)", r.Batch, nameList(model.MemberNames(v, r.Open))),
-		Until: fmt.Sprintf("each robot has been healthy for %s; a robot that has not activated the release within %s is deferred",
+		Until: fmt.Sprintf("each robot has been healthy for %s (a robot that has not activated the release within %s is deferred)",
 			duration(uint64(p.MinHealthySeconds)), duration(uint64(p.InstallDeadlineSeconds))),
 	}
 }
@@ -131,7 +131,7 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 		w.Until += ", and the total over all robots has reached " + duration(g.ExposureSeconds)
 	}
 	if p.Choice.InUse {
-		w.Until += ", counting only time in use"
+		w.Until += ", counting only the time in which a robot is working"
 	}
 	if steady && left > 0 {
 		w.Ends = sn.Now.Add(left).UTC().Truncate(time.Second)
@@ -208,14 +208,14 @@ func (sn *Snapshot) blockedWait(v *verified.View, component string, locked, stop
 // describeTurns names the voter that is switching and those that come next. Their order is not fixed:
 // the first voter to repeat its request gets the next turn.
 func describeTurns(switching, waiting []string) string {
-	text := oneAtATime + " to keep the quorum; "
+	turns := "next: " + nameList(waiting)
 	if len(switching) > 0 {
-		text += "now: " + nameList(switching) + "; "
+		turns = nameList(switching) + " now, then " + nameList(waiting)
 	}
 	if len(waiting) > 1 {
-		return text + "next, in any order: " + nameList(waiting)
+		turns += " in any order"
 	}
-	return text + "next: " + nameList(waiting)
+	return oneAtATime + " to keep the quorum (" + turns + ")"
 }
 
 // takesTurns reports whether a robot must wait for the other voters before it switches.
@@ -256,23 +256,23 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 	case "stopped":
 		return "the program is started, or the robot reboots"
 	case "deferred":
-		return "the cause is resolved; the robot then continues automatically"
+		return "this cause is resolved (the robot then continues automatically)"
 	case "fetch_waits":
-		return "the cause is resolved; the download then continues automatically"
+		return "this cause is resolved (the download then continues automatically)"
 	case "gathering":
 		return "the other robots are ready, or are deferred"
 	case "armed":
-		return "a voter grants permission; the robot retries at least once a minute"
+		return "a voter grants permission (the robot retries at least once a minute)"
 	case "batch_not_open":
 		if r := plans.OpenRollout(v); r != nil {
 			if wait := sn.rolloutWait(v, r); wait.Reason != "" {
-				return "its batch starts; the rollout is currently waiting: " + wait.String()
+				return "its batch starts. State of the rollout: " + wait.String()
 			}
 		}
 		return "its batch starts"
 	case "trial":
 		if p != nil && w.Runs(p.Component, p.Release.Digest) {
-			return fmt.Sprintf("the program has been healthy for %s; otherwise the robot rolls back within %s",
+			return fmt.Sprintf("the program has been healthy for %s (otherwise the robot rolls back within %s)",
 				duration(uint64(p.MinHealthySeconds)), duration(uint64(p.HealthyDeadlineSeconds)))
 		}
 		return "the program has passed or failed its health check"

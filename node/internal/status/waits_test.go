@@ -60,17 +60,17 @@ func TestWaveOfDeferredRobotsDoesNotWaitForSoakTime(t *testing.T) {
 	f.Plans = map[manifest.Digest]*rollout.Plan{r.Plan: {WaveGate: rollout.Gate{SoakSeconds: 1800}}}
 	f.report(1, member.ProgramRunning, committedOn(release11))
 	f.report(2, member.ProgramRunning, committedOn(release10))
-	require.Contains(t, f.waits(f.View)[0].String(), "no robot of this stage has updated yet; until a deferred robot is ready")
+	require.Contains(t, f.waits(f.View)[0].String(), "no robot of this stage has updated yet; waiting until a deferred robot is ready")
 }
 
 func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
 	f := newFleet(order.Reverted, order.Done)
 	f.report(1, member.ProgramRunning, committedOn(release11))
 	f.report(2, member.ProgramRunning, committedOn(release11))
-	require.Equal(t, "voters update one at a time to keep the quorum; next, in any order: r01, r02", f.waits(f.View)[0].Reason)
+	require.Equal(t, "voters update one at a time to keep the quorum (next: r01, r02 in any order)", f.waits(f.View)[0].Reason)
 
 	f.report(2, member.ProgramStarting, member.Health{Release: release10, Running: release10, Phase: member.Trial})
-	require.Equal(t, "voters update one at a time to keep the quorum; now: r02; next: r01", f.waits(f.View)[0].Reason)
+	require.Equal(t, "voters update one at a time to keep the quorum (r02 now, then r01)", f.waits(f.View)[0].Reason)
 	x := f.explain(t, "r01")
 	require.Equal(t, "r01 is waiting to update to 1.0.0: voters update one at a time, and r02 is updating now", x.Text)
 	require.Contains(t, x.Until, "r02 has passed or failed its health check")
@@ -79,7 +79,7 @@ func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
 	locked.Held = true
 	f.report(1, member.ProgramRunning, locked)
 	f.report(2, member.ProgramRunning, committedOn(release10))
-	require.Equal(t, "the update lock is locked on r01; until the lock is released", f.waits(f.View)[0].String())
+	require.Equal(t, "the update lock is locked on r01; waiting until the lock is released", f.waits(f.View)[0].String())
 
 	f.report(1, member.ProgramRunning, committedOn(release10))
 	require.Empty(t, f.waits(f.View))
@@ -94,29 +94,29 @@ func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
 			t.Helper()
 			w := f.waits(f.View)[0]
 			require.Equal(t, want, w.String())
-			require.Contains(t, f.explain(t, "").Details, "waiting: "+want)
+			require.Contains(t, f.explain(t, "").Details, want)
 			return w
 		}
-		waits("batch 1 is updating (r01, r02); until each robot has been healthy for 1m; a robot that has not activated the release within 30m is deferred")
+		waits("batch 1 is updating (r01, r02); waiting until each robot has been healthy for 1m (a robot that has not activated the release within 30m is deferred)")
 
 		r.Open = nil
 		soaking := committedOn(release11)
 		soaking.Healthy = 100
 		f.report(1, member.ProgramRunning, soaking)
 		f.report(2, member.ProgramRunning, member.Health{Release: release11, Running: release10, Phase: member.Staged, Result: member.Deferred})
-		const soak = "canary soak; until each updated robot has been healthy for 10m"
+		const soak = "canary soak; waiting until each updated robot has been healthy for 10m"
 		require.Equal(t, 500*time.Second, waits(soak).Ends.Sub(f.Now))
 		f.report(1, member.ProgramStopped, soaking)
 		require.Zero(t, waits(soak).Ends, "a stopped program gains no soak time")
 
 		soaking.Healthy = 600
 		f.report(1, member.ProgramRunning, soaking)
-		waits("deferred: r02; until the deferred robots are ready, the plan expires, or an operator runs: starling rollout skip ROBOT")
+		waits("deferred: r02; waiting until the deferred robots are ready, the plan expires, or an operator runs: starling rollout skip ROBOT")
 
 		r.Status = order.Held
-		waits("the rollout is held; until an operator resumes it or rolls it back")
+		waits("the rollout is held; waiting until an operator resumes it or rolls it back")
 		delete(f.Members, 2)
-		waits("no quorum: 1 of 2 voters reachable, 2 needed; until enough voters are online")
+		waits("no quorum: 1 of 2 voters reachable, 2 needed; waiting until enough voters are online")
 	})
 }
 
@@ -132,6 +132,8 @@ func TestInstalledIsNotRunning(t *testing.T) {
 	f.report(1, member.ProgramCrashLooping, looping)
 	require.Equal(t, []int{0, 0, 1, 1}, counts())
 	require.Regexp(t, `^r01 has \w+ installed, but the program is crash-looping: exit status 9$`, f.explain(t, "r01").Text)
+
+	require.Contains(t, f.explain(t, "r01").Next, "(starling logs r01) and repair the robot")
 
 	f.report(1, member.ProgramDown, member.Health{Release: release11, Running: release10, Phase: member.Reverted, Result: member.Failed, Reason: "exit status 42"})
 	x := f.explain(t, "r01")
@@ -218,7 +220,7 @@ func TestRollbackNamesBlockedRobotsAndItsDeadline(t *testing.T) {
 	f.report(1, member.ProgramRunning, locked)
 	f.report(2, member.ProgramStopped, stopped)
 	require.Equal(t, "the update lock is locked on r01, and the program was stopped manually on r02; "+
-		"until the lock is released, and the program is started, or the rollback has lasted 30m (these robots then roll back later)",
+		"waiting until the lock is released, and the program is started, or the rollback has lasted 30m (these robots then roll back later)",
 		f.Status(&Machine{}).Waits[0].String())
 }
 

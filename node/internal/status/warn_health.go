@@ -133,7 +133,7 @@ func findFailingProgram(c *check) {
 			return
 		}
 		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), model.DisplayReason(cmp.Or(r.ProgramCause, r.Reason))
-		d := alert.Description{Next: unhealthyHint(c.Order, r.Component, running(r)), Over: programRecovered(robot, r)}
+		d := alert.Description{Next: unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
 		switch c.condition.Code {
 		case "program_down":
 			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause with: starling logs "+robot

@@ -73,7 +73,7 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	text := ""
 	for _, why := range all { // in the order of the addresses, each reason once
 		if tried[why] > 0 {
-			text += fmt.Sprintf("; %d of %d known addresses: %s", tried[why], len(all), why)
+			text += fmt.Sprintf("; at %d of %d known addresses, the machine %s", tried[why], len(all), why)
 			tried[why] = 0
 		}
 	}

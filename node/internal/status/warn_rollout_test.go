@@ -56,13 +56,13 @@ func TestWhoIsNotWellIsAWarning(t *testing.T) {
 		change func(*order.Order)
 		next   string
 	}{
-		"on its way":         {clustertest.InStage(order.Running, order.Wave, "", 1), "to roll back: starling rollout rollback 4"},
+		"on its way":         {clustertest.InStage(order.Running, order.Wave, "", 1), repairR01 + "run: starling rollout rollback 4"},
 		"held":               {clustertest.InStage(order.Held, order.Wave, "", 1), "to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
 		"going back already": {clustertest.InStage(order.RollingOff, order.Wave, "", 1), "the robots roll back one after another; to follow the progress, run: starling watch"},
 		"active": {func(o *order.Order) {
 			o.Components[0].Active, o.Components[0].Previous = clustertest.Ref("1.1.0", 1), clustertest.Ref("1.0.0", 1)
-		}, "to roll back: starling rollback --to 1.0.0"},
-		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, logsHint("app")},
+		}, repairR01 + "run: starling rollback --to 1.0.0"},
+		"nothing before it": {func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }, repairR01 + "ship a fix: starling ship PATH --version V"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := found("ill", clustertest.View(1, tt.change).Order, all)
@@ -93,6 +93,9 @@ func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 		"find the cause with: starling logs r03; after repairing the robot: starling node retry r03; if the release is at fault: starling ship PATH --version V"}, got)
 }
 
+// repairR01 starts the hint for a program that fails on r01.
+const repairR01 = "find the cause (starling logs r01) and repair the robot; if the release is at fault, "
+
 // Each failing component gets its own warning, because the causes are independent.
 func TestEachComponentIsWarnedOf(t *testing.T) {
 	both := func(reason string) []model.ReportView {
@@ -104,8 +107,8 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.1.0", 1) }).Order
 	got := found("ill", o, []model.NodeView{{ID: "r01", State: "alive", Reports: both("no fix")}, {ID: "r02", State: "alive", Reports: both("no camera")}})
 	require.Equal(t, warned{
-		"ill: app 1.1.0 is unhealthy on r01: no fix; also affected: r02 → " + logsHint("app"),
-		"ill: maps 1.1.0 is unhealthy on r01: no map; also affected: r02 → " + logsHint("maps"),
+		"ill: app 1.1.0 is unhealthy on r01: no fix; also affected: r02 → " + repairR01 + "ship a fix: starling ship PATH --version V",
+		"ill: maps 1.1.0 is unhealthy on r01: no map; also affected: r02 → " + repairR01 + "ship a fix: starling ship PATH --version V",
 	}, got)
 }
 

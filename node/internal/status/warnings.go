@@ -68,7 +68,7 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	const renew = "on the operator's laptop, run: starling key renew"
 	left, owners := v.Trust.Expires().Sub(v.Now()), v.Trust.OwnerExpires().Sub(v.Now())
 	warn(left <= 0, "trust_expired", renew, "the trust metadata has expired: rollouts still work, but robots cannot verify that their metadata is the newest")
-	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %s (the part signed by the owner key in %s)", wholeDays(left), wholeDays(owners))
+	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %s (the part signed by the owner key expires in %s)", wholeDays(left), wholeDays(owners))
 	if err := v.CheckClock(); sn.OperatorNode && err != nil {
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if the clock is correct, run: starling key renew --today "+sn.Now.Format(time.DateOnly),
 			"%s, so this node cannot create invites or bootstrap the swarm", strings.TrimPrefix(err.Error(), "node: "))
@@ -161,7 +161,7 @@ func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 		"a program on %s writes files into its release directory (%s); the next release discards these files", keeps, which)
 	changed, what := sn.robotsReporting(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
 	warn(changed != "", "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
-		"a program on %s has modified files of its release (%s), so other robots cannot download these files from there", changed, what)
+		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", changed, what)
 }
 
 // robotsReporting finds the health reports that meet two conditions: the reason starts with the

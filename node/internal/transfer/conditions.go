@@ -69,6 +69,8 @@ func (c *conditions) unmet(need []model.Condition, now time.Time, closed string)
 		case name == model.Idle && closed != "":
 			out = append(out, "not idle ("+closed+")")
 		case name == model.Idle || w.holds && known:
+		case known && name == model.Still:
+			out = append(out, "the robot is moving")
 		case known:
 			out = append(out, "not "+string(name))
 		case !slices.Contains(unreported, string(name)):

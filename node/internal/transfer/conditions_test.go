@@ -22,7 +22,7 @@ func TestWhatConditionsLack(t *testing.T) {
 		"nothing is needed":     {nil, nil, "app: in the air", now, ""},
 		"nobody says":           {[]model.Condition{model.Charging}, nil, "", now, "unset condition: charging"},
 		"said yes":              {[]model.Condition{model.Charging}, map[model.Condition]bool{model.Charging: true}, "", now, ""},
-		"said no":               {[]model.Condition{model.Charging, model.Still}, map[model.Condition]bool{model.Charging: true, model.Still: false}, "", now, "not still"},
+		"said no":               {[]model.Condition{model.Charging, model.Still}, map[model.Condition]bool{model.Charging: true, model.Still: false}, "", now, "the robot is moving"},
 		"the word has expired":  {[]model.Condition{model.Still}, map[model.Condition]bool{model.Still: true}, "", later, "unset condition: still"},
 		"a gate is closed":      {[]model.Condition{model.Idle}, nil, "app: in the air", now, "not idle (app: in the air)"},
 		"all gates are open":    {[]model.Condition{model.Idle}, nil, "", now, ""},

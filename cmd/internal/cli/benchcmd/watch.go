@@ -85,7 +85,7 @@ func (b *benchRun) observeInstall(ctx context.Context, again string) error {
 // the end of the rollout, because the rollout ends as soon as the robots start their trial of that
 // release. The plan's deadlines do not apply to this trial.
 func (b *benchRun) observeRollback(ctx context.Context) error {
-	b.c.Note("Waiting for the bench robots to stay healthy on %s for min_healthy (1m unless set in robot.yaml)", b.plan.From.Version)
+	b.c.Note("Waiting for the bench robots to stay healthy on %s for the time in \"min_healthy\" (robot.yaml, default 1m)", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
 	return b.observeSwitch(ctx, b.plan.From, "rolled back to "+b.plan.From.Version, time.Time{}, bench.RollbackTime, false, over)
 }

@@ -69,7 +69,7 @@ and directories. If the test fails, the last lines of the program's output are
 shown.
 
 All copies of the program share this machine. If only one copy keeps running in
-two attempts, the program probably needs a fixed port, a device or a lockfile.
+two attempts, the program probably needs a fixed port, a device or a file lock.
 The test then continues with one robot.
 
 --delay and --loss emulate a poor network. The programs then run in an isolated

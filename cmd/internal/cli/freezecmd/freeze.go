@@ -36,9 +36,10 @@ A freeze is NOT a safety function and does not replace an emergency stop button.
 Motors and programs keep running. To roll back a release, use "starling
 rollback", which also works during a freeze.
 
---prepare writes a freeze file for a USB drive, with a signed freeze for each
-day of the next year. Anyone who has the file can freeze updates from any robot
-with --from, without a key or passphrase. The file allows nothing else.`,
+--prepare writes a freeze file for a USB drive, and does not freeze updates. The
+file holds freeze commands that are signed in advance, and is valid for a year.
+Anyone who has the file can freeze updates from any robot with --from, without a
+key or passphrase. The file allows nothing else.`,
 		Example: `  starling freeze --reason "smoke in hall 2"
   starling freeze --clear
   sudo starling freeze --from /media/stick/freeze.json`,
@@ -63,7 +64,7 @@ with --from, without a key or passphrase. The file allows nothing else.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to show with the freeze, at most 100 bytes")
 	cmd.Flags().BoolVar(&clear, "clear", false, "clear the freeze, so that updates resume")
-	cmd.Flags().StringVar(&prepare, "prepare", "", "write a year of pre-signed freezes to `file`, without freezing now")
+	cmd.Flags().StringVar(&prepare, "prepare", "", "write a freeze `file` that is valid for a year, without freezing now")
 	cmd.Flags().StringVar(&from, "from", "", "freeze using a `file` from --prepare instead of a key")
 	return cmd
 }

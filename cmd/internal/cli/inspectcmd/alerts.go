@@ -78,7 +78,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 		rows = append(rows, []string{"", "no battery, disk or threshold data yet from: " + human.JoinFirst(unasked, maxNamed, ", ")})
 	}
 	if len(a.Older) > 0 {
-		rows = append(rows, []string{"", "Starling is too old to report battery, disk or threshold data on: " + human.JoinFirst(a.Older, maxNamed, ", ")})
+		rows = append(rows, []string{"", "these robots need a newer Starling version to report battery, disk or threshold data: " + human.JoinFirst(a.Older, maxNamed, ", ")})
 	}
 	for _, w := range a.Ways {
 		rows = append(rows, []string{w.Way, describeChannel(w)})

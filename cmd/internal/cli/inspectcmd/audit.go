@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/operator"
@@ -133,7 +134,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	case errors.Is(err, auditreport.ErrNoRobot):
 		return problem.New(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
 	case errors.Is(err, auditreport.ErrNotCovered):
-		return problem.New(api.Refused, "run the audit on the operator's laptop while the voters of that time are online. For the robot's own history, run: starling preserve "+human.ShellQuote(robot),
+		return problem.New(api.Refused, "run the audit on the operator's laptop while the members that were voters at that time are online. For the robot's own history, run: starling preserve "+human.ShellQuote(robot),
 			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
 	case err != nil:
 		return err
@@ -178,7 +179,8 @@ func auditCollector(v *operator.Operator) auditreport.Collector {
 	}
 	seats := v.Swarm().Voters()
 	for _, m := range v.Roster.Members {
-		if !m.Revoked && (m.ID == v.Status.Self.ID || c.FollowVoters && (m.Role != member.Robot || seats.Has(m.Index))) {
+		spare := m.Labels[node.SpareLabel] != "" // the node in a backup has never run
+		if !m.Revoked && (m.ID == v.Status.Self.ID || c.FollowVoters && !spare && (m.Role != member.Robot || seats.Has(m.Index))) {
 			c.First = append(c.First, m)
 		}
 	}
@@ -200,7 +202,7 @@ func verifyAudit(c *cli.Env, file, root string) error {
 		claimed, err = f.Root()
 	}
 	if err == nil && pin != nil && *pin != claimed {
-		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but %s was expected", file, claimed, pin)
+		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but the expected trust root is %s", file, claimed, pin)
 	}
 	var sheet *auditreport.Sheet
 	if err == nil {

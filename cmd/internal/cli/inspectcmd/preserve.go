@@ -272,7 +272,7 @@ func checkPreserved(c *cli.Env, file, root string) error {
 	case err != nil:
 		return err
 	case pin != nil && *pin != checked.Root:
-		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but %s was expected", file, checked.Root, pin)
+		return problem.New(api.BadSignature, "if the file is from another swarm that you trust, pass that swarm's trust root with --root", "%s is signed under trust root %s, but the expected trust root is %s", file, checked.Root, pin)
 	}
 	trusted := "Verified: the bundle is unchanged. All signers are members under trust root " + checked.Root.String()
 	if pin == nil {

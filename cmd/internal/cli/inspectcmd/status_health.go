@@ -37,6 +37,7 @@ func assess(s *node.Status, members []node.NodeView) *swarmHealth {
 	members = slices.DeleteFunc(slices.Clone(members), func(m node.NodeView) bool { return m.Revoked || m.Role == member.Operator.String() })
 	h.checkPresence(members)
 	h.checkPrograms(members)
+	h.checkInstalled(members)
 	for _, r := range s.Open() {
 		if r.Status == order.Held.String() && !h.warns("rollout_held") {
 			h.addProblem(r.Text, fmt.Sprintf("to continue: starling rollout resume %d; to roll back: starling rollout rollback %[1]d", r.ID))
@@ -165,6 +166,27 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 		h.caveats = append(h.caveats, "the health of other robots is shown on the operator's laptop")
 	} else {
 		caveat("no health report from ", unreported)
+	}
+}
+
+// checkInstalled records the online robots that have no release of a component, although the swarm has
+// an active release of it.
+func (h *swarmHealth) checkInstalled(members []node.NodeView) {
+	s := h.status
+	for _, comp := range s.Components {
+		var names []string
+		if slices.ContainsFunc(s.Here, func(c node.ComponentView) bool { return c.Name == comp.Name && c.Program == member.ProgramNone }) {
+			names = append(names, string(s.Self.ID))
+		}
+		missing := func(r node.ReportView) bool { return r.Component == comp.Name && r.Program == member.ProgramNone }
+		for i := range members {
+			if m := &members[i]; !m.Self && presenceOf(m) == online && slices.ContainsFunc(m.Reports, missing) {
+				names = append(names, string(m.ID))
+			}
+		}
+		if comp.Active != nil && len(names) > 0 {
+			h.caveats = append(h.caveats, "no release of "+comp.Name+" is installed on "+nameList(names))
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func keyWarnings(ctx context.Context, c *cli.Env, v *operator.Operator) (out []n
 			w.Text += " is valid in the swarm, but this laptop does not use it yet"
 		default:
 			w.Text += " is not valid in the swarm yet"
-			w.Next += "; if the rotation wrote a draft: starling key publish FILE; to cancel the rotation, move the new key file to another directory"
+			w.Next += " (or, if the rotation wrote a draft: starling key publish FILE); to cancel the rotation, move the new key file to another directory"
 		}
 		out = append(out, w)
 	}

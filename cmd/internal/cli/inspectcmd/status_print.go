@@ -68,7 +68,11 @@ func swarmRows(h *swarmHealth) [][]string {
 		rollouts = append([]node.RolloutView{*s.Rollout}, rollouts...)
 	}
 	for i := range rollouts {
-		rows = append(rows, labelled("Rollout", strings.TrimPrefix(rollouts[i].Text, "Rollout "), cli.FormatCounts(rollouts[i].Counts))...)
+		r, counts := &rollouts[i], ""
+		if r.Status != order.Reverted.String() { // the text of a rollback names the robots that still have the release
+			counts = cli.FormatCounts(r.Counts)
+		}
+		rows = append(rows, labelled("Rollout", strings.TrimPrefix(r.Text, "Rollout "), counts)...)
 	}
 	var waits []string
 	for _, w := range s.Waits {
@@ -118,7 +122,7 @@ func localRows(s *node.Status) (rows [][]string) {
 		}
 		rows = append(rows, []string{"Program", text})
 		if here.Program.Failing() && here.ProgramCause != "" && here.Stopped == "" {
-			rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", here.Running, here.Program, here.ProgramCause)})
+			rows = append(rows, []string{"", "cause: " + here.ProgramCause})
 		}
 		if here.Running != nil {
 			rows = append(rows, labelled("Log", here.Log)...)

@@ -99,6 +99,9 @@ func TestStatusHeadline(t *testing.T) {
 		{"own program down", func(s *swarm) { s.Here = []node.ComponentView{{Program: member.ProgramDown}} }, oneProblem},
 		{"trial", func(s *swarm) { s.nodes[2].Reports[0].Phase = "trial" }, "Swarm orchard: " + all + "; health check in progress on r2"},
 		{"no robots", func(s *swarm) { s.Order, s.Members, s.nodes = nil, node.MemberCounts{}, nil }, "Swarm orchard is not bootstrapped yet: no robots have joined"},
+		{"no release installed", program(member.ProgramNone), "Swarm orchard: " + all + "; no release of app is installed on r2"},
+		{"no own release installed", func(s *swarm) { s.Here = []node.ComponentView{{Name: "app", Program: member.ProgramNone}} }, "Swarm orchard: " + all + "; no release of app is installed on op"},
+		{"no release to install", func(s *swarm) { program(member.ProgramNone)(s); s.Components[0].Active = nil }, "Swarm orchard is healthy: " + all},
 		{"program stopped", program(member.ProgramStopped), "Swarm orchard: " + all + "; program stopped on r2"},
 		{"program starting", program(member.ProgramStarting), "Swarm orchard: " + all + "; program starting on r2"},
 		{"program state unknown", program(member.ProgramUnknown), "Swarm orchard: " + all + "; program state unknown on r2"},
@@ -134,6 +137,21 @@ Laptop    keep it on: the robots do not have a complete copy of app 1.2 yet
 Seen by   op (10.0.0.1)
 `, s.output(&cli.Env{}))
 	require.NotContains(t, s.output(&cli.Env{Quiet: true}), "hint:")
+}
+
+func TestStatusOmitsTheCountsAfterARollback(t *testing.T) {
+	s := healthySwarm()
+	s.roll(order.Running)
+	s.Rollout.Counts = &node.RolloutCounts{Robots: 3, Heard: 3}
+	require.Contains(t, s.output(&cli.Env{}), "0 of 3 robots updated")
+	s.Rollout.Status = order.Reverted.String()
+	require.NotContains(t, s.output(&cli.Env{}), "robots updated")
+}
+
+func TestStatusShowsWhyItsOwnProgramFails(t *testing.T) {
+	s := healthySwarm()
+	s.Here = []node.ComponentView{{Name: "app", Running: release("1.1"), Phase: "committed", Program: member.ProgramCrashLooping, ProgramCause: "exit status 3"}}
+	require.Regexp(t, `crash-looping \(phase committed\)\n +cause: exit status 3\n`, s.output(&cli.Env{}))
 }
 
 func TestVerboseStatusAddsDetails(t *testing.T) {
@@ -208,8 +226,8 @@ func TestStatusShowsTheRobotsOwnPrograms(t *testing.T) {
 
 func TestStatusShowsWhyTransfersAreLimited(t *testing.T) {
 	s := healthySwarm()
-	s.Transfer = node.Transfer{Waits: "not still", Floored: true, Now: 20 << 10}
-	require.Regexp(t, `Downloads +paused: not still\n`, s.output(&cli.Env{}))
+	s.Transfer = node.Transfer{Waits: "the robot is moving", Floored: true, Now: 20 << 10}
+	require.Regexp(t, `Downloads +paused: the robot is moving\n`, s.output(&cli.Env{}))
 	require.Contains(t, s.output(&cli.Env{Verbose: true}), "uploads are limited to 20.0 KiB/s: this robot's download conditions are not met")
 }
 

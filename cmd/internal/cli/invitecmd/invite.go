@@ -56,9 +56,9 @@ to select robots.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInvite(cmd.Context(), c, o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.model, "model", "", "set the robots' label model to this `value`")
-	f.StringVar(&o.site, "site", "", "set the robots' label site to this `value`")
-	f.StringVar(&o.Role, "role", "", "set the robots' label role to this `value`, such as hil for bench robots; base invites a base station, which runs no program")
+	f.StringVar(&o.model, "model", "", "set the robots' label \"model\" to this `value`")
+	f.StringVar(&o.site, "site", "", "set the robots' label \"site\" to this `value`")
+	f.StringVar(&o.Role, "role", "", "set the robots' label \"role\" to this `value`, such as \"hil\" for bench robots; the value \"base\" invites a base station, which runs no program")
 	f.StringArrayVar(&o.Labels, "label", nil, "set another label, as `KEY=VALUE` (can be repeated)")
 	f.IntVar(&o.Uses, "uses", 1, "`number` of robots that may use the invite")
 	f.BoolVar(&o.NoVote, "no-vote", false, "never make these robots voters (for robots that are rarely online)")

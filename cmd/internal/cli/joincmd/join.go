@@ -172,7 +172,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		return err
 	}
 	if i.Profile != "" && cfg.Profile != i.Profile {
-		c.Note("warning: the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set profile: %[1]s in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
+		c.Note("warning: the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set \"profile: %[1]s\" in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
 	if o.run {
 		if err := leaveSwarm(c, cfg.Dir, o.asNew); err != nil {
@@ -346,7 +346,7 @@ func noteOtherName(c *cli.Env, cfg *config.Config, got string) {
 	if manifest.ValidName(wish.Name) && !strings.HasPrefix(got, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
 		why = "the invite replaces an existing robot"
 	}
-	c.Note("%s, so this robot is named %s; to rename it, set name: in the configuration and restart the node", why, got)
+	c.Note("%s, so this robot is named %s; to rename it, set \"name\" in the configuration and restart the node", why, got)
 }
 
 // notJoined returns the error for a join that timed out or was interrupted.
@@ -355,10 +355,10 @@ func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite
 		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), then "+again+"; the invite is still valid for this robot",
 			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
 	}
-	cause = cmp.Or(cause, "no response")
+	cause = cmp.Or(cause, "no response from "+strings.Join(i.Addrs, " or "))
 	return problem.New(api.ProblemOf(ctx.Err()).Code,
 		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
-		"this machine has not joined swarm %s: %s (tried %s)", i.Swarm, cause, strings.Join(i.Addrs, ", "))
+		"this machine has not joined swarm %s: %s", i.Swarm, cause)
 }
 
 // check returns an error for incompatible flags.
@@ -369,7 +369,7 @@ func (o *joinOptions) check() error {
 	case o.adopt != "" && !o.service:
 		return problem.New(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(o.adopt), "--adopt requires --service")
 	case o.group != "" && !o.service:
-		return problem.New(api.Usage, "set api_group: "+o.group+" in the node's configuration", "--group requires --service")
+		return problem.New(api.Usage, "set \"api_group: "+o.group+"\" in the node's configuration", "--group requires --service")
 	}
 	return nil
 }

@@ -17,10 +17,6 @@ type joinLog struct {
 	quiet bool // the node has joined, so its shutdown warnings are irrelevant
 }
 
-// retryMessage is the node's log message for a failed attempt to join. Log messages never change,
-// so Handle rewords it for the terminal.
-const retryMessage = "not let in yet, trying again"
-
 func newJoinLog(printf func(format string, args ...any)) *joinLog {
 	return &joinLog{Handler: slog.DiscardHandler, printf: printf}
 }
@@ -36,13 +32,13 @@ func (j *joinLog) WithGroup(string) slog.Handler { return j }
 
 // Handle prints the message with its cause and hint, unless it repeats the previous message.
 func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
-	text, next, reported := r.Message, "", false
-	if text == retryMessage {
-		text = "attempt failed"
-	}
+	text, explanation, next, reported := r.Message, "", "", false
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "err" {
 			text += ": " + a.Value.String()
+		}
+		if a.Key == "explanation" {
+			explanation = a.Value.String()
 		}
 		if a.Key == "next" {
 			next = a.Value.String()
@@ -50,6 +46,9 @@ func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
 		reported = reported || a.Key == "profile" // the command has already printed this warning, with the file name
 		return true
 	})
+	if explanation != "" { // the message and the error are written for the log
+		text = explanation
+	}
 	j.mu.Lock()
 	show := !j.quiet && !reported && text != j.last
 	if show {

@@ -9,6 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestAnExplanationReplacesTheLogMessage(t *testing.T) {
+	const want = "the operator's node at 10.0.0.1:7947 refuses the connection"
+	var reported []string
+	j := newJoinLog(func(format string, args ...any) { reported = append(reported, fmt.Sprintf(format, args...)) })
+	slog.New(j).Warn("not reached, trying again", "err", errors.New("open /starling/join/1 to becae302"), "explanation", want)
+	require.Equal(t, []string{"  " + want}, reported)
+	require.Equal(t, want, j.cause())
+}
+
 func TestAJoiningRobotsWarningsAreSaidOnce(t *testing.T) {
 	var reported []string
 	j := newJoinLog(func(format string, args ...any) { reported = append(reported, fmt.Sprintf(format, args...)) })

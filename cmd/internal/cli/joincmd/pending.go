@@ -35,8 +35,8 @@ func needsInvite(c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (bo
 	case err != nil && !errors.Is(err, node.ErrNotJoined) && !(asNew && errors.Is(err, node.ErrDamaged)):
 		return false, err
 	case cfg.Swarm != "" && cfg.Swarm != i.Swarm:
-		return false, problem.New(api.Usage, "correct swarm: in "+c.Machine.Path(setup.ConfigFile)+", or use another invite",
-			"the invite is for swarm %s, but the configuration names %s", i.Swarm, cfg.Swarm)
+		return false, problem.New(api.Usage, "correct the setting \"swarm\" in "+c.Machine.Path(setup.ConfigFile)+", or use another invite",
+			"the invite is for swarm %s, but the configuration names swarm %s", i.Swarm, cfg.Swarm)
 	}
 	return true, nil
 }

@@ -83,7 +83,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 		return err
 	}
 	if !m.AllowsBBR() {
-		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; for the reason: journalctl -u %s", setup.BBRUnit)
+		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; to see the reason, run: journalctl -u %s", setup.BBRUnit)
 	}
 	var s *node.Status
 	if joins {
@@ -104,7 +104,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 }
 
 // firstShip is the hint with the commands that an operator runs once all robots have joined.
-const firstShip = "when all robots have joined, run on the operator's laptop: starling bootstrap (only with fewer than four robots), then starling ship PATH --version 1.1 --quick"
+const firstShip = "when all robots have joined, run on the operator's laptop: starling bootstrap (only with fewer than four robots), then starling ship PATH --version 1.0 --quick"
 
 // printServiceSetup prints the result of join --service and the next step.
 func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
@@ -113,7 +113,7 @@ func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	} else {
 		c.Print("%s is installed and enabled (%s)", setup.NodeUnit, out.Config)
 		c.Print("this robot %s", out.Pending)
-		c.Print("it keeps trying, also after a reboot, and joins by itself as long as the invite is valid")
+		c.Print("the service keeps trying, also after a reboot, and joins automatically as long as the invite is valid")
 		c.Hint("start the operator's node with: starling agent; check this robot with: sudo starling status")
 	}
 	switch {

@@ -72,7 +72,7 @@ func runCosign(c *cli.Env, file string) error {
 		if signed, err := cosign.Sign(c, h, d, r); err != nil {
 			return err
 		} else if !signed {
-			return problem.New(api.Refused, "send the draft to one of those people. To list the keys on this laptop, run: starling key ls", "no key on this laptop can add a missing signature: %s has %s", file, r.Missing())
+			return problem.New(api.Refused, "send the draft to a person whose signature is missing. To list the keys on this laptop, run: starling key ls", "no key on this laptop can add a missing signature: %s has %s", file, r.Missing())
 		}
 		if r, err = d.Review(base); err != nil {
 			return err

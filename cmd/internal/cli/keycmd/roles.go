@@ -274,10 +274,10 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	switch role {
 	case trust.RoleOperator:
 		return problem.New(api.Refused, "to require two signatures on each release, use \"starling key threshold owner 2-of-3\". For test results, use \"starling key threshold report 2-of-3\"",
-			"role operator does not support a threshold: the key that starts rollouts also rolls them back and admits robots, which cannot wait for a second person")
+			"the role \"operator\" does not support a threshold: the key that starts rollouts also rolls them back and admits robots, which cannot wait for a second person")
 	case "freeze":
 		return problem.New(api.Refused, "to require two signatures to clear a freeze, use \"starling key threshold unfreeze 2-of-3\". To restrict freezing, use \"starling key rm freeze NAME\"",
-			"role freeze does not support a threshold: in an emergency, one person must be able to freeze updates immediately")
+			"the role \"freeze\" does not support a threshold: in an emergency, one person must be able to freeze updates immediately")
 	}
 	var k, n uint
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
@@ -287,7 +287,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:
-			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, not %d: %s", role, cli.Plural(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
+			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, but the threshold is for %d keys (key holders: %s)", role, cli.Plural(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
 		case keys.Threshold == k:
 			return problem.New(api.Refused, "starling key ls", "the threshold of role %s is already %s", role, share)
 		case k == n && n > 1 && role == trust.RoleOwner:

@@ -31,7 +31,7 @@ func nodeLs(c *cli.Env) *cobra.Command {
 		Short: "List the members of the swarm, as seen by this node",
 		Example: `  starling node ls
   starling node ls --json
-  starling node ls --addr unix:/var/lib/starling/node/api.sock`,
+  starling node ls --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.Query(cmd.Context(), c, (*api.Client).Nodes, func(all *node.Nodes) { printNodes(c, all) })
@@ -162,13 +162,13 @@ func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Li
 	}
 	rows = append(rows, []string{"status", x.Text})
 	if x.Until != "" {
-		rows = append(rows, []string{"waits until", x.Until})
+		rows = append(rows, []string{"waiting until", x.Until})
 	}
 	for _, other := range x.Details {
 		rows = append(rows, []string{"", other})
 	}
 	c.Table(rows)
-	c.Hint("%s", x.Next)
+	c.HintFor(x)
 	if links != nil {
 		c.Print("")
 		printLinks(c, links)

@@ -70,7 +70,7 @@ func (o *BuildFlags) Define(cmd *cobra.Command) {
 	f.StringArrayVar(&o.from, "from", nil, "allow a direct update only from this `version` (can be repeated; default any version)")
 	f.StringArrayVar(&o.fallbacks, "fallback", nil, "fallback `release` that robots may roll back to: a signed version or a .star file (can be repeated)")
 	f.StringArrayVar(&o.Needs, "needs", nil, "require robots to run at least this release of another component first: `COMPONENT/VERSION` or a .star file (can be repeated)")
-	f.Uint64Var(&o.Counter, "counter", 0, "release counter, which must increase with each release (default the highest signed counter plus one)")
+	f.Uint64Var(&o.Counter, "counter", 0, "release counter, which must increase with each release (default the highest signed release counter plus one)")
 	f.Uint64Var(&o.floor, "security-floor", 0, "lowest release counter that may still run after this release is fully rolled out")
 	f.StringVar(&o.notes, "notes", "", "release notes (one line)")
 	f.StringVar(&o.source, "source", "", "source `revision` to record in the provenance (default the current commit of the git repository that contains PATH)")
@@ -341,7 +341,7 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *BuildFlags, spec *bundle.
 	for _, l := range v.Trust.Releases() {
 		if l.Component == o.Component {
 			if l.Ref.Version == o.Version {
-				return problem.New(api.Refused, "build with a new --version", "%s %s is already signed (counter %d)", o.Component, o.Version, l.Ref.Counter)
+				return problem.New(api.Refused, "build with a new --version", "%s %s is already signed (release counter %d)", o.Component, o.Version, l.Ref.Counter)
 			}
 			spec.Counter = max(spec.Counter, l.Ref.Counter+1)
 		}
@@ -391,5 +391,5 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 // AlreadySigned returns the error for a version that has been signed with other content.
 func AlreadySigned(o *BuildFlags, r manifest.Ref) error {
 	return problem.New(api.Refused, "use a new --version, or roll out the signed release: starling rollout start "+o.Version,
-		"%s %s is already signed (counter %d)", o.Component, o.Version, r.Counter)
+		"%s %s is already signed (release counter %d)", o.Component, o.Version, r.Counter)
 }

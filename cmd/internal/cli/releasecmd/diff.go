@@ -301,7 +301,7 @@ func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""
 	}
-	return fmt.Sprintf("; the pack covers %s of the new data, and the rest is downloaded as chunks", human.FormatBytes(v.Made))
+	return fmt.Sprintf("; the delta pack covers %s of the new data, and the rest is downloaded as chunks", human.FormatBytes(v.Made))
 }
 
 // percentOf formats n as a percentage, with more decimals for very small values.

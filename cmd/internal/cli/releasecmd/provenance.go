@@ -253,9 +253,9 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 	var files []string
 	for _, f := range x.Now.Locks {
 		if n := len(f.Unpinned); n > 0 {
-			files = append(files, fmt.Sprintf("%s (%d, %d not pinned)", f.Path, len(f.Packages), n))
+			files = append(files, fmt.Sprintf("%s (%s, %d not pinned)", f.Path, cli.Plural(len(f.Packages), "package"), n))
 		} else if f.Error == "" {
-			files = append(files, fmt.Sprintf("%s (%d)", f.Path, len(f.Packages)))
+			files = append(files, fmt.Sprintf("%s (%s)", f.Path, cli.Plural(len(f.Packages), "package")))
 		}
 	}
 	if len(files) == 0 {
@@ -273,6 +273,8 @@ func printDependencies(c *cli.Env, x *BuildChange, most int) {
 	case b == nil || b.Unread != "":
 	case len(b.Locks) == 0:
 		text += "; " + b.Version + " records no dependencies to compare with"
+	case len(x.Pins) == 0:
+		text += "; dependencies unchanged since " + b.Version
 	default:
 		text += fmt.Sprintf("; since %s: %d added, %d removed, %d changed", b.Version, count["added"], count["removed"], count["changed"])
 	}

@@ -98,13 +98,13 @@ func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
 func checkDriverSupport(s *manifest.Settings, driver string) error {
 	switch {
 	case s.Beside && driver != manifest.ContainerDriver:
-		return errors.New("beside (blue-green updates) requires --driver container: other drivers stop the old program before they start the new program")
+		return errors.New("the setting \"beside\" (blue-green updates) requires --driver container: other drivers stop the old program before they start the new program")
 	case s.StopSignal != "" && driver == "data":
 		return errors.New("stop_signal has no effect with --driver data, which runs no program")
 	case s.Confines() && driver == manifest.ComposeDriver:
-		return errors.New("with the compose driver, set limits, user, groups and devices for each service in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
+		return errors.New("with the compose driver, set the limits, user, groups and devices of each service in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
 	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:
-		return fmt.Errorf("limits, user, groups and devices have no effect with driver %s, because the node does not start the program", driver)
+		return fmt.Errorf("the settings \"limits\", \"user\", \"groups\" and \"devices\" have no effect with driver %s, because the node does not start the program", driver)
 	}
 	return nil
 }

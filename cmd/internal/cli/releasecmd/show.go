@@ -104,7 +104,7 @@ func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 		}
 	}
 	if len(r.From) > 0 {
-		c.Print("updates directly only from %s", strings.Join(r.From, ", "))
+		c.Print("can be installed directly only over version %s", strings.Join(r.From, ", "))
 	}
 	for _, f := range r.Fallbacks {
 		c.Print("fallback release: %s", f)
@@ -301,7 +301,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 		printBuild(c, compareBuilds(nil, out.Build), 0, true)
 		c.Print("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
-			c.Print("delta packs: %d (%d signed by the operator; robots use only signed packs)", n, out.Packs)
+			c.Print("delta packs: %d (%d signed by the operator; robots use only signed delta packs)", n, out.Packs)
 		}
 		if out.Root == "" {
 			c.Hint("starling release sign %s", human.ShellQuote(path))

@@ -64,7 +64,7 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s by %s: %d of %s failed; %s",
+	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s, reported by %s: %d of %s failed; %s",
 		viewmodel.StageName(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
 	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err

@@ -53,8 +53,9 @@ The script runs on this machine as your user, with slots in a temporary
 directory. It is not sandboxed: a script that reboots will reboot this machine.
 Run the check where the script can do no harm.
 
-By default, each release is a small test program, the file "run" in slot_dir. If
-the script installs something else, pass a suitable image with --release.`,
+By default, each test release contains a small program named "run". If your
+script needs another kind of image, such as a system image, pass that image with
+--release.`,
 		Example: `  starling driver check ./drive
   starling driver check ./rauc --release ./bundle --timeout 20m
   starling driver check ./drive --json`,
@@ -100,7 +101,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	}
 	if err := c.Result(out, func() {
 		if out.Good {
-			c.Print("The script passed. To use it, set driver: exec and script: %s", script)
+			c.Print("The script passed. To use it, set \"driver: exec\" and \"script: %s\" in robot.yaml", script)
 		} else if untried > 0 {
 			c.Print("skipped %s after an earlier failure", cli.Plural(untried, "check"))
 		}

@@ -22,7 +22,7 @@ func NewLock(c *cli.Env) *cobra.Command {
 	lock := cli.Group("lock", "Control when this robot may update (the update lock)",
 		lockAction(c, "permit", "Permit updates for a limited time (gate.mode: permit)"),
 		lockAction(c, "hold", "Block updates for a limited time (gate.mode: hold)"),
-		lockAction(c, "release", "Release an owner's permit or hold before it expires"),
+		lockAction(c, "release", "Release a permit or hold on the update lock before it expires"),
 		lockShow(c))
 	lock.Aliases = []string{"gate"}
 	return lock
@@ -68,7 +68,7 @@ func lockAction(c *cli.Env, action, short string) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&q.Component, "component", "", "`name` of the component (default the only component)")
-	cmd.Flags().StringVar(&q.Owner, "owner", "", "`name` of the owner; each owner has a separate permit or hold (default the current user)")
+	cmd.Flags().StringVar(&q.Owner, "owner", "", "`name` of the lock's holder; each holder has a separate permit or hold (default the current user)")
 	life = "10m"
 	if action != "release" {
 		cmd.Flags().StringVar(&life, "for", life, "`duration` after which the "+action+" expires, at most 24h")
@@ -105,7 +105,7 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 	return c.Result(g, func() {
 		printLock(c, g)
 		if q != nil && q.Action == "release" && len(g.Leases) > 0 {
-			c.Hint("%s still has a %s; if that owner agrees, run: sudo starling lock release --owner %s", g.Leases[0].Owner, g.Mode, human.ShellQuote(g.Leases[0].Owner))
+			c.Hint("%s still has a %s on the update lock; to release it too, ask its owner first, then run: sudo starling lock release --owner %s", g.Leases[0].Owner, g.Mode, human.ShellQuote(g.Leases[0].Owner))
 		}
 	})
 }
@@ -148,8 +148,8 @@ func checkLockAction(c *cli.Env, g *node.GateView, action string) error {
 	if g.Mode == "" {
 		has = "no update lock is configured, so the robot updates whenever a rollout reaches it"
 	}
-	return problem.New(api.Usage, fmt.Sprintf("to use mode %s, add this under components: in the robot's configuration\n    %s: {gate: {mode: %s}}\n  and restart the node", want, g.Component, want),
-		"cannot use lock %s for %s: %s", action, g.Component, has)
+	return problem.New(api.Usage, fmt.Sprintf("to use mode %s, add this under \"components\" in the robot's configuration\n    %s: {gate: {mode: %s}}\n  and restart the node", want, g.Component, want),
+		"cannot use \"lock %s\" for component %s: %s", action, g.Component, has)
 }
 
 func printLock(c *cli.Env, g *node.GateView) {

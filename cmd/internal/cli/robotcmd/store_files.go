@@ -96,12 +96,12 @@ func printCollected(c *cli.Env, out *CollectResult) {
 	if files := out.RemovedFiles; len(files) > 0 {
 		verb := "removed"
 		if out.DryRun {
-			verb = "would have removed"
+			verb = "would remove"
 		}
 		c.Print("%s %s: %s", verb, countFiles(files), nameFiles(files))
 	}
 	if files := out.UnmanagedFiles; len(files) > 0 {
-		c.Print("kept %s that you or an older Starling put in %s: %s", countFiles(files), filepath.Dir(files[0].Path), nameFiles(files))
+		c.Print("kept %s that you or an older Starling version put in %s: %s", countFiles(files), filepath.Dir(files[0].Path), nameFiles(files))
 		c.Hint("delete the files that you do not need; starling store ls lists them all")
 	}
 }

@@ -92,7 +92,7 @@ func (p *Plan) heading(v *operator.Operator) string {
 func (p *Plan) stageRows(v *operator.Operator, verbose bool) [][]string {
 	rows := [][]string{{"STAGE", "ROBOTS", "SOAK TIME", "ON FAILURE", "BATCHES", "EARLIEST START"}}
 	if p.Plan.Sim {
-		rows = append(rows, []string{"simulation", "-", "until its signed result", "hold", "-", "0s"})
+		rows = append(rows, []string{"simulation", "-", "until the test result", "hold", "-", "0s"})
 	}
 	for _, s := range p.Preview.Stages {
 		gate := map[order.Stage]rollout.Gate{order.Canary: p.Plan.CanaryGate, order.Wave: p.Plan.WaveGate, order.Soak: p.Plan.SoakGate}[s.Stage]
@@ -105,7 +105,7 @@ func (p *Plan) stageRows(v *operator.Operator, verbose bool) [][]string {
 			soak += fmt.Sprintf(" each, %s in total", human.FormatDuration(s.Exposure))
 		}
 		if s.Stage == order.HIL {
-			soak = "until its signed result"
+			soak = "until the test result"
 		}
 		if gate.OnPass == rollout.Hold {
 			soak += ", then approval"

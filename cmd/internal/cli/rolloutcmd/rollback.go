@@ -27,8 +27,9 @@ func NewRollback(c *cli.Env) *cobra.Command {
 before it. This also works after the rollout has completed. The release that is
 rolled back is blocked.
 
-After a rollout has ended, --to selects one of the release's fallback releases.
-If the latest rollout is already rolled back, --to rolls back the active release.
+After a rollout has ended, --to selects the previous release or a fallback
+release of the active release. If the latest rollout is already rolled back,
+--to rolls back the active release.
 
 The command waits until every robot that can roll back automatically has done so.
 
@@ -61,7 +62,7 @@ This needs no key, no quorum and no network.`,
 			return Rollback(cmd.Context(), c, q, detach)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "roll back to this version, which must be a fallback of the running release")
+	cmd.Flags().StringVar(&to, "to", "", "roll back to this version: the previous release, or a fallback release of the active release")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the rollback, recorded in the history")
 	cmd.Flags().BoolVar(&local, "local", false, "roll back only this robot")
 	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the voters have accepted the rollback, without waiting for robots")

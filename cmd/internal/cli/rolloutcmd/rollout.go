@@ -51,7 +51,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
-					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, viewmodel.StageName(r.Stage, r.Wave), formatReason(r)})
+					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), viewmodel.StatusName(r.Status), cli.OrDash(formatStage(r)), formatReason(r)})
 				}
 				c.Table(rows)
 				c.Print("%s started in total, as seen by %s", cli.Plural(int(all.Started-min(skipped, all.Started)), "rollout"), all.SeenBy)
@@ -61,6 +61,23 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 			})
 		},
 	}
+}
+
+// formatStage returns the stage that a rollout is in or has ended in, or "" if all stages have passed.
+func formatStage(r *node.RolloutView) string {
+	if r.Stage == order.Done.String() {
+		return ""
+	}
+	return viewmodel.StageName(r.Stage, r.Wave)
+}
+
+// formatStatus returns a rollout's status, with its stage if it has one.
+func formatStatus(r *node.RolloutView) string {
+	text := viewmodel.StatusName(r.Status)
+	if stage := formatStage(r); stage != "" {
+		text += " (stage: " + stage + ")"
+	}
+	return text
 }
 
 // formatReason returns the reason for a rollout's status.
@@ -88,7 +105,7 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 				c.Print("%s", r.Text)
 				c.Table([][]string{
 					{"release", formatRelease(&r.RolloutView)},
-					{"status", r.Status + ", stage " + viewmodel.StageName(r.Stage, r.Wave)},
+					{"status", formatStatus(&r.RolloutView)},
 					{"updating", cli.OrDash(strings.Join(r.Open, " "))},
 					{"robots", cli.OrDash(cli.FormatCounts(r.Counts))},
 				})
@@ -163,13 +180,13 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
 			return c.Result(x, func() {
 				c.Print("%s", x.Text)
 				if x.Until != "" {
-					c.Print("  until %s", x.Until)
+					c.Print("  waiting until %s", x.Until)
 				}
 				for _, d := range x.Details {
 					c.Print("  %s", d)
 				}
 				c.Print("as seen by %s at %s", x.SeenBy, x.Time.Local().Format("15:04:05"))
-				c.Hint("%s", x.Next)
+				c.HintFor(x)
 			})
 		}),
 	}

@@ -31,6 +31,11 @@ func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
 	require.Equal(t, "arm 2.0 (previous release: none)", formatRelease(r))
 }
 
+func TestStatusAndStageHaveDisplayNames(t *testing.T) {
+	require.Equal(t, "completed", formatStatus(&node.RolloutView{Status: "done", Stage: "done"}))
+	require.Equal(t, "rolled back (stage: wave 2)", formatStatus(&node.RolloutView{Status: "reverted", Stage: "wave", Wave: 2}))
+}
+
 func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
 	require.Equal(t, "every stage passed", formatReason(&node.RolloutView{Status: "done"}))
 	require.Equal(t, "-", formatReason(&node.RolloutView{Status: "running"}))

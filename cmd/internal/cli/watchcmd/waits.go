@@ -16,7 +16,7 @@ func newWait(s *node.Status, component string, last *string) (text string, chang
 	for _, w := range s.Waits {
 		if w.Component == component && w.String() != *last {
 			*last = w.String()
-			return "waiting: " + cli.FormatWait(w, s.Time), true
+			return cli.FormatWait(w, s.Time), true
 		}
 	}
 	return "", false
@@ -45,7 +45,7 @@ func (w *Watcher) showWait(at string, s *node.Status, r *node.RolloutView) {
 	long := s.Time.Sub(w.waitSince) >= shortWait || wait.Ends.Sub(s.Time) >= shortWait
 	if wait.Reason != "" && !w.waitShown && (long || w.c.Verbose) {
 		w.waitShown = true
-		w.printf("%s    waiting: %s", at, cli.FormatWait(wait, s.Time))
+		w.printf("%s    %s", at, cli.FormatWait(wait, s.Time))
 	}
 }
 

@@ -261,7 +261,7 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 		if n.NotRunning > 0 {
 			line += fmt.Sprintf("; program not running on %s", cli.Plural(n.NotRunning, "robot"))
 		}
-		if n.Failed > 0 {
+		if n.Failed > 0 && (w.c.JSON || !strings.Contains(r.Reason, " failed (limit ")) { // that reason has the count
 			line += fmt.Sprintf("; %s failed", cli.Plural(n.Failed, "robot"))
 		}
 	}

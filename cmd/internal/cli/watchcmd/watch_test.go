@@ -61,5 +61,5 @@ func TestWatchPrintsEachWaitOnce(t *testing.T) {
 		w.showWait("12:00:00", s, &node.RolloutView{ID: 3, Component: "app"})
 		s.Time = s.Time.Add(time.Second)
 	}
-	require.Equal(t, "12:00:00    waiting: soak time; until it is over (in about 1m)\n", out.String())
+	require.Equal(t, "12:00:00    soak time; waiting until it is over (in about 1m)\n", out.String())
 }
