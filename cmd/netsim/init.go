@@ -55,7 +55,7 @@ since the node started. It changes nothing in the swarm.`,
 			if err := writeNew(out, text); err != nil {
 				return err
 			}
-			_, err = plain.Fprintf(cmd.OutOrStdout(), "Wrote %s. The comments at the top list the estimated values.\nnext: netsim run %s\n", out, human.ShellQuote(out))
+			_, err = plain.Fprintf(cmd.OutOrStdout(), "Wrote %s. The comments at the top list the estimated values.\nhint: netsim run %s\n", out, human.ShellQuote(out))
 			return err
 		},
 	}

@@ -170,7 +170,7 @@ func (o *rehearseOptions) sign(cmd *cobra.Command, sub *netsim.Subject, key ed25
 	if err := writeFile(o.out, report); err != nil {
 		return err
 	}
-	_, err = plain.Fprintf(cmd.ErrOrStderr(), "Wrote %s, the signed simulation result for %s (%s). Details of all runs are in %s.json\nnext: starling report submit %s\n",
+	_, err = plain.Fprintf(cmd.ErrOrStderr(), "Wrote %s, the signed simulation result for %s (%s). Details of all runs are in %s.json\nhint: starling report submit %s\n",
 		o.out, sub.Release.Version, sub.Release.Digest().Short(), o.out, human.ShellQuote(o.out))
 	return err
 }

@@ -92,7 +92,7 @@ func TestRehearse(t *testing.T) {
 	require.Contains(t, stdout, netsim.RehearsalJudges)
 	require.Contains(t, stdout, "2 runs, 0 failed: the failure rate is at most 77.64% (95% confidence)")
 	require.Contains(t, stdout, "2.0            reached all robots in 2 of 2 runs")
-	require.Contains(t, errs, "next: starling report submit "+out)
+	require.Contains(t, errs, "hint: starling report submit "+out)
 
 	data, err := os.ReadFile(out)
 	require.NoError(t, err)

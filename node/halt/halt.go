@@ -70,7 +70,7 @@ func Open(data []byte, swarm string, roles order.Roles) (*Token, error) {
 		return nil, err
 	}
 	if t.Swarm != swarm || t.Counter == 0 || len(t.Reason) > 100 {
-		return nil, fmt.Errorf("halt: %w token", canonical.ErrMalformed)
+		return nil, fmt.Errorf("freeze token: %w", canonical.ErrMalformed)
 	}
 	return &t, nil
 }
@@ -123,7 +123,7 @@ func Load(path string) *File {
 	f := &File{path: path}
 	data, err := os.ReadFile(path)
 	if err == nil {
-		err = canonical.DecodeFormat(data, 2<<10, "halt file", Format, &f.current)
+		err = canonical.DecodeFormat(data, 2<<10, "freeze state file", Format, &f.current)
 	}
 	if err == nil {
 		err = f.current.checkIntegrity()

@@ -21,11 +21,11 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	if err := d.publish(ctx, "1.2.1", "error="+demoWorse+"\n"); err != nil {
 		return err
 	}
-	if err := d.startRollout(ctx, "1.2.1", "1s", "--soak", "3s,path_error_m"); err != nil {
+	if err := d.startRollout(ctx, "1.2.1", "1s", "--soak", "3s", "--metrics", "path_error_m"); err != nil {
 		return err
 	}
 	d.printf("Shipped release 1.2.1, which raises the robots' path error from %s m to %s m", demoPathError, demoWorse)
-	d.printf("The rollout compares this metric between the canaries and the other robots (--soak 3s,path_error_m)")
+	d.printf("The rollout compares this metric between the canaries and the other robots (--metrics path_error_m)")
 	status := func() string {
 		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
 			return s.Rollout.Status

@@ -24,7 +24,7 @@ func (h highWatermark) regressions(now highWatermark) []string {
 		}
 	}
 	if now.pointer.Before(h.pointer) {
-		list = append(list, fmt.Sprintf("the swarm state went back from %s to %s", h.pointer, now.pointer))
+		list = append(list, fmt.Sprintf("the swarm state regressed from %s to %s", h.pointer, now.pointer))
 	}
 	fell("member list version", h.roster, now.roster)
 	fell("freeze counter", h.halt, now.halt)

@@ -324,7 +324,7 @@ func (r *Runner) prepareStart(ctx context.Context, op uint32, slot update.Slot, 
 func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Event {
 	d, ok := r.cfg.Installer.(install.Mover)
 	if !ok {
-		return update.ActivateFailed{Op: a.Op, Err: "this driver goes back once the payload is started", Later: true}
+		return update.ActivateFailed{Op: a.Op, Err: "this driver can roll back only after the program is started", Later: true}
 	}
 	if err := d.Move(ctx, r.payload(a.To, a.Content)); err != nil {
 		return update.ActivateFailed{Op: a.Op, Err: err.Error()}
