@@ -101,10 +101,12 @@ func Of(err error) *api.Problem {
 	}
 	p = api.ProblemOf(err)
 	if p.Reason == context.DeadlineExceeded.Error() {
-		p.Reason = "the command timed out (see --timeout)"
+		p.Reason = timedOut
 	}
 	return p
 }
+
+const timedOut = "the command timed out (see --timeout)"
 
 // fixedTexts rewords the errors whose text cannot change, because other versions match it.
 var fixedTexts = strings.NewReplacer(
@@ -121,8 +123,11 @@ var fixedTexts = strings.NewReplacer(
 func Display(p *api.Problem) *api.Problem {
 	shown := *p
 	shown.Reason = fixedTexts.Replace(p.Reason)
-	if p.Reason == context.Canceled.Error() {
+	switch p.Reason {
+	case context.Canceled.Error():
 		shown.Reason = "the command was interrupted"
+	case context.DeadlineExceeded.Error():
+		shown.Reason = timedOut
 	}
 	if strings.HasSuffix(p.Next, "starling invite") { // the hint repeats the remedy in a refusal
 		shown.Reason = strings.TrimSuffix(shown.Reason, "; create a new invite with: starling invite")

@@ -14,7 +14,9 @@ import (
 )
 
 func TestATimeoutIsNamed(t *testing.T) {
-	require.Equal(t, "the command timed out (see --timeout)", Of(context.DeadlineExceeded).Reason)
+	for _, err := range []error{context.DeadlineExceeded, api.ProblemOf(context.DeadlineExceeded)} {
+		require.Equal(t, "the command timed out (see --timeout)", Display(Of(err)).Reason)
+	}
 	require.Equal(t, api.TimedOut, Of(context.DeadlineExceeded).Code)
 }
 
