@@ -231,7 +231,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="robot_former_component"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot reports former_component."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot still runs the program of a component that was removed or reconfigured."
           next: "On that robot, restore the component, or run starling program stop NAME."
       - alert: StarlingNoInodes
         expr: max by (swarm, member, name) (starling_condition{code="no_inodes"} * on (job, instance) group_left (swarm) starling_node_info)
@@ -309,7 +309,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="image_changed"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download them from there."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download those files from this robot."
           next: "Change the program to write to $STARLING_DATA."
       - alert: StarlingRecordDamaged
         expr: max by (swarm, member, name) (starling_condition{code="record_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
@@ -345,7 +345,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="name_taken"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: info}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot requested a name that another member has, within the last hour."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within the last hour, a robot requested the name of another member."
           next: "Set name in its robot.yaml, and restart its node."
       - alert: StarlingNotPublished
         expr: max by (swarm, member, name) (starling_condition{code="not_published"} * on (job, instance) group_left (swarm) starling_node_info)

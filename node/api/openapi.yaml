@@ -1258,20 +1258,20 @@ components:
 
         | code | status | meaning |
         |---|---|---|
-        | `failed` | 500 | failed for a reason that has no code of its own |
-        | `usage` | 400 | usage or configuration error, or no such thing |
-        | `halted` | 409 | the rollout was given up, or taken back |
-        | `waiting` | 409 | waiting for a person (paused, or ready to go on) |
-        | `timed_out` | 504 | the wait timed out; the rollout goes on |
-        | `no_quorum` | 503 | too few deciding robots are within reach |
-        | `unreachable` | 503 | the agent is not reachable, or has not joined yet |
-        | `bad_signature` | 422 | a signature or hash is wrong |
-        | `refused` | 409 | refused: not permitted, revoked, blocked, or somebody else was first |
-        | `threshold` | 409 | a simulation or rehearsal crossed a threshold |
-        | `partly` | 409 | partly done: some robots were not reachable |
-        | `locked` | 423 | another instance holds the directory or the socket |
-        | `missing` | 409 | decided and finished, but for robots that are off, held or failed |
-        | `interrupted` | 499 | interrupted; what the swarm does is not affected |
+        | `failed` | 500 | general failure |
+        | `usage` | 400 | invalid usage or configuration, or not found |
+        | `halted` | 409 | the rollout was aborted or rolled back |
+        | `waiting` | 409 | the rollout is paused or held, and needs an operator |
+        | `timed_out` | 504 | the command timed out; a rollout in progress continues |
+        | `no_quorum` | 503 | no quorum: too few voters are reachable |
+        | `unreachable` | 503 | the agent is unreachable, or has not joined a swarm yet |
+        | `bad_signature` | 422 | a signature or hash is invalid |
+        | `refused` | 409 | not permitted, revoked, blocked, or a conflicting change |
+        | `threshold` | 409 | a simulation or rehearsal exceeded a threshold |
+        | `partly` | 409 | partial success: some robots were unreachable |
+        | `locked` | 423 | another process is using the directory or the socket |
+        | `missing` | 409 | completed with robots pending (offline, waiting or failed) |
+        | `interrupted` | 499 | the command was interrupted; the swarm is not affected |
 
         The status of `usage` is 404 for a route, member, rollout, release or document that does not exist, and 413 for a body that is too large. The status of `refused` is 403 for a request that the group may not send and for a cross-origin write, and 421 for a Host other than localhost or a loopback address.
       content:
