@@ -56,6 +56,17 @@ func (h *swarmHealth) warns(codes ...string) bool {
 	return slices.ContainsFunc(h.status.Warnings, func(w node.Warning) bool { return slices.Contains(codes, w.Code) })
 }
 
+// warnsAbout reports whether a warning with one of the codes has all the names as its subjects. A
+// warning has the form "SUMMARY: CAUSE; also affected: MEMBERS". Names in the cause are ignored.
+func (h *swarmHealth) warnsAbout(names []string, codes ...string) bool {
+	return slices.ContainsFunc(h.status.Warnings, func(w node.Warning) bool {
+		text, others, _ := strings.Cut(w.Text, "; also affected: ")
+		summary, _, _ := strings.Cut(text, ": ")
+		words := strings.Fields(strings.ReplaceAll(summary+" "+others, ",", " "))
+		return slices.Contains(codes, w.Code) && !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(words, name) })
+	})
+}
+
 func (h *swarmHealth) addProblem(text, hint string) {
 	h.problems = append(h.problems, node.Warning{Text: text, Next: hint})
 }
@@ -106,7 +117,9 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 			h.caveats = append(h.caveats, nameList(all[p])+" "+string(p))
 		}
 	}
-	if names := all[offline]; len(names) > 0 && !h.warns("silent", "alone", "no_network", "revoked", "turned_away") {
+	names := slices.DeleteFunc(all[offline], func(name string) bool { return h.warnsAbout([]string{name}, "silent") })
+	// These warnings mean that this node is cut off, so the other members may well be online.
+	if len(names) > 0 && !h.warns("alone", "no_network", "revoked", "turned_away") {
 		verb := " is offline"
 		if len(names) > 1 {
 			verb = " are offline"
@@ -115,22 +128,47 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 	}
 }
 
+// A programFailure describes a failing program. Robots with equal failures share one problem.
+type programFailure struct {
+	component string
+	state     member.ProgramState
+	cause     string // empty if unknown
+}
+
+func (f programFailure) describe(robots []string) string {
+	text := fmt.Sprintf("%s is %s on %s", f.component, f.state, nameList(robots))
+	if f.cause != "" {
+		text += ": " + f.cause
+	}
+	return text
+}
+
 // checkPrograms records the programs that are not known to run, on this robot and on the robots that
 // are online.
 func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 	s := h.status
 	byState := map[member.ProgramState][]string{}
-	add := func(robot member.ID, state member.ProgramState) {
-		if !slices.Contains(byState[state], string(robot)) {
-			byState[state] = append(byState[state], string(robot))
+	var failures []programFailure // in the order of their first occurrence
+	failing := map[programFailure][]string{}
+	add := func(robot member.ID, f programFailure) {
+		name := string(robot)
+		if !slices.Contains(byState[f.state], name) {
+			byState[f.state] = append(byState[f.state], name)
+		}
+		if f.state.Failing() && !h.warnsAbout([]string{name, f.component}, "program_down", "keeps_ending", "ill", "both_fail") {
+			if failing[f] == nil {
+				failures = append(failures, f)
+			}
+			failing[f] = append(failing[f], name)
 		}
 	}
 	for i := range s.Here {
-		if c := &s.Here[i]; c.Stopped != "" && !c.Program.Failing() {
-			add(s.Self.ID, member.ProgramStopped)
-		} else {
-			add(s.Self.ID, c.Program)
+		c := &s.Here[i]
+		state := c.Program
+		if c.Stopped != "" && !state.Failing() {
+			state = member.ProgramStopped
 		}
+		add(s.Self.ID, programFailure{c.Name, state, c.ProgramCause})
 	}
 	var unreported, updating []string
 	for i := range members {
@@ -142,16 +180,15 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 			unreported = append(unreported, string(m.ID))
 		}
 		for j := range m.Reports {
-			add(m.ID, m.Reports[j].Program)
+			r := &m.Reports[j]
+			add(m.ID, programFailure{r.Component, r.Program, r.ProgramCause})
 		}
 		if slices.ContainsFunc(m.Reports, func(r node.ReportView) bool { return r.Phase == member.Trial.String() }) {
 			updating = append(updating, string(m.ID))
 		}
 	}
-	for _, state := range []member.ProgramState{member.ProgramDown, member.ProgramCrashLooping, member.ProgramUnhealthy} {
-		if names := byState[state]; len(names) > 0 && !h.warns("program_down", "keeps_ending", "ill", "both_fail") {
-			h.addProblem(fmt.Sprintf("a program is %s on %s", state, nameList(names)), "find the cause with: starling logs "+names[0])
-		}
+	for _, f := range failures {
+		h.addProblem(f.describe(failing[f]), "find the cause with: starling logs "+failing[f][0])
 	}
 	caveat := func(text string, names []string) {
 		if len(names) > 0 {
@@ -210,21 +247,33 @@ func (h *swarmHealth) headline() (text, color string) {
 	case s.Order == nil:
 		return swarm + " is not bootstrapped yet: " + robots + h.problemsOtherThan("no_voters"), cli.Yellow
 	case len(h.problems) > 0:
+		if open = slices.DeleteFunc(open, func(r *node.RolloutView) bool { return r.Status == order.Held.String() }); len(open) > 0 {
+			swarm += describeActivity(open) + " and"
+		}
 		return swarm + " needs attention: " + cli.Plural(len(h.problems), "problem"), cli.Red
 	case len(open) > 0:
-		verb := " is rolling back "
-		if slices.ContainsFunc(open, func(r *node.RolloutView) bool { return r.Status != order.RollingOff.String() }) {
-			verb, open = " is updating to ", slices.DeleteFunc(open, func(r *node.RolloutView) bool { return r.Status == order.RollingOff.String() })
-		}
-		var releases []string
-		for _, r := range open {
-			releases = append(releases, r.Component+" "+r.Release.String())
-		}
-		return swarm + verb + nameList(releases) + ": " + robots, ""
+		return swarm + describeActivity(open) + ": " + robots, ""
 	case len(h.caveats) > 0 || h.online != s.Members.Robots:
 		return swarm + ": " + strings.Join(append([]string{robots}, h.caveats...), "; "), cli.Yellow
 	}
 	return swarm + " is healthy: " + robots, cli.Green
+}
+
+// describeActivity returns the part of a headline that names the rollouts, such as " is updating to
+// app 1.2". Rollbacks are named only if there is no update.
+func describeActivity(open []*node.RolloutView) string {
+	var updates, rollbacks []string
+	for _, r := range open {
+		if name := r.Component + " " + r.Release.String(); r.Status == order.RollingOff.String() {
+			rollbacks = append(rollbacks, name)
+		} else {
+			updates = append(updates, name)
+		}
+	}
+	if len(updates) == 0 {
+		return " is rolling back " + nameList(rollbacks)
+	}
+	return " is updating to " + nameList(updates)
 }
 
 // problemsOtherThan returns the suffix for a headline that already states the warning with this code.

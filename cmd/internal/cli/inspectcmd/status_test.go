@@ -40,8 +40,10 @@ func healthySwarm() *swarm {
 	return s
 }
 
-func (s *swarm) warn(code string) {
-	s.Warnings = append(s.Warnings, node.Warning{Code: code, Text: "text of " + code, Next: "fix " + code})
+func (s *swarm) warn(code string) { s.warnThat(code, "text of "+code) }
+
+func (s *swarm) warnThat(code, text string) {
+	s.Warnings = append(s.Warnings, node.Warning{Code: code, Text: text, Next: "fix " + code})
 }
 
 func (s *swarm) roll(status order.Status) {
@@ -72,9 +74,9 @@ func TestStatusHeadline(t *testing.T) {
 		{"warnings", func(s *swarm) { s.warn("clock"); s.warn("renew") }, "Swarm orchard needs attention: 2 problems"},
 		{"rollout", func(s *swarm) { s.roll(order.Running) }, "Swarm orchard is updating to app 1.2: " + all},
 		{"rollback", func(s *swarm) { s.roll(order.RollingOff) }, "Swarm orchard is rolling back app 1.2: " + all},
-		{"rollout with a warning", func(s *swarm) { s.roll(order.Running); s.warn("rollout_waits") }, oneProblem},
+		{"rollout with a warning", func(s *swarm) { s.roll(order.Running); s.warn("rollout_waits") }, "Swarm orchard is updating to app 1.2 and needs attention: 1 problem"},
 		{"held", func(s *swarm) { s.roll(order.Held); s.warn("rollout_held") }, oneProblem},
-		{"held concurrently", func(s *swarm) { s.roll(order.Held); s.Beside = append(s.Beside, *s.Rollout); s.roll(order.Running) }, oneProblem},
+		{"held concurrently", func(s *swarm) { s.roll(order.Held); s.Beside = append(s.Beside, *s.Rollout); s.roll(order.Running) }, "Swarm orchard is updating to app 1.2 and needs attention: 1 problem"},
 		{"frozen", func(s *swarm) { s.Halted = true; s.warn("halted") }, "Swarm orchard is frozen: no updates are installed"},
 		{"frozen with a problem", func(s *swarm) { s.Halted = true; s.warn("halted"); s.warn("ill") }, "Swarm orchard is frozen: no updates are installed; 1 other problem"},
 		{"not bootstrapped", func(s *swarm) { s.Order = nil; s.warn("no_voters") }, "Swarm orchard is not bootstrapped yet: " + all},
@@ -85,7 +87,10 @@ func TestStatusHeadline(t *testing.T) {
 		{"voters not contacted yet", func(s *swarm) { s.Quorum.OK = false }, "Swarm orchard: " + all + "; no quorum yet"},
 		{"election", func(s *swarm) { s.Quorum.Leader = "" }, "Swarm orchard: " + all + "; no leader yet"},
 		{"offline", func(s *swarm) { s.nodes[2].State = "dead" }, oneProblem},
-		{"offline with an alert", func(s *swarm) { s.nodes[2].State = "dead"; s.warn("silent") }, oneProblem},
+		{"offline with an alert", func(s *swarm) {
+			s.nodes[2].State = "dead"
+			s.warnThat("silent", "r2 has been unreachable for 10m or more")
+		}, oneProblem},
 		{"base offline", func(s *swarm) { s.nodes = append(s.nodes, node.NodeView{Role: "base", State: "dead"}) }, oneProblem},
 		{"shut down", func(s *swarm) { s.nodes[2].State = "left" }, "Swarm orchard: 2 of 3 robots online; r2 shut down"},
 		{"suspect", func(s *swarm) { s.nodes[2].State = "suspect" }, "Swarm orchard: 2 of 3 robots online; r2 not responding"},
@@ -93,7 +98,7 @@ func TestStatusHeadline(t *testing.T) {
 		{"no report", func(s *swarm) { s.nodes[2].Reports = nil }, "Swarm orchard: " + all + "; no health report from r2"},
 		{"a robot that receives no reports", func(s *swarm) { s.Self.Role, s.nodes[2].Reports = "robot", nil }, "Swarm orchard: " + all + "; the health of other robots is shown on the operator's laptop"},
 		{"program down", program(member.ProgramDown), oneProblem},
-		{"program down with a warning", func(s *swarm) { program(member.ProgramDown)(s); s.warn("program_down") }, oneProblem},
+		{"program down with a warning", func(s *swarm) { program(member.ProgramDown)(s); s.warnThat("program_down", "app 1.1 is down on r2") }, oneProblem},
 		{"program crash-looping", program(member.ProgramCrashLooping), oneProblem},
 		{"program unhealthy", program(member.ProgramUnhealthy), oneProblem},
 		{"own program down", func(s *swarm) { s.Here = []node.ComponentView{{Program: member.ProgramDown}} }, oneProblem},
@@ -115,6 +120,28 @@ func TestStatusHeadline(t *testing.T) {
 	}
 }
 
+func TestStatusNamesEachBrokenRobotOnce(t *testing.T) {
+	problems := func(s *swarm) []string {
+		return regexp.MustCompile(`(?m)^! .*`).FindAllString(s.output(&cli.Env{}), -1)
+	}
+	s := healthySwarm()
+	for _, m := range s.nodes[1:] {
+		m.Reports[0].Program, m.Reports[0].ProgramCause = member.ProgramDown, "no lidar"
+	}
+	require.Equal(t, []string{"! app is down on r1, r2, r3: no lidar"}, problems(s))
+
+	const down = "app 1.1 is down on r3: r1 does not respond; also affected: r2"
+	s.warnThat("program_down", down)
+	s.nodes[2].Reports = append(s.nodes[2].Reports, node.ReportView{Component: "maps", Program: member.ProgramUnhealthy})
+	require.Equal(t, []string{"! " + down, "! app is down on r1: no lidar", "! maps is unhealthy on r2"}, problems(s))
+
+	const silent = "r1 has been unreachable for 10m or more"
+	s = healthySwarm()
+	s.nodes[1].State, s.nodes[2].State = "dead", "dead"
+	s.warnThat("silent", silent)
+	require.Equal(t, []string{"! " + silent, "! r2 is offline"}, problems(s))
+}
+
 func TestStatusLayout(t *testing.T) {
 	s := healthySwarm()
 	s.warn("clock")
@@ -122,7 +149,7 @@ func TestStatusLayout(t *testing.T) {
 	s.nodes[3].State = "dead"
 	s.Others = []node.RunsOn{{Component: "app", Release: *release("1.2"), Robots: 1}}
 	s.Seeds = []node.Seed{{Release: *release("1.2")}}
-	require.Equal(t, `Swarm orchard needs attention: 2 problems
+	require.Equal(t, `Swarm orchard is updating to app 1.2 and needs attention: 2 problems
 
 ! text of clock
   hint: fix clock
