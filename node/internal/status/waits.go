@@ -143,12 +143,17 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 // rolled back, or to catch up.
 func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 	var switching, voters, others, locked, stopped []string
+	rollingBack := map[string]bool{}
+	r := v.Order.Rollout
+	rollback := r != nil && r.Component == component && r.Status == order.RollingOff
 	for _, h := range sn.Health.All() {
 		m := v.Roster.At(h.Robot)
 		if h.Component != component || m == nil || m.Revoked || h.Leaving || !sn.isOnline(v, h.Robot) {
 			continue
 		}
 		name, voter := string(m.ID), takesTurns(v, h.Robot)
+		t := rollout.TargetFor(v.Order, h.Robot, component, sn.refOf(h.Running))
+		rollingBack[name] = rollback || h.Phase == member.Reverting || t.Cause == rollout.GoingBack
 		if h.Phase == member.Trial || h.Phase == member.Reverting && !h.Held {
 			if voter {
 				switching = append(switching, name)
@@ -157,7 +162,6 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 			}
 			continue
 		}
-		t := rollout.TargetFor(v.Order, h.Robot, component, sn.refOf(h.Running))
 		switch rel := sn.Release(t.Release.Digest); {
 		case t.May != rollout.MayArm || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
 		case h.Result == member.Failed && h.Health.Release == t.Release.Digest: // it has a warning
@@ -179,9 +183,28 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 	case len(voters) > 0:
 		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
 	case len(switching)+len(others) > 0:
-		return model.Wait{Reason: "still updating: " + nameList(slices.Concat(switching, others)), Until: untilTurnEnds}
+		return busyWait(slices.Concat(switching, others), rollingBack)
 	}
 	return sn.blockedWait(v, component, locked, stopped)
+}
+
+// busyWait describes robots that are updating or rolling back.
+func busyWait(robots []string, rollingBack map[string]bool) model.Wait {
+	var forward, back []string
+	for _, name := range robots {
+		if rollingBack[name] {
+			back = append(back, name)
+		} else {
+			forward = append(forward, name)
+		}
+	}
+	switch {
+	case len(back) == 0:
+		return model.Wait{Reason: "still updating: " + nameList(forward), Until: untilTurnEnds}
+	case len(forward) == 0:
+		return model.Wait{Reason: "still rolling back: " + nameList(back), Until: "each robot runs its rollback target"}
+	}
+	return model.Wait{Reason: "still updating: " + nameList(forward) + "; still rolling back: " + nameList(back), Until: "each robot has finished"}
 }
 
 // blockedWait describes the robots that cannot switch, because their update lock is closed or their

@@ -85,6 +85,13 @@ func TestRollbackNamesTheVoterThatIsNext(t *testing.T) {
 	require.Empty(t, f.waits(f.View))
 }
 
+func TestARobotThatRollsBackIsNotCalledUpdating(t *testing.T) {
+	f := newFleet(order.Reverted, order.Done)
+	f.report(1, member.ProgramDown, member.Health{Release: release11, Running: release10, Phase: member.Reverting})
+	f.report(2, member.ProgramRunning, committedOn(release10))
+	require.Equal(t, "still rolling back: r01; waiting until each robot runs its rollback target", f.waits(f.View)[0].String())
+}
+
 func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(order.Running, order.Canary)
