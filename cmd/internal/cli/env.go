@@ -215,7 +215,7 @@ func (c *Env) finish(err error) int {
 		c.PrintJSON(p)
 		return p.Code.Info().Exit
 	}
-	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(p.Reason))
+	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(problem.WithoutPackages(p.Reason)))
 	if p.Next != "" {
 		fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(p.Next))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -132,8 +133,19 @@ func Display(p *api.Problem) *api.Problem {
 	if strings.HasSuffix(p.Next, "starling invite") { // the hint repeats the remedy in a refusal
 		shown.Reason = strings.TrimSuffix(shown.Reason, "; create a new invite with: starling invite")
 	}
+	if strings.HasPrefix(p.Next, "copy the file again") {
+		shown.Reason = strings.TrimSuffix(shown.Reason, "; copy the file again from where it was built")
+	}
 	return &shown
 }
+
+// packagePrefix matches the Go package names that start an error or a wrapped error. The list omits
+// packages whose errors are incomplete without the prefix ("manifest: invalid"), and likely names of
+// components or configuration keys ("api", "store").
+var packagePrefix = regexp.MustCompile(`(?m)(^|: )(?:(?:node|trust|bundle|rollout): )+`)
+
+// WithoutPackages removes Go package prefixes from a reason, for text output.
+func WithoutPackages(reason string) string { return packagePrefix.ReplaceAllString(reason, "$1") }
 
 // Ended returns the error for a wait that ended because ctx is done. The message should describe
 // the state in which the command leaves the operation.
