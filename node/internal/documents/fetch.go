@@ -128,7 +128,28 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, fmt.Errorf("%w: %s %s (members queried: %d): %w", verified.ErrNoDocument, k, d.Short(), len(from), err)
+	missing := fmt.Errorf("%w: %s %s (members queried: %d)", verified.ErrNoDocument, k, d.Short(), len(from))
+	if err = otherCauses(err); err != nil {
+		return nil, fmt.Errorf("%w: %w", missing, err)
+	}
+	return nil, missing
+}
+
+// otherCauses reduces the joined errors of several members to the distinct errors other than a plain
+// verified.ErrNoDocument. It returns nil if there are none.
+func otherCauses(err error) error {
+	all := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		all = joined.Unwrap()
+	}
+	var causes []error
+	seen := map[string]bool{verified.ErrNoDocument.Error(): true}
+	for _, e := range all {
+		if !seen[e.Error()] {
+			seen[e.Error()], causes = true, append(causes, e)
+		}
+	}
+	return errors.Join(causes...)
 }
 
 // Manifest returns the manifest with digest d, and fetches it if necessary.
