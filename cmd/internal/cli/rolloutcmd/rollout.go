@@ -51,7 +51,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
-					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), viewmodel.StatusName(r.Status), cli.OrDash(formatStage(r)), formatReason(r)})
+					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), statusName(r), cli.OrDash(formatStage(r)), formatReason(r)})
 				}
 				c.Table(rows)
 				c.Print("%s started in total, as seen by %s", cli.Plural(int(all.Started-min(skipped, all.Started)), "rollout"), all.SeenBy)
@@ -61,6 +61,14 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 			})
 		},
 	}
+}
+
+// statusName returns the status of a rollout. The API reports a paused rollout as held.
+func statusName(r *node.RolloutView) string {
+	if r.Status == order.Held.String() && strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
+		return "paused"
+	}
+	return viewmodel.StatusName(r.Status)
 }
 
 // formatStage returns the stage that a rollout is in or has ended in, or "" if all stages have passed.
@@ -73,7 +81,7 @@ func formatStage(r *node.RolloutView) string {
 
 // formatStatus returns a rollout's status, with its stage if it has one.
 func formatStatus(r *node.RolloutView) string {
-	text := viewmodel.StatusName(r.Status)
+	text := statusName(r)
 	if stage := formatStage(r); stage != "" {
 		text += " (stage: " + stage + ")"
 	}

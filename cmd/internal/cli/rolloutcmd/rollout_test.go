@@ -107,3 +107,8 @@ func TestRollbackDoesNotWaitForAStoppedRobot(t *testing.T) {
 	require.Equal(t, []string{"r01"}, left)
 	require.Equal(t, 2, looks)
 }
+
+func TestAPausedRolloutIsNotCalledHeld(t *testing.T) {
+	require.Equal(t, "paused", statusName(&node.RolloutView{Status: "held", Reason: "paused by the operator: lunch"}))
+	require.Equal(t, "held", statusName(&node.RolloutView{Status: "held", Reason: "wave 1 failed"}))
+}
