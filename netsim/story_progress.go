@@ -78,7 +78,7 @@ func (w *World) unfinishedSteps() []string {
 		case p.state == stepGivenUp:
 			end, why = "abandoned", p.why
 		case p.state >= stepTried:
-			why = "every attempt failed until the run ended"
+			why = "all attempts failed"
 		case p.state == stepQueued && i > 0:
 			why = "the previous step did not finish"
 		case s.After != nil:

@@ -37,6 +37,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -156,7 +157,7 @@ func (b *Bundle) locate() error {
 		}
 		need = max(need, formatFor(m))
 		if uint64(m.Bytes()) != v.Bytes {
-			return b.damaged("variant "+v.Name, fmt.Errorf("the release lists %d bytes, but the manifest lists %d", v.Bytes, m.Bytes()))
+			return b.damaged("image"+human.VariantSuffix(v.Name), fmt.Errorf("the release lists %d bytes, but the manifest lists %d", v.Bytes, m.Bytes()))
 		}
 		if chunksAt, err = b.locateChunks(m, chunksAt); err != nil {
 			return err

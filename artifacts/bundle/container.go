@@ -51,7 +51,7 @@ func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n i
 			return fmt.Errorf("image %s: layer %d of %d: %w", t.path, i+1, n, err)
 		}
 		if d.RootFS.DiffIDs[i] != "sha256:"+sum.String() {
-			return fmt.Errorf("image %s: layer %d of %d does not match the image config, so robots cannot load the image; import the root file system from an uncompressed tar file, then save the image again", t.path, i+1, n)
+			return fmt.Errorf("image %s: layer %d of %d does not match the image config, so robots cannot load the image; recreate the image with \"docker import\" from an uncompressed tar file, then run \"docker save\" again", t.path, i+1, n)
 		}
 		name := containerLayers + sum.String() + ".tar"
 		names[name] = file(b)

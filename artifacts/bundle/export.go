@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -50,11 +51,11 @@ func NewExport(release, provenance, metadata []byte, images map[manifest.Digest]
 	for _, v := range r.Variants {
 		i := images[v.Manifest]
 		if i == nil {
-			return nil, fmt.Errorf("export %s: %w: the image of variant %s", r.Describe(), ErrNotHeld, v.Name)
+			return nil, fmt.Errorf("export %s: %w: the image%s", r.Describe(), ErrNotHeld, human.VariantSuffix(v.Name))
 		}
 		m := i.Manifest()
 		if m.Digest() != v.Manifest {
-			return nil, fmt.Errorf("export %s, variant %s: %w: manifest", r.Describe(), v.Name, manifest.ErrDigest)
+			return nil, fmt.Errorf("export %s%s: %w: manifest", r.Describe(), human.VariantSuffix(v.Name), manifest.ErrDigest)
 		}
 		x.Format = max(x.Format, formatFor(m))
 		if !seen[v.Manifest] {
@@ -100,7 +101,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	seen := map[manifest.Digest]bool{} // chunks
 	for _, v := range e.release.Variants {
 		if err := e.chunks(ctx, w, e.images[v.Manifest], seen); err != nil {
-			return fmt.Errorf("export %s, variant %s: %w", e.release.Describe(), v.Name, err)
+			return fmt.Errorf("export %s%s: %w", e.release.Describe(), human.VariantSuffix(v.Name), err)
 		}
 	}
 	written := map[manifest.Digest]bool{} // manifests

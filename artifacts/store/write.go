@@ -50,7 +50,7 @@ func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err err
 	case i.readOnly:
 		return 0, ErrReadOnly
 	case first < 0 || first+len(parts) > len(i.m.Chunks):
-		return 0, fmt.Errorf("%w: chunks %d to %d of %d", ErrNoChunk, first, first+len(parts)-1, len(i.m.Chunks))
+		return 0, fmt.Errorf("%w: got chunks %d to %d, but the chunk count is %d and indexes start at 0", ErrNoChunk, first, first+len(parts)-1, len(i.m.Chunks))
 	}
 	right, wrong := i.verify(first, parts)
 	if right > 0 && (i.flushDue() || i.journalIsStale(first, first+right)) {

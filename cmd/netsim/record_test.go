@@ -73,7 +73,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Equal(t, netsim.Start.Add(8*time.Minute), end)
 	for query, want := range map[string]int{
 		"story laptop: ship 1.1": 1, "story halt (lunch)": 1, "freeze frozen lunch": 1, "fault power cut cart-3": 1, "fault restarts": 4,
-		"gap instead of laptop": 1, "gap no data from this point": 1, "gap receiving after": 1,
+		"gap instead of laptop": 1, "gap no data from this time on": 1, "gap receiving after": 1,
 	} {
 		found, total := h.Search(query, end, 10)
 		require.Equal(t, want, total, "%s: %v", query, found)

@@ -89,7 +89,7 @@ func TestRehearse(t *testing.T) {
 	code, stdout, errs := play(t, d.args("--swarm", file(t), "-o", out)...)
 	require.Zero(t, code, errs)
 	require.Contains(t, stdout, "rehearsal of app 1.9 → 2.0, plan ")
-	require.Contains(t, stdout, netsim.RehearsalJudges)
+	require.Contains(t, stdout, "tests the plan and the network, not the release's code")
 	require.Contains(t, stdout, "2 runs, 0 failed: the failure rate is at most 77.64% (95% confidence)")
 	require.Contains(t, stdout, "2.0            reached all robots in 2 of 2 runs")
 	require.Contains(t, errs, "hint: starling report submit "+out)

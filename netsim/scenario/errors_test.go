@@ -76,8 +76,8 @@ var wrong = []struct{ name, line, want string }{
 	{"only a laptop", `story: [{ship: {version: "1.1", only: ^operator}}]`, `operator is not of kind robot`},
 	{"no reason", `story: [{ship: {version: "1.1", despite_quarantine: ^true}}]`, `despite_quarantine needs a reason`},
 
-	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the step has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, lie, move_voters, switch_off, move, race`},
-	{"two faults in one", `faults: [{at: 1m, pick: leader, crash: {}, restart: ^{}}]`, `crash and restart: a step can have only one action`},
+	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the fault has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, lie, move_voters, switch_off, move, race`},
+	{"two faults in one", `faults: [{at: 1m, pick: leader, crash: {}, restart: ^{}}]`, `crash and restart: a fault can have only one action`},
 	{"when", `faults: [^{pick: leader, crash: {}}]`, `the fault has no start: set "at", "from", "every" or "when"`},
 	{"twice when", `faults: [{at: 1m, every: ^2m, pick: leader, crash: {}}]`, `at and every: a fault can have only one start`},
 	{"whom", `faults: [^{at: 1m, crash: {}}]`, `crash needs "pick" to select the machines`},

@@ -20,7 +20,7 @@ func (c *checker) faults() {
 				keys[i] = faultActions[i].key
 			}
 			set := slices.DeleteFunc(setKeys(f), func(k string) bool { return !slices.Contains(keys, k) })
-			c.failActionCount(path, set, strings.Join(keys, ", "))
+			c.failActionCount(path, "fault", set, strings.Join(keys, ", "))
 			continue
 		}
 		before := len(c.problems)

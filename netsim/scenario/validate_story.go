@@ -29,7 +29,7 @@ func (c *checker) story() {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
+			c.failActionCount(path, "step", setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
 			continue
 		}
 		c.step(path, step, invited)
@@ -42,12 +42,12 @@ func (c *checker) story() {
 }
 
 // failActionCount records the problem that no action is set, or that more than one is set.
-func (c *checker) failActionCount(path string, keys []string, choice string) {
+func (c *checker) failActionCount(path, noun string, keys []string, choice string) {
 	if len(keys) == 0 {
-		c.fail(path, "the step has no action: expected one of %s", choice)
+		c.fail(path, "the %s has no action: expected one of %s", noun, choice)
 		return
 	}
-	c.fail(path+"."+keys[1], "%s: a step can have only one action", strings.Join(keys, " and "))
+	c.fail(path+"."+keys[1], "%s: a %s can have only one action", strings.Join(keys, " and "), noun)
 }
 
 func (c *checker) inTime(path string, t time.Duration) {

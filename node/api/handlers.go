@@ -189,7 +189,7 @@ func (s *Server) postDecision(r *http.Request, data []byte) (any, error) {
 	if err := s.n.Propose(ctx, d); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: "the voters have applied the decision: " + d.Kind.String()}, nil
+	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the voters have applied the request (type %q)", d.Kind)}, nil
 }
 
 // postLevel proposes raising the swarm's feature level. Unlike the requests of postDecision, this

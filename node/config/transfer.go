@@ -20,10 +20,11 @@ type Transfer struct {
 	// Interfaces lists the network interfaces that may carry image data, such as [wlan0]. The
 	// default is all interfaces.
 	Interfaces []string `yaml:"interfaces"`
-	// OnlyWhen lists conditions that must all hold for the robot to download images. The
-	// application reports "charging" and "still" (not moving) with "starling condition set". "idle"
-	// holds while every update lock is unlocked. While a condition is false, the robot still uploads
-	// to other members, at a tenth of max_rate.up.
+	// OnlyWhen lists conditions that must all be true for the robot to download images. The
+	// conditions are "charging", "still" (not moving) and "idle". The application reports the first
+	// two with the command "starling condition set". The condition "idle" is true while every update
+	// lock is unlocked. While a condition is false, the robot continues to upload to other members, at
+	// a tenth of max_rate.up.
 	OnlyWhen []string `yaml:"only_when"`
 	// CongestionControl selects the TCP congestion control for connections to other members.
 	// "auto" (default) uses BBR if the kernel allows it, and otherwise the host's default. "system"

@@ -60,7 +60,7 @@ func TestSystemdHearsFromTheNode(t *testing.T) {
 		})
 	}()
 	heard("READY=1")
-	heard("STATUS=orchard-3: 1 of 1 members online")
+	heard("STATUS=orchard-3: 1 of 1 member online")
 	heard("WATCHDOG=1")
 	<-(<-opened).Ready()
 

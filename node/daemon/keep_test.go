@@ -67,7 +67,7 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 	require.Contains(t, sent, "→ stop the other process")
 	heard("WATCHDOG=1")
 	require.NoError(t, taken.Close())
-	heard("STATUS=orchard-3: 1 of 1 members online")
+	heard("STATUS=orchard-3: 1 of 1 member online")
 
 	require.NoError(t, os.WriteFile(file, []byte("dri: x\n"), 0o600))
 	require.ErrorIs(t, Keep(ctx, file, nil, io.Discard, nil), config.ErrConfig, "without systemd it ends")
@@ -102,7 +102,7 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, bad, 0o600))
 	boot("unknown field")
 	require.NoError(t, os.WriteFile(file, good, 0o600))
-	boot("STATUS=orchard-3: 1 of 1 members online")
+	boot("STATUS=orchard-3: 1 of 1 member online")
 	require.NoError(t, os.WriteFile(file, bad, 0o600))
 	boot("the configuration is invalid, so the node uses the last valid configuration: ")
 	kept, err := os.ReadFile(LastGood(file))

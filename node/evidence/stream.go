@@ -55,7 +55,7 @@ func (c contents) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		part := p[n:min(len(p), n+frameBytes)]
 		if !c.vital && c.bytes > MaxBytes-MaxStreamBytes {
-			return n, errors.New("the size limit for one node's evidence was reached")
+			return n, errors.New("the size limit for the files collected from one node was reached")
 		}
 		if err := c.frame(part, c.vital); err != nil {
 			return n, err

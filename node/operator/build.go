@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -100,7 +101,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			var err error
 			found, err = trees.ExamineContext(ctx, v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
 			if err != nil {
-				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
+				return nil, fmt.Errorf("build the release%s: %w", human.VariantSuffix(v.Name), err)
 			}
 			seen[key] = found
 			if v.Driver == manifest.ComposeDriver { // the staging directory means nothing to the user

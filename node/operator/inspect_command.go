@@ -22,7 +22,7 @@ func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, 
 		v.Run = []string{"run"}
 	}
 	if len(v.Run) == 0 {
-		w := bundle.Warning{Name: "variant " + v.Name, What: "has no command to run, so each robot's configuration must set \"run\", \"unit\", or \"driver: data\" (for files without a program)", Advice: "specify a command with --run COMMAND"}
+		w := bundle.Warning{Name: "the release" + human.VariantSuffix(v.Name), What: "has no command to run, so each robot's configuration must set \"run\", \"unit\", or \"driver: data\" (for files without a program)", Advice: "specify a command with --run COMMAND"}
 		if at := findByBaseName(found, "run"); strings.Count(at, "/") == 1 {
 			w.What, w.Advice = "has no command to run, and the file named \"run\" is in a subdirectory", "use --run "+human.ShellQuote(at)
 		}

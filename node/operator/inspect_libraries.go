@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -95,10 +96,10 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 		at, err := exec.LookPath(by)
 		switch {
 		case err != nil:
-			fails = append(fails, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + by + ", which is not installed on this machine", Fails: true,
+			fails = append(fails, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + strconv.Quote(by) + ", which is not installed on this machine", Fails: true,
 				Advice: "install the interpreter here and on all robots, or add it to the image and start the program with it"})
 		case !slices.Contains(usualInterpreters, path.Base(by)) && all:
-			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + by + " on the robot", Advice: "make sure that it is installed on all robots; on this machine it is " + at})
+			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + strconv.Quote(by) + " on the robot", Advice: "make sure that it is installed on all robots; on this machine it is " + at})
 		}
 	}
 	own, others := found.Libraries(command)

@@ -197,7 +197,7 @@ func formatPackSavings(packs *node.Packs) string {
 	var out []string
 	for _, p := range packs.Packs {
 		if p.Fetch < p.Wire {
-			out = append(out, human.FormatBytes(p.Fetch)+" instead of "+human.FormatBytes(p.Wire)+" (variant "+p.Variant+")")
+			out = append(out, human.FormatBytes(p.Fetch)+" instead of "+human.FormatBytes(p.Wire)+human.VariantSuffix(p.Variant))
 		}
 	}
 	if len(out) == 0 {

@@ -34,7 +34,7 @@ var (
 	// without one, run the slot that the link points to.
 	ErrDamaged = errors.New("update: damaged record")
 	// ErrInvalid is wrapped by every error about a record's contents.
-	ErrInvalid = errors.New("update: invalid record")
+	ErrInvalid = errors.New("update: invalid update state")
 )
 
 // A Failure is a release that this robot rolled back, and the rollout that installed it. The robot
@@ -196,7 +196,7 @@ func (s *SlotRecord) check() error {
 	}
 	for _, w := range s.Run {
 		if len(w) > 256 {
-			return errors.New("a command argument is longer than 256 bytes")
+			return errors.New("an argument of the release's run command is longer than 256 bytes")
 		}
 	}
 	return nil

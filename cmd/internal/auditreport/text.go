@@ -97,7 +97,7 @@ func (p *page) component(c *Component) {
 		p.row("release", "%s", c.Release)
 	}
 	if c.Variant != "" {
-		p.row("image", "%s, variant %s", c.Image, c.Variant)
+		p.row("image", "%s%s", c.Image, human.VariantSuffix(c.Variant))
 		if len(c.Command) > 0 {
 			p.row("command", "%s", strings.Join(c.Command, " "))
 		}

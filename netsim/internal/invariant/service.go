@@ -55,7 +55,7 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 			}
 		}
 		if left := covered - away; away > 0 && left < int(floor.MinAvailable) {
-			return fmt.Sprintf("%d robots with %s=%s are in service, but the plan requires %d", left, floor.Label, floor.Value, floor.MinAvailable)
+			return fmt.Sprintf("the number of robots with %s=%s in service is %d, but the plan requires %d", floor.Label, floor.Value, left, floor.MinAvailable)
 		}
 	}
 	return ""

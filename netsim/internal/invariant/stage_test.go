@@ -53,7 +53,7 @@ func TestTooMany(t *testing.T) {
 	require.Empty(t, p.tooManyOut(setOf(3, 4, 5)))
 	require.Equal(t, "4 robots are out of service, but the plan allows 3", p.tooManyOut(setOf(3, 4, 5, 6)))
 	require.Empty(t, p.tooManyOut(setOf(0)))
-	require.Equal(t, "1 robots with role=relay are in service, but the plan requires 2", p.tooManyOut(setOf(0, 1)))
+	require.Equal(t, "the number of robots with role=relay in service is 1, but the plan requires 2", p.tooManyOut(setOf(0, 1)))
 	p.plan.BatchMax = 1
 	require.Equal(t, 1, p.batchLimit())
 	p.plan.BatchMax, p.plan.BatchPermille = 0, 1

@@ -105,7 +105,7 @@ func teamsCard(title, text string) object {
 	}}}
 }
 
-// chatTitle returns a title such as "CRITICAL: program in orchard (from base)", and the highest
+// chatTitle returns a title such as "CRITICAL: program in orchard (sent by base)", and the highest
 // severity of the message's alerts.
 func chatTitle(m *api.AlertMessage) (string, status.Severity) {
 	severity := status.Info
@@ -121,7 +121,7 @@ func chatTitle(m *api.AlertMessage) (string, status.Severity) {
 	case alert.Over:
 		label = "resolved"
 	}
-	return fmt.Sprintf("%s: %s alert in %s (from %s)", strings.ToUpper(label), m.Rule, m.Swarm, m.From), severity
+	return fmt.Sprintf("%s: %s alert in %s (sent by %s)", strings.ToUpper(label), m.Rule, m.Swarm, m.From), severity
 }
 
 // chatText returns the title, the text and the next step of a message on separate lines. The escaped

@@ -35,7 +35,7 @@ func chatMessage(text string) *api.AlertMessage {
 }
 
 func TestChatFormats(t *testing.T) {
-	const title = "CRITICAL: program alert in orchard (from base)"
+	const title = "CRITICAL: program alert in orchard (sent by base)"
 	m := chatMessage("r01: <!channel> @everyone *a* & [b](c)")
 	run := func(text, weight string) string {
 		return `{"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": "` + text + `", "weight": "` + weight + `"}]}`
@@ -56,7 +56,7 @@ func TestChatFormats(t *testing.T) {
 	require.Equal(t, []string{title, "high"}, []string{header.Get("Title"), header.Get("Priority")})
 	m.State = "over"
 	header, _ = posted(t, "ntfy", m)
-	require.Equal(t, []string{"RESOLVED: program alert in orchard (from base)", "default"}, []string{header.Get("Title"), header.Get("Priority")})
+	require.Equal(t, []string{"RESOLVED: program alert in orchard (sent by base)", "default"}, []string{header.Get("Title"), header.Get("Priority")})
 }
 
 func TestLongTextsFitTheServicesLimits(t *testing.T) {

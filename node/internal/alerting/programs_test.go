@@ -114,12 +114,12 @@ func TestRobotRollsBackAfterTheRollout(t *testing.T) {
 		s.report(1, retry)
 		s.within(hour)
 		s.report(1, committed(1, member.ProgramRunning, ""))
-		s.within(hour, "over: app on r01 is no longer failing", "over: the rollback of app on r01 is resolved")
+		s.within(hour, "over: app on r01 is no longer failing", "over: the failed update of app on r01 no longer needs attention")
 
 		s.report(1, reverted(2, 1, member.ProgramRunning)) // 1.2 was shipped to this robot only
 		s.within(hour, "begun: r01 rolled back from app 1.2 to 1.1: exit status 42")
 		s.activate(1, 2)
-		s.within(hour, "over: the rollback of app on r01 is resolved")
+		s.within(hour, "over: the failed update of app on r01 no longer needs attention")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -34,7 +35,7 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 		r.releases = append(r.releases, s.Refs.Hold(variant.Manifest))
 		img, err := s.openComplete(variant.Manifest)
 		if errors.Is(err, ErrNotFound) {
-			without = append(without, variant.Name)
+			without = append(without, displayName(rel)+human.VariantSuffix(variant.Name))
 			continue
 		}
 		if err != nil {
@@ -44,7 +45,7 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 		r.Images[variant.Manifest] = img
 	}
 	if len(without) > 0 {
-		return nil, errors.Join(fmt.Errorf("%w: %s, variants %s: an export needs every variant; wait for the download to finish, or export from the node that imported the release", ErrNotFound, displayName(rel), strings.Join(without, ", ")), r.Close())
+		return nil, errors.Join(fmt.Errorf("%w: %s: an export needs every image of the release; wait for the download to finish, or export from the node that imported the release", ErrNotFound, strings.Join(without, ", ")), r.Close())
 	}
 	if packs {
 		if err := s.readPacks(ctx, v, rel, r); err != nil {

@@ -126,7 +126,7 @@ func (n *Needs) Of(component string, release manifest.Ref) Need {
 	case n.inUse[release.Digest].Required:
 		return n.inUse[release.Digest]
 	case c == nil:
-		return Need{Reason: "the component has no active release yet"}
+		return Need{Reason: "may be rolled out (the component has no active release yet)"}
 	case release.Counter > c.Active.Counter && !n.order.Quarantined(release.Digest):
 		return Need{Reason: "newer than the active release"}
 	}

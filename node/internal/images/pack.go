@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -44,7 +45,7 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 		}
 		p, err := s.makePack(ctx, v, key, old.Manifest, fresh.Manifest, progress)
 		if err != nil {
-			return nil, fmt.Errorf("delta pack from %s to %s, variant %s: %w", from.Version, to.Version, fresh.Name, err)
+			return nil, fmt.Errorf("delta pack from %s to %s%s: %w", from.Version, to.Version, human.VariantSuffix(fresh.Name), err)
 		}
 		p.Variant, p.Image = fresh.Name, int64(fresh.Bytes)
 		out = append(out, *p)

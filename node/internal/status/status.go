@@ -121,7 +121,11 @@ func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.
 
 // summary returns the status in one line, such as "orchard-3: 11 of 12 members online; …".
 func summary(v *verified.View, s *model.Status) string {
-	line := fmt.Sprintf("%s: %d of %d members online; %s", v.Swarm, s.Members.Alive, s.Members.Total, s.Quorum.Text)
+	noun := "members"
+	if s.Members.Total == 1 {
+		noun = "member"
+	}
+	line := fmt.Sprintf("%s: %d of %d %s online; %s", v.Swarm, s.Members.Alive, s.Members.Total, noun, s.Quorum.Text)
 	if s.Rollout != nil {
 		line += "; " + s.Rollout.Text
 	}

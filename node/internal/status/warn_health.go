@@ -160,7 +160,7 @@ func findRobotRollback(c *check) {
 		if both || component == nil || !rolledBack(r) {
 			return
 		}
-		d := alert.Description{Next: c.retryHint(robot, r), Over: fmt.Sprintf("the rollback of %s on %s is resolved", r.Component, robot)}
+		d := alert.Description{Next: c.retryHint(robot, r), Over: fmt.Sprintf("the failed update of %s on %s no longer needs attention", r.Component, robot)}
 		switch active := r.Release.Digest == component.Active.Digest; {
 		case active != (c.condition.Code == "failed_active"):
 			return

@@ -120,10 +120,11 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 	}
 	out.Text = "no unused images to remove"
 	if len(names) > 0 {
-		out.Text = fmt.Sprintf("removed %s: %s", describeImages(len(names), out.Bytes), strings.Join(names, ", "))
+		list := describeImages(len(names), out.Bytes) + ": " + strings.Join(names, ", ")
 		if dryRun {
-			out.Text = "would have " + out.Text
+			out.Text = "would remove " + list
 		} else {
+			out.Text = "removed " + list
 			im.Log.Info("images removed", "bytes", out.Bytes, "images", strings.Join(names, ", "))
 			im.History.Record(model.Event{Kind: "store", Text: out.Text})
 		}

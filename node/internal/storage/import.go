@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -71,7 +72,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 			before += int64(v.Bytes)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("import %s, variant %s: %w", rel.Describe(), v.Name, err), b.Close())
+			return nil, errors.Join(fmt.Errorf("import %s%s: %w", rel.Describe(), human.VariantSuffix(v.Name), err), b.Close())
 		}
 	}
 	if _, err := im.Cluster.Docs.Put(join.ReleaseDocument, b.ReleaseBytes()); err != nil {
@@ -89,7 +90,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
-	out := &Import{Release: rel, Text: rel.Describe() + " is imported and served by this node"}
+	out := &Import{Release: rel, Text: rel.Describe() + " is imported, and robots can now download it from this machine"}
 	out.Packs, out.Refused = im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
 	out.addPacks()
 	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -38,7 +38,7 @@ func (s *StoredImage) name() string {
 	if len(s.Releases) == 0 {
 		return "image " + s.Image.Short()
 	}
-	return strings.Join(s.Releases, " and ")
+	return human.ImageNames(s.Releases, " and ")
 }
 
 func (v *StoreView) bytes() (sum int64) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -302,6 +303,10 @@ func printPreserved(c *cli.Env, file string, p *incident.VerifiedArchive, truste
 		c.Print("%s", plain.Lines(trusted))
 	}
 	for _, m := range p.Missing {
-		c.Print("%s missing: %s", c.Color(cli.Yellow, "!"), m)
+		if file, cause, ok := strings.Cut(m, ": incomplete: "); ok {
+			c.Print("%s incomplete: %s: %s", c.Color(cli.Yellow, "!"), file, cause)
+		} else {
+			c.Print("%s missing: %s", c.Color(cli.Yellow, "!"), m)
+		}
 	}
 }

@@ -260,7 +260,7 @@ func (o *BuildFlags) variantSpecs(args []string) (out []bundle.VariantSpec, err 
 		if _, err := os.Stat(v.Path); errors.Is(err, fs.ErrNotExist) {
 			return nil, problem.New(api.Usage, "check the path", "%s does not exist", v.Path)
 		} else if err != nil {
-			return nil, fmt.Errorf("variant %s: %w", v.Name, err)
+			return nil, fmt.Errorf("build the release%s: %w", human.VariantSuffix(v.Name), err)
 		}
 	}
 	return out, nil

@@ -265,7 +265,7 @@ func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifes
 
 func printDiff(c *cli.Env, d *DiffResult) {
 	for _, v := range d.Variants {
-		c.Print("%s → %s, variant %s: image size %s, of which %s is already on the robot", d.From, d.To, v.Variant, human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
+		c.Print("%s → %s%s: image size %s, of which %s is already on the robot", d.From, d.To, human.VariantSuffix(v.Variant), human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
 		switch {
 		case v.Missing == 0:
 			c.Print("  nothing to download")

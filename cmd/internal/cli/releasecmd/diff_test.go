@@ -66,7 +66,7 @@ func TestDiffOfTwoFiles(t *testing.T) {
 	var out bytes.Buffer
 	c := &cli.Env{Out: &out}
 	printDiff(c, d)
-	require.Regexp(t, `^1\.4\.2 → 1\.5\.0, variant all: image size 1\.9 MiB, of which \d+\.\d KiB is already on the robot
+	require.Regexp(t, `^1\.4\.2 → 1\.5\.0: image size 1\.9 MiB, of which \d+\.\d KiB is already on the robot
   new data: 1\.\d MiB; download without a delta pack: 1\.\d MiB
   download with a delta pack: 2\d\d\.\d KiB \(1\d\.\d% of the image\)
   FILE +SIZE +NEW DATA +CHANGE

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -61,7 +62,7 @@ func showSettings(c *cli.Env, release *ReleaseResult, read imageReader) error {
 	for i, v := range release.Variants {
 		text, err := settingsText(v.Image, read)
 		if err != nil {
-			return fmt.Errorf("read the settings of variant %s: %w", v.Name, err)
+			return fmt.Errorf("read the settings%s: %w", human.VariantSuffix(v.Name), err)
 		}
 		release.Variants[i].Settings = string(text)
 	}

@@ -94,13 +94,13 @@ func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 	c.Table(rows)
 	for _, v := range r.Variants {
 		if slices.Contains(v.Requires, manifest.SettingsRequirement) {
-			c.Print("variant %s includes settings; robots whose Starling version does not support release settings defer the release", v.Name)
+			c.Print("the release%s includes settings; robots whose Starling version does not support release settings defer the release", human.VariantSuffix(v.Name))
 		}
 		if slices.Contains(v.Requires, manifest.ThresholdsRequirement) {
-			c.Print("variant %s has metric thresholds that can fail a trial; robots whose Starling version does not support thresholds defer the release", v.Name)
+			c.Print("the release%s has metric thresholds that can fail a trial; robots whose Starling version does not support thresholds defer the release", human.VariantSuffix(v.Name))
 		}
 		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(Abilities, w) }); len(asked) > 0 {
-			c.Print("variant %s requires %s", v.Name, strings.Join(asked, ", "))
+			c.Print("the release%s requires %s", human.VariantSuffix(v.Name), strings.Join(asked, ", "))
 		}
 	}
 	if len(r.From) > 0 {

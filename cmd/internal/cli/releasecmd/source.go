@@ -129,7 +129,7 @@ func (o *BuildFlags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfil
 		}
 		f := lockfile.Read(path, relativeName(cmp.Or(repositoryOf(path), here), path))
 		if f.Error != "" {
-			return nil, problem.New(api.Usage, "fix or omit this file; to record no lockfiles, use only --lockfile none", "--lockfile %s: %s", name, f.Error)
+			return nil, problem.New(api.Usage, "specify a valid lockfile of a supported type, or omit this flag; to record no lockfiles, replace all --lockfile flags with --lockfile none", "--lockfile %s: %s", name, f.Error)
 		}
 		out, seen[path] = append(out, f), true
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +42,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 						needed += ", not served"
 					}
 					rows = append(rows, []string{
-						g.Image.Short(), human.FormatBytes(g.Bytes), human.FormatAge(int64(time.Since(g.Since).Seconds())), cli.OrDash(strings.Join(g.Releases, ", ")), needed,
+						g.Image.Short(), human.FormatBytes(g.Bytes), human.FormatAge(int64(time.Since(g.Since).Seconds())), cli.OrDash(human.ImageNames(g.Releases, ", ")), needed,
 					})
 				}
 				if len(s.Images) > 0 {
@@ -93,7 +92,7 @@ file again. The exit code is 8 if any image is damaged.`,
 func printStoreCheck(c *cli.Env, s *node.StoreCheck) {
 	rows := [][]string{{"IMAGE", "LOCATION", "RELEASES", "CHUNKS", "RESULT"}}
 	for _, g := range s.Images {
-		rows = append(rows, []string{g.Image.Short(), g.Place, cli.OrDash(strings.Join(g.Releases, ", ")), fmt.Sprint(g.Chunks), g.Text})
+		rows = append(rows, []string{g.Image.Short(), g.Place, cli.OrDash(human.ImageNames(g.Releases, ", ")), fmt.Sprint(g.Chunks), g.Text})
 	}
 	if len(s.Images) > 0 {
 		c.Table(rows)

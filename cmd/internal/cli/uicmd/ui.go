@@ -93,7 +93,10 @@ valid for one hour. Its page is read-only unless you add --act.`,
 				return err
 			}
 			if o.act && page.Actions == nil {
-				return problem.New(api.Refused, "omit --act", "cannot use --act with a read-only page. %s", page.ReadOnly)
+				if o.readOnly {
+					return problem.New(api.Refused, "omit one of the two flags", "cannot use --act with --read-only")
+				}
+				return problem.New(api.Refused, "omit --act, or run the command on the operator's laptop", "cannot use --act: the operator key is not on this machine")
 			}
 			return servePage(cmd.Context(), c, page, status, o)
 		},

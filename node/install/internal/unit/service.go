@@ -90,7 +90,7 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable)
 	}
 	if refused != nil && s.Number("ExecMainPID") != 0 && s.Number("ExecMainPID") == before.Number("ExecMainPID") {
-		return nil, outcome.Refuse("previous run not cleaned up: systemctl status "+name, outcome.ErrUnable)
+		return nil, outcome.Refuse("systemd did not unload the old unit "+name, outcome.ErrUnable)
 	}
 	// systemd-run also fails if the program exits immediately. That is an exit and not a failed
 	// start.
