@@ -109,7 +109,7 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, good, kept)
 	require.NoError(t, os.WriteFile(file, append(good, "profile: mush\n"...), 0o600))
-	boot("→ correct " + file)
+	boot("→ fix " + file)
 	require.NoError(t, os.WriteFile(file, append(good, "---\nprofile: mush\n"...), 0o600))
 	boot("the node is running, but its configuration has an error")
 	require.NoError(t, os.Remove(file))
