@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -141,7 +142,7 @@ func (r *drillRun) loseOperator(context.Context) error {
 	for _, seed := range s.Seeds {
 		rel, open := seed.Release, r.v.Swarm().OpenRollout(seed.Release.Component)
 		if rel.Digest == r.v.Swarm().Active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
-			r.observe(seed.SafeToLeave, "robots have a copy of %s %s (%s)", rel.Component, &rel, seed.Variant)
+			r.observe(seed.SafeToLeave, "robots have a copy of %s %s%s", rel.Component, &rel, human.VariantSuffix(seed.Variant))
 		}
 	}
 	return nil
