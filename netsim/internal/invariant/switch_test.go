@@ -81,8 +81,8 @@ func TestHeightFalls(t *testing.T) {
 	high := highWatermark{pointer: order.Pointer{Generation: 2, Index: 7}, roster: 3, halt: 2, root: 1, targets: 4, snapshot: 5, timestamp: 6}
 	require.Empty(t, high.regressions(high))
 	for name, change := range map[string]func(h *highWatermark){
-		"the swarm state went back from g2/7 to g1/9": func(h *highWatermark) { h.pointer = order.Pointer{Generation: 1, Index: 9} },
-		"the swarm state went back from g2/7 to g2/6": func(h *highWatermark) { h.pointer.Index-- },
+		"the swarm state regressed from g2/7 to g1/9": func(h *highWatermark) { h.pointer = order.Pointer{Generation: 1, Index: 9} },
+		"the swarm state regressed from g2/7 to g2/6": func(h *highWatermark) { h.pointer.Index-- },
 		"member list version decreased from 3 to 2":   func(h *highWatermark) { h.roster-- },
 		"freeze counter decreased from 2 to 1":        func(h *highWatermark) { h.halt-- },
 		"root decreased from 1 to 0":                  func(h *highWatermark) { h.root-- },
