@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// maxIntentReason bounds Intent.Reason.
-const maxIntentReason = 200
+// MaxIntentReason is the maximum length of Intent.Reason, in bytes.
+const MaxIntentReason = 200
 
 // openIntent verifies an intent and checks that its counter is new for every signing key. It
 // returns those keys for recordCounter.
@@ -24,7 +24,7 @@ func (s *State) openIntent(data []byte) (*Intent, []envelope.Key, error) {
 		return nil, nil, fmt.Errorf("%w: command of format %d to %s: skipping robots requires format %d and feature level %d, but the swarm is at level %d",
 			ErrImpossible, in.Format, in.Verb, SkipIntentFormat, ChoiceLevel, s.Level)
 	}
-	if in.Format != e.Format || (in.Format != IntentFormat && in.Format != SkipIntentFormat) || in.Swarm != s.Swarm || len(in.Reason) > maxIntentReason || in.Counter == 0 {
+	if in.Format != e.Format || (in.Format != IntentFormat && in.Format != SkipIntentFormat) || in.Swarm != s.Swarm || len(in.Reason) > MaxIntentReason || in.Counter == 0 {
 		return nil, nil, fmt.Errorf("%w: invalid command (format %d, swarm %q, counter %d)", ErrDecision, in.Format, in.Swarm, in.Counter)
 	}
 	var keys []envelope.Key

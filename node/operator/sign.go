@@ -107,6 +107,9 @@ func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
 // submit signs the intent (an operator's command), converts it to a decision with the function
 // wrap, and proposes that decision.
 func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
+	if len(in.Reason) > rollout.MaxIntentReason {
+		return problem(api.Usage, "shorten --reason", "nothing was changed: the reason has %d bytes, the limit is %d", len(in.Reason), rollout.MaxIntentReason)
+	}
 	in.Swarm, in.Format = v.Status.Swarm, cmp.Or(in.Format, rollout.IntentFormat)
 	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
 		in.Counter = counter

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,4 +48,18 @@ func TestRefusalsNameTheHighestCounter(t *testing.T) {
 	require.EqualValues(t, 50, got)
 	_, ok = StaleCounter(refused(51), 51)
 	require.False(t, ok, "refused for another reason")
+}
+
+// The voters refuse a long reason, and a very long reason does not fit into a signed command.
+func TestALongReasonIsRejectedBeforeSigning(t *testing.T) {
+	_, key, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	cl := api.Dial(filepath.Join(t.TempDir(), "no-agent"))
+	defer cl.Close()
+	v := &Operator{Client: cl, Status: &node.Status{Swarm: "orchard"}, Keys: StaticKey(key)}
+	for _, n := range []int{rollout.MaxIntentReason + 1, 2000} {
+		err := v.Submit(t.Context(), rollout.Intent{Verb: rollout.VerbPause, Rollout: 1, Reason: strings.Repeat("x", n)})
+		require.ErrorContains(t, err, fmt.Sprintf("the reason has %d bytes, the limit is 200", n))
+		require.Equal(t, api.Usage, api.ProblemOf(err).Code)
+	}
 }
