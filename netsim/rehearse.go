@@ -46,7 +46,7 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	from.Version = cmp.Or(from.Version, placeholderVersion)
 	to := scenario.Release{Component: p.Component, Version: r.Version, Behaviour: scenario.Behaviour{Kind: scenario.OK}}
 	if from.Version == to.Version {
-		return nil, fmt.Errorf("%w: the plan updates %s to the same release", ErrRehearsal, to.Ref())
+		return nil, fmt.Errorf("%w: the plan changes nothing, because %s is both its old and its new release", ErrRehearsal, to.Ref())
 	}
 	variants, largest, err := variantsFor(c, r)
 	if err != nil {

@@ -66,7 +66,7 @@ func (t *tree) examine() (*Found, error) {
 	}
 	w := warnings{}
 	if t.relativized > 0 {
-		t.notes = append(t.notes, Warning{Name: t.path, What: fmt.Sprintf("absolute symlinks to paths that exist in the image were made relative (%d in total)", t.relativized), Advice: "to use the robot's own files instead, open them by absolute path in the program"})
+		t.notes = append(t.notes, Warning{Name: t.path, What: fmt.Sprintf("absolute symlinks to paths that exist in the image were made relative (%d in total)", t.relativized), Advice: "these symlinks now point into the release; to use files of the robot's system instead, the program must open them by their absolute paths"})
 	}
 	for _, n := range append(t.notes, t.dropped.warnings(t.path)...) {
 		w.add(n)

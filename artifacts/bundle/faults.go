@@ -96,7 +96,7 @@ var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
 	linkNowhere: {"symlink points to a missing file outside the image", "symlinks point to missing files outside the image",
 		"remove the symlinks; the program can open files that exist only on robots by absolute path", ""},
 	linkLoop: {"symlink forms a loop (it points to a directory above itself)", "symlinks form loops (they point to directories above themselves)", "remove the symlinks, or build from a subdirectory", ""},
-	linkBad: {"symlink has an invalid target (the limit is 1024 bytes of UTF-8)", "symlinks have invalid targets (the limit is 1024 bytes of UTF-8)",
+	linkBad: {"symlink has an invalid target (not UTF-8, or longer than 1024 bytes)", "symlinks have invalid targets (not UTF-8, or longer than 1024 bytes)",
 		"rename the targets", ""},
 	unreadable:     {"path is not readable by your user", "paths are not readable by your user", "remove the files, or run: sudo chown -R \"$USER\" IMAGE", ""},
 	escapesArchive: {"path points outside the archive", "paths point outside the archive", "create the archive from inside the directory: tar -C DIR .", ""},

@@ -146,13 +146,13 @@ var Conditions = []Condition{
 	{
 		Code:   "no_network",
 		Cause:  "No network interface of this machine has a link and an address.",
-		Remedy: "Connect the machine. The alert comes from the rule `silent`.",
+		Remedy: "Connect the machine. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",
 		warn:   func(c *localCheck) { c.warnNetwork(c.machine, c.status, c.warn) },
 	},
 	{
 		Code:   "alone",
 		Cause:  "No other member is reachable.",
-		Remedy: "Check the network and the firewall. The alert comes from the rule `silent`, unless the robots were shut down.",
+		Remedy: "Check the network and the firewall. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",
 	},
 	{
 		Code: "no_leader", Rule: "quorum", Severity: Critical,

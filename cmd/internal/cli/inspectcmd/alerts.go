@@ -75,7 +75,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 	}
 	rows = [][]string{{"monitoring", scope + ", with the rules " + strings.Join(a.Rules, ", ")}}
 	if unasked := slices.DeleteFunc(a.Unasked, func(id string) bool { return slices.Contains(a.Older, id) }); len(unasked) > 0 {
-		rows = append(rows, []string{"", "no battery, disk or threshold data yet from: " + human.JoinFirst(unasked, maxNamed, ", ")})
+		rows = append(rows, []string{"", "no metrics (battery, disk, thresholds) received yet from: " + human.JoinFirst(unasked, maxNamed, ", ")})
 	}
 	if len(a.Older) > 0 {
 		rows = append(rows, []string{"", "these robots need a newer Starling version to report battery, disk or threshold data: " + human.JoinFirst(a.Older, maxNamed, ", ")})

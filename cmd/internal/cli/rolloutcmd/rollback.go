@@ -80,7 +80,7 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 			return
 		}
 		if out.Stopped != "" {
-			c.Print("Rolling back %s. The program stays stopped: %s", out.Name, out.Stopped)
+			c.Print("Rolling back %s. The program stays stopped until you start it (%s)", out.Name, out.Stopped)
 			return
 		}
 		c.Print("Rolling back %s (phase %s): %s", out.Name, out.Phase, out.Describe())
