@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -144,7 +145,14 @@ func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Roll
 	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
 		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
 	}
+	if r.Missing != nil && r.Status == order.Reverted.String() { // nil means that this node does not know
+		noteRolledBack(c, r.Release.Version)
+	}
 	return nil
+}
+
+func noteRolledBack(c *cli.Env, version string) {
+	c.Note("Rollback completed: no robot runs %s any more", version)
 }
 
 // awaitRolledBack waits until all robots that can roll back automatically have stopped running a
@@ -157,7 +165,7 @@ func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component 
 		return err
 	}
 	if len(left) == 0 {
-		c.Note("Rollback completed: no robot runs %s any more", was.Version)
+		noteRolledBack(c, was.Version)
 		return nil
 	}
 	c.Note("%s is still running on %s: %s", was.Version, cli.Plural(len(left), "robot"), strings.Join(left, ", "))
