@@ -44,5 +44,5 @@ func ExampleOpen() {
 	fmt.Println(err)
 	// Output:
 	// nav 1.5.0 <nil>
-	// trust: older than the stored metadata: timestamp version 1, stored version 2: trust: wrong version: timestamp: bad version number error: new timestamp version 1 must be >= 2
+	// trust: older than the stored metadata: received timestamp version 1, but version 2 is stored: trust: wrong version: timestamp: bad version number error: new timestamp version 1 must be >= 2
 }
