@@ -72,7 +72,7 @@ func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
 	require.NoError(t, won.err)
 	require.True(t, won.published)
 	require.ErrorIs(t, lost.err, verified.ErrOvertaken)
-	require.ErrorContains(t, lost.err, rels[loser].Version+" of app was not published")
+	require.ErrorContains(t, lost.err, "app "+rels[loser].Version+" was not published")
 	l := laptops[loser]
 	require.True(t, hasNotPublishedEvent(l.Events(0), rels[loser].Version))
 

@@ -220,7 +220,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
-          next: "Run the starling rollback command that the warning shows, or ship a newer release."
+          next: "Run the starling rollback command that starling status suggests, or ship a newer release."
       - alert: StarlingFormerComponent
         expr: max by (swarm, member, name) (starling_condition{code="former_component"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -255,7 +255,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="renew"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm is close to a limit that only a re-bootstrap resets."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm can soon add no more members or replace no more voters. A re-bootstrap resets both limits."
           next: "Run starling bootstrap --renew on the operator's laptop."
       - alert: StarlingInstallsNothing
         expr: max by (swarm, member, name) (starling_condition{code="installs_nothing"} * on (job, instance) group_left (swarm) starling_node_info)

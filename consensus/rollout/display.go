@@ -84,6 +84,7 @@ var frozenReasons = []rewording{
 	reword(`on trial again: it was off meanwhile`, "the trial resumed after a shutdown"),
 	reword(`nothing to go back to: `, "no previous release to roll back to: "),
 	reword(`waiting: deciding robot (\S+) is updating`, "waiting for voter %s to finish updating"),
+	reword(`open /starling/\S+ to [0-9a-f]{8}: (?:p2p: )?`, "cannot connect: "),
 	reword(`(\d+) robots are between two releases already; wait`, "waiting: %s other robots are already updating"),
 }
 

@@ -65,6 +65,7 @@ func TestFrozenReasonsAreRewordedOnce(t *testing.T) {
 		{"on trial again: it was off meanwhile", "the trial resumed after a shutdown"},
 		{"nothing to go back to: wind", "no previous release to roll back to: wind"},
 		{"waiting: deciding robot r2 is updating", "waiting for voter r2 to finish updating"},
+		{"r1: open /starling/arm/1 to 9c41e7a2: p2p: peer unreachable", "r1: cannot connect: peer unreachable"},
 		{"r1: refused: 2 robots are between two releases already; wait", "r1: refused: waiting: 2 other robots are already updating"},
 
 		// Commands match these texts in the result.

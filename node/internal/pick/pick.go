@@ -142,13 +142,13 @@ func (r reading) takeAll(values map[string]float64) error {
 	case len(all) == 0:
 		return errors.New("the output contains no numbers")
 	case numbers > manifest.MaxPicks:
-		return fmt.Errorf("the output contains %d numbers: select at most %d with pick", numbers, manifest.MaxPicks)
+		return fmt.Errorf(`the output contains %d numbers: select at most %d with the key "pick"`, numbers, manifest.MaxPicks)
 	}
 	for _, s := range all {
 		name := strings.Clone(MetricName(s.name))
 		if _, twice := values[name]; twice {
 			clear(values)
-			return fmt.Errorf("the output contains several values named %s: select the values with pick", name)
+			return fmt.Errorf(`the output contains several values named %s: select the values with the key "pick"`, name)
 		}
 		values[name] = r.value(&s, false)
 	}

@@ -50,7 +50,7 @@ func parseSamples(data []byte, own string, wanted func(string) bool) (all []samp
 		err = readLines(text, wanted, keep)
 	}
 	if err == nil && len(all) > maxSamples {
-		err = fmt.Errorf("the output has more than %d series: select fewer with pick", maxSamples)
+		err = fmt.Errorf(`the output has more than %d series: select fewer with the key "pick"`, maxSamples)
 	}
 	return all, err
 }

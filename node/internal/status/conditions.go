@@ -265,7 +265,7 @@ var Conditions = []Condition{
 	{
 		Code: "release_abandoned", Rule: "withdrawn", Severity: Warning, For: linger / 2,
 		Cause:  "A robot is still on the release of a rollout that was replaced or has expired.",
-		Remedy: "Run the `starling rollback` command that the warning shows, or ship a newer release.",
+		Remedy: "Run the `starling rollback` command that `starling status` suggests, or ship a newer release.",
 		find:   findAbandonedRelease,
 	},
 	{
@@ -348,7 +348,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "renew", Rule: "trust", Severity: Warning, scope: wholeSwarm,
-		Cause:  "The swarm is close to a limit that only a re-bootstrap resets.",
+		Cause:  "The swarm can soon add no more members or replace no more voters. A re-bootstrap resets both limits.",
 		Remedy: "Run `starling bootstrap --renew` on the operator's laptop.",
 		warn: func(c *localCheck) {
 			c.warn(c.machine.RenewalDue != "", "renew", "on the operator's laptop, run: starling bootstrap --renew", "%s", c.machine.RenewalDue)

@@ -221,7 +221,7 @@ func unlisted(in, from *trust.Set) []trust.Listed {
 func LostTrust(ours, swarms *trust.Set) string {
 	var names []string
 	for _, l := range unlisted(ours, swarms) {
-		names = append(names, l.Ref.Version+" of "+l.Component)
+		names = append(names, l.Component+" "+l.Ref.Version)
 	}
 	const more = 4 // keep the message to one line
 	switch n := len(names); {
@@ -236,5 +236,5 @@ func LostTrust(ours, swarms *trust.Set) string {
 	if len(names) > 1 {
 		was = " were"
 	}
-	return strings.Join(names, ", ") + was + " not published: " + cmp.Or(swarms.Publisher(), "another laptop") + " published first; run the command again"
+	return strings.Join(names, ", ") + was + " not published: " + cmp.Or(swarms.Publisher(), "another laptop") + " published another change first; run the command again"
 }

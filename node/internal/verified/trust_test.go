@@ -112,13 +112,13 @@ func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
 		restart bool
 		says    string
 	}{
-		{name: "one each", ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; run the command again"},
-		{name: "after a restart", restart: true, ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "1.2 of app was not published: another laptop published first; run the command again"},
+		{name: "one each", ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "app 1.2 was not published: another laptop published another change first; run the command again"},
+		{name: "after a restart", restart: true, ours: func(l *laptop) *trust.Bundle { return l.lists(l.start, "1.2", 2) }, says: "app 1.2 was not published: another laptop published another change first; run the command again"},
 		{name: "two here", ours: func(l *laptop) *trust.Bundle {
 			first := l.lists(l.start, "1.2", 2)
 			l.signs(metadata(first))
 			return l.lists(first, "1.3", 3)
-		}, says: "1.2 of app, 1.3 of app were not published: another laptop published first; run the command again"},
+		}, says: "app 1.2, app 1.3 were not published: another laptop published another change first; run the command again"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLaptop(t)

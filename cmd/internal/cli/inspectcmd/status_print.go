@@ -2,6 +2,7 @@ package inspectcmd
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -109,6 +110,9 @@ func describeReleases(s *node.Status) (lines []string) {
 	return lines
 }
 
+// stopCommand matches the command that ends the reason for a manual stop.
+var stopCommand = regexp.MustCompile(`: ((?:starling program|systemctl) start)`)
+
 // localRows returns the rows about this robot's own components, whether or not it has joined a
 // swarm.
 func localRows(s *node.Status) (rows [][]string) {
@@ -116,7 +120,7 @@ func localRows(s *node.Status) (rows [][]string) {
 		text := fmt.Sprintf("%s %s (phase %s)", here.Name, here.Describe(), here.Phase)
 		switch {
 		case here.Stopped != "":
-			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, here.Stopped)
+			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, stopCommand.ReplaceAllString(here.Stopped, "; to start it, run: $1"))
 		case here.Reason != "" && (here.Phase != member.Committed.String() || here.Result == member.Failed.String()):
 			text += ": " + rollout.Named(here.Reason, nil)
 		}

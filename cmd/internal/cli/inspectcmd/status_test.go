@@ -241,9 +241,10 @@ func TestStatusShowsTheRobotsOwnPrograms(t *testing.T) {
 	runs := release("1.0")
 	for _, joined := range []bool{true, false} {
 		for want, here := range map[string]node.ComponentView{
-			`app runs 1.0 \(phase committed\)\nLog +/var/log/app`: {Name: "app", Running: runs, Phase: "committed", Reason: "was lost once", Log: "/var/log/app"},
-			`app runs 1.0 \(phase reverted\): it drifts`:          {Name: "app", Running: runs, Phase: "reverted", Reason: "it drifts"},
-			"app 1.0 is installed but not running: by hand":       {Name: "app", Running: runs, Phase: "committed", Reason: "by hand", Stopped: "by hand"},
+			`app runs 1.0 \(phase committed\)\nLog +/var/log/app`:                    {Name: "app", Running: runs, Phase: "committed", Reason: "was lost once", Log: "/var/log/app"},
+			`app runs 1.0 \(phase reverted\): it drifts`:                             {Name: "app", Running: runs, Phase: "reverted", Reason: "it drifts"},
+			".* not running: stopped by hand; to start it, run: systemctl start nav": {Name: "app", Running: runs, Phase: "committed", Stopped: "stopped by hand: systemctl start nav"},
+			"app 1.0 is installed but not running: by hand":                          {Name: "app", Running: runs, Phase: "committed", Reason: "by hand", Stopped: "by hand"},
 		} {
 			s := swarm{Status: node.Status{Joined: joined, Here: []node.ComponentView{here}}}
 			require.Regexp(t, "\nProgram +"+want+"\n", s.output(&cli.Env{}))
