@@ -32,6 +32,20 @@ type Pack struct {
 	Text    string
 }
 
+// The values of Pack.Text.
+const (
+	packExists  = "the delta pack already exists"
+	packUseless = "no delta pack: it would barely reduce the download"
+	packServed  = "the delta pack is signed and served by this node"
+)
+
+// PackLogMessages gives the log message for each Pack.Text. Log messages never change their wording.
+var PackLogMessages = map[string]string{
+	packExists:  "the pack is here already",
+	packUseless: "a pack would save little: the chunks are as good",
+	packServed:  "the pack is signed and served here",
+}
+
 // BuildPacks builds, signs and serves the delta packs from one release to another. It builds a pack
 // for each variant of the newer release, and reports progress separately for each variant. It holds
 // the lock only while storing a finished pack. Calls must not overlap.
@@ -68,7 +82,7 @@ func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant
 // enough.
 func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to manifest.Digest, progress func(done, total int64)) (*Pack, error) {
 	if x, err := s.Notice(v, from, to); err == nil && s.servesPack(x.Pack) {
-		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: "the delta pack already exists"}, nil
+		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: packExists}, nil
 	}
 	defer s.Refs.Hold(from)()
 	defer s.Refs.Hold(to)()
@@ -93,10 +107,10 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	}
 	p := &Pack{Missing: b.Missing, Wire: b.Wire, Fetch: b.Wire - b.Saved + b.Pack}
 	if b.Missing < MinPackBytes || b.Covered == 0 || p.Fetch*1000 > b.Wire*delta.WorthPermille {
-		p.Fetch, p.Text = b.Wire, "no delta pack: it would barely reduce the download"
+		p.Fetch, p.Text = b.Wire, packUseless
 		return p, nil
 	}
-	p.Text = "the delta pack is signed and served by this node"
+	p.Text = packServed
 	done, err := s.Lock(ctx)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
@@ -153,7 +154,7 @@ func (pk *Packer) Run(ctx context.Context) error {
 				continue
 			}
 			for _, p := range packs.Packs {
-				pk.Images.Log.Info(p.Text, "component", j.to.Component, "variant", p.Variant, "from", packs.From, "to", packs.To, "fetch", p.Fetch, "chunks", p.Wire)
+				pk.Images.Log.Info(images.PackLogMessages[p.Text], "component", j.to.Component, "variant", p.Variant, "from", packs.From, "to", packs.To, "fetch", p.Fetch, "chunks", p.Wire)
 			}
 		}
 	}
