@@ -155,7 +155,7 @@ func (r *reference) formerNames(root *cobra.Command) {
 			fmt.Fprintf(r, "| `%s %s` | `%s` | |\n", cmd.Parent().CommandPath(), alias, cmd.CommandPath())
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			for _, old := range cli.FormerNames(f) {
+			for _, old := range f.Annotations[cli.FormerNames] {
 				names := fmt.Sprintf("`--%s` | `--%s`", old, f.Name)
 				users[names] = append(users[names], "`"+strings.TrimPrefix(cmd.CommandPath(), "starling ")+"`")
 			}

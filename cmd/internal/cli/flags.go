@@ -31,15 +31,12 @@ func AliasFlags(cmd *cobra.Command, names map[string]string) {
 		if flag.Annotations == nil {
 			flag.Annotations = map[string][]string{}
 		}
-		flag.Annotations[formerly] = append(flag.Annotations[formerly], old)
+		flag.Annotations[FormerNames] = append(flag.Annotations[FormerNames], old)
 	}
 }
 
-// formerly is the annotation that holds a flag's former names.
-const formerly = "formerly"
-
-// FormerNames returns the names that AliasFlags has registered for f.
-func FormerNames(f *pflag.Flag) []string { return f.Annotations[formerly] }
+// FormerNames is the annotation in which AliasFlags records a flag's former names.
+const FormerNames = "formerly"
 
 // ParseDuration parses the value of a flag. The caller checks the range.
 func ParseDuration(flag, text string) (time.Duration, error) {

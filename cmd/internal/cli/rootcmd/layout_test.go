@@ -86,7 +86,7 @@ func TestHelpShowsNoFormerName(t *testing.T) {
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			current[f.Name] = true
-			flags = append(flags, cli.FormerNames(f)...)
+			flags = append(flags, f.Annotations[cli.FormerNames]...)
 		})
 	})
 	require.Contains(t, commands, "starling begin")
