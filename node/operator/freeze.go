@@ -10,6 +10,9 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 )
 
+// maxFreezeReason is the longest reason that halt.Open accepts, in bytes.
+const maxFreezeReason = 100
+
 // A FreezeRequest describes a freeze. All fields are optional.
 type FreezeRequest struct {
 	Reason string // at most 100 bytes
@@ -55,6 +58,9 @@ func (v *Operator) Unfreeze(ctx context.Context, reason string) (*node.Halting, 
 }
 
 func (v *Operator) sendFreeze(ctx context.Context, t halt.Token, send func(context.Context, []byte) (*node.Halting, error)) (out *node.Halting, err error) {
+	if err := checkReason(t.Reason, maxFreezeReason); err != nil {
+		return nil, err
+	}
 	err = v.signWithCounter("halt", func(counter uint64) *envelope.Envelope {
 		t.Format, t.Counter = halt.Format, counter
 		return t.Seal()

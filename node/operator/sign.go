@@ -107,8 +107,8 @@ func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
 // submit signs the intent (an operator's command), converts it to a decision with the function
 // wrap, and proposes that decision.
 func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
-	if len(in.Reason) > rollout.MaxIntentReason {
-		return problem(api.Usage, "shorten --reason", "nothing was changed: the reason has %d bytes, the limit is %d", len(in.Reason), rollout.MaxIntentReason)
+	if err := checkReason(in.Reason, rollout.MaxIntentReason); err != nil {
+		return err
 	}
 	in.Swarm, in.Format = v.Status.Swarm, cmp.Or(in.Format, rollout.IntentFormat)
 	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
@@ -118,6 +118,14 @@ func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(sign
 		_, err := v.Propose(ctx, wrap(signed))
 		return err
 	})
+}
+
+// checkReason rejects a reason that members would refuse. Sealing a much longer one would panic.
+func checkReason(reason string, limit int) error {
+	if len(reason) > limit {
+		return problem(api.Usage, "shorten --reason", "nothing was changed: the reason has %d bytes, the limit is %d", len(reason), limit)
+	}
+	return nil
 }
 
 // ErrCounterExhausted means that a message with the highest possible counter has been signed. The
