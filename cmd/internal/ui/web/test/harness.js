@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { promisify } from "node:util";
+import { gunzipSync } from "node:zlib";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
@@ -81,17 +82,46 @@ export async function accessible(page) {
   assert.deepEqual(violations.map((v) => `${v.impact} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
 }
 
-/** Searches the timeline, and jumps to the oldest result that matches a pattern. */
-export async function goTo(page, query, like = /./) {
+/**
+ * Returns the first frame of a recording that satisfies a condition and has an event to jump to.
+ * The order of events depends on the machine's load, so a test must select a moment by its state.
+ */
+export function findMoment(file, wanted) {
+  let head;
+  const members = new Map();
+  for (const line of gunzipSync(readFileSync(file)).toString().trim().split("\n").slice(1)) {
+    const change = JSON.parse(line);
+    if (change.whole) members.clear();
+    head = change.head ?? head;
+    change.gone?.forEach((name) => members.delete(name));
+    change.members?.forEach((m) => members.set(m.name, m));
+    // An event leads to the frame that follows it, unless that frame is over 10 s late.
+    const event = change.events?.find((e) => {
+      const delay = Date.parse(change.time) - Date.parse(e.time);
+      return delay >= 0 && delay <= 10_000;
+    });
+    const moment = { event, rollout: head.rollouts[0], robots: [...members.values()].filter((m) => m.robot) };
+    if (event && moment.rollout && wanted(moment)) return moment;
+  }
+  assert.fail(`the recording has no moment with ${wanted}`);
+}
+
+/** Jumps to a moment from findMoment. */
+export const goToMoment = (page, { event }) => goTo(page, event.text.slice(0, 80).trim(), (e) => e.time === event.time && e.text === event.text);
+
+/** Searches the timeline, and jumps to the oldest result that satisfies a condition. */
+export async function goTo(page, query, wanted = () => true) {
   const timeline = panel(page, "Timeline");
-  const answered = page.waitForResponse((r) => r.url().includes("events?q=" + encodeURIComponent(query)));
+  const answered = page.waitForResponse((r) => new URL(r.url()).searchParams.get("q") === query);
   await timeline.getByRole("searchbox").fill(query);
-  const oldest = (await (await answered).json()).events.findLast((e) => like.test(e.text));
-  assert.ok(oldest, "no event has " + query);
-  const time = oldest.time.slice(11, 19);
-  const shown = oldest.shown ?? oldest.time;
+  const { events } = await (await answered).json();
+  const index = events.findLastIndex(wanted);
+  assert.ok(index >= 0, "no event has " + query);
+  const shown = events[index].shown ?? events[index].time;
   const played = page.waitForResponse((r) => r.url().includes("stream?at=" + Date.parse(shown)));
-  await timeline.getByRole("listitem").filter({ hasText: oldest.text }).filter({ hasText: time }).last().getByRole("button").click();
+  // The list shows the earlier results until the page has rendered the response.
+  await page.waitForFunction((texts) => [...document.querySelectorAll(".events li > :last-child")].map((e) => e.textContent).join("\n") === texts, events.map((e) => e.text).join("\n"));
+  await timeline.getByRole("listitem").nth(index).getByRole("button").click();
   await played;
   await sees(page.getByRole("banner"), shown.slice(11, 19));
   await timeline.getByRole("searchbox").fill("");

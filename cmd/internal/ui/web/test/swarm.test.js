@@ -6,12 +6,12 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { accessible, atEnd, browser, button, goTo, narrow, open, panel, pictures, run, scratch, sees, serve, wide } from "./harness.js";
+import { accessible, atEnd, browser, button, findMoment, goToMoment, narrow, open, panel, pictures, run, scratch, sees, serve, wide } from "./harness.js";
 
 const recording = join(scratch, "demo.rec");
 const passphrase = "demo-only";
 const markup = `<img src=x onerror="document.title='taken'"><b>bold</b>`;
-let dir, env, url;
+let dir, env, url, killed;
 
 const status = async () => JSON.parse(await run(["status", "--json"], env));
 
@@ -29,6 +29,7 @@ test("the demo's page follows its story, also while the operator's node is kille
   dir = said.match(/--stop (\S+)/)[1];
   env = { STARLING_HOME: join(dir, "home") };
   atEnd.push(() => run(["demo", "--stop", dir]));
+  killed = said.match(/Fault 2: killed (\w+)/)[1];
   await sees(page, "the starling command that serves this page has exited");
   assert.deepEqual(page.faults, []);
   await page.close();
@@ -38,15 +39,30 @@ test("pictures of its three moments", async () => {
   const ui = await serve(["ui", recording]);
   const page = await open(ui.url);
   const rollout = panel(page, /^Rollout \d/);
+  const stage = (r) => r.stages.find((s) => s.open)?.name ?? "";
+  const offline = (robots) => robots.filter((m) => m.mark === "away").map((m) => m.name);
+  const cause = /rolled back: .*navigation lost its heartbeat/;
   const moments = {
-    canary: ["robot runs 1.2.1", /runs 1.2.1/, () => sees(rollout.locator(".open"), "canary")],
-    wave: ["presence unreachable", /^r\d/, () => sees(rollout.locator(".open"), /wave \d/).then(() => sees(panel(page, "Swarm"), "1 offline"))],
-    "thrown-back": ["rollout 2 back", /^Rollout 2 .*\): rolled back/, () => sees(rollout, /rolled back: .*navigation lost its heartbeat/)],
+    canary: [
+      ({ rollout: r }) => r.to === "1.2.1" && stage(r) === "canary" && r.run > 0,
+      () => sees(panel(page, "Rollout 3").locator(".open"), "canary"),
+    ],
+    // On a loaded machine, other robots can be reported offline too, and before the waves.
+    wave: [
+      ({ rollout: r, robots }) => r.to === "1.1" && /^wave/.test(stage(r)) && offline(robots).includes(killed),
+      async ({ robots }) => {
+        await sees(panel(page, "Rollout 1").locator(".open"), /wave \d/);
+        await button(rollout, `${killed}, offline`).first().waitFor();
+        await sees(panel(page, "Swarm"), new RegExp(`^\\s*${offline(robots).length} offline$`));
+      },
+    ],
+    "thrown-back": [({ rollout: r }) => r.id === 2 && cause.test(r.text), () => sees(panel(page, "Rollout 2"), cause)],
   };
-  for (const [moment, [query, like, shows]] of Object.entries(moments)) {
+  for (const [moment, [wanted, shows]] of Object.entries(moments)) {
     await page.setViewportSize(wide);
-    await goTo(page, query, like);
-    await shows();
+    const found = findMoment(recording, wanted);
+    await goToMoment(page, found);
+    await shows(found);
     for (const [size, viewport] of Object.entries({ wide, narrow })) {
       await page.setViewportSize(viewport);
       for (const colorScheme of ["light", "dark"]) {
@@ -70,7 +86,7 @@ test("a rehearsal lies as a band under the rollout of its plan, and of no other"
   const page = await open((await serve(["ui", recording, "--forecast", join(scratch, "forecast")])).url);
   const progress = panel(page, "Progress");
   await sees(progress, "To add a forecast");
-  await goTo(page, "rollout 1 completed");
+  await goToMoment(page, findMoment(recording, ({ rollout: r }) => r.id === 1 && r.status === "done"));
   await sees(progress, "20 simulated runs");
   await progress.screenshot({ path: join(pictures, "forecast.png") });
   assert.deepEqual(page.faults, []);
@@ -165,8 +181,11 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
 
   // Half of the voters go offline while the drawer is open.
   const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
-  for (const voter of (await status()).quorum.voters.slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
-  await sees(page.locator(".notices"), /voters/);
+  const { quorum, rollout: held } = await status();
+  const spare = quorum.voters.filter((v) => !held.opened.includes(v.id)); // a later test needs a robot on 1.3
+  for (const voter of [...new Set([...spare, ...quorum.voters])].slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
+  await sees(page.locator(".notices"), /voters/); // may appear after the first voter has left
+  await sees(page, /no quorum: \d of \d voters reachable/);
   assert.equal((await status()).quorum.ok, false);
   await button(page, "Freeze updates").click();
   const halt = page.getByRole("dialog", { name: "Freeze all updates" });
@@ -204,7 +223,7 @@ test("and by the keyboard alone", async () => {
   await page.getByRole("dialog", { name: robot.slice(0, 3) }).waitFor();
   await page.keyboard.press("Escape");
   await page.getByRole("dialog").waitFor({ state: "detached" });
-  assert.equal(await focused(), robot);
+  assert.equal((await focused()).slice(0, 3), robot.slice(0, 3)); // its status may have changed
   await page.reload();
   await button(page, "Clear the freeze").waitFor();
   await tabTo(/^Clear the freeze$/);
