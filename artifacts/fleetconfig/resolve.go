@@ -1,0 +1,152 @@
+package fleetconfig
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// Robot returns the record that decides a member's values. If the member joined after the document
+// was made, Robot returns its current name and labels, and false.
+func (d *Document) Robot(m *member.Member) (r Robot, recorded bool) {
+	if d != nil {
+		if i := slices.IndexFunc(d.Robots, func(r Robot) bool { return r.Key == m.Key }); i >= 0 {
+			return d.Robots[i], true
+		}
+	}
+	return RobotOf(m), false
+}
+
+// rank orders scopes by precedence: fleet, label, robot. Within each of these, an entry for one
+// component wins over an entry for all components.
+func (s *Scope) rank() (rank int) {
+	switch {
+	case s.Robot != "":
+		rank = 4
+	case len(s.Labels) > 0:
+		rank = 2
+	}
+	if s.Component != "" {
+		rank++
+	}
+	return rank
+}
+
+func (s *Scope) selects(labels map[string]string, component string) bool {
+	for key, value := range s.Labels {
+		if labels[key] != value {
+			return false
+		}
+	}
+	return s.Component == "" || s.Component == component
+}
+
+// Resolve returns the entry that wins for each variable of one program. An empty component stands
+// for any component that no entry names. The error is an [*EntryError] if two labels give a variable
+// different values and no entry for the robot overrides them, or if the values are too large.
+func (d *Document) Resolve(r Robot, component string) (map[string]*Entry, error) {
+	if d == nil {
+		return nil, nil
+	}
+	won, rivals := map[string]int{}, map[string]int{} // indexes of entries, by variable
+	for _, i := range slices.Concat(d.shared, d.byRobot[r.Name]) {
+		e := &d.Entries[i]
+		if !e.selects(r.Labels, component) {
+			continue
+		}
+		switch best, found := won[e.Name]; {
+		case !found || e.rank() > d.Entries[best].rank():
+			won[e.Name] = i
+			delete(rivals, e.Name)
+		case e.rank() == d.Entries[best].rank() && !sameValue(e, &d.Entries[best]):
+			rivals[e.Name] = i
+		}
+	}
+	out, total := make(map[string]*Entry, len(won)), 0
+	for _, name := range slices.Sorted(maps.Keys(won)) {
+		e := &d.Entries[won[name]]
+		if i, found := rivals[name]; found {
+			return nil, &EntryError{i, fmt.Errorf("%s: robot %s gets different values from %s and %s; remove one of them, or set a value for the robot", name, r.Name, e.Scope, d.Entries[i].Scope)}
+		}
+		if out[name], total = e, total+e.size(); total > MaxProgramBytes {
+			return nil, &EntryError{won[name], fmt.Errorf("%s: the values of robot %s exceed %d bytes in total; ship large data as a release", name, r.Name, MaxProgramBytes)}
+		}
+	}
+	return out, nil
+}
+
+// size is an upper bound on the entry's length in an environment.
+func (e *Entry) size() int {
+	if e.Secret != nil {
+		return len(e.Name) + len(e.Secret.ForOwners)
+	}
+	return len(e.Name) + len(e.Value)
+}
+
+func sameValue(a, b *Entry) bool {
+	if a.Secret != nil && b.Secret != nil {
+		return a.Secret.ID == b.Secret.ID
+	}
+	return a.Secret == b.Secret && a.Value == b.Value
+}
+
+// components returns "" and the components that entries name, sorted.
+func (d *Document) components() []string {
+	names := []string{""}
+	for i := 0; d != nil && i < len(d.Entries); i++ {
+		if c := d.Entries[i].Component; !slices.Contains(names, c) {
+			names = append(names, c)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// A Change is a variable of one robot that differs between two documents.
+type Change struct {
+	Robot member.Index
+	// Component is empty if the change applies to all components that have no Change of their own.
+	Component string
+	Name      string
+	// Old is nil for a variable that the robot did not have. That includes a secret that was not sealed
+	// for the robot. New is nil for a variable that is removed.
+	Old, New *Entry
+}
+
+// Changes lists the variables that change when the robots go from one document to the next, by robot,
+// component and name. The first document may be nil. The second must come from [New] for these robots.
+func Changes(from, to *Document, robots []member.Member) (all []Change) {
+	components := slices.Compact(slices.Sorted(slices.Values(append(from.components(), to.components()...))))
+	for i := range robots {
+		m := &robots[i]
+		general := map[string]Change{}
+		for _, component := range components {
+			was, is := from.received(m, component), to.received(m, component)
+			names := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+				c := Change{m.Index, component, name, was[name], is[name]}
+				g, covered := general[name]
+				if c.Old != nil && c.New != nil && sameValue(c.Old, c.New) || covered && g.Old == c.Old && g.New == c.New {
+					continue
+				}
+				if all = append(all, c); component == "" {
+					general[name] = c
+				}
+			}
+		}
+	}
+	return all
+}
+
+// received returns the entries that a member's program gets from the document.
+func (d *Document) received(m *member.Member, component string) map[string]*Entry {
+	r, recorded := d.Robot(m)
+	entries, err := d.Resolve(r, component)
+	if err != nil { // a robot that joined later with conflicting labels cannot install the document
+		return nil
+	}
+	maps.DeleteFunc(entries, func(_ string, e *Entry) bool { return e.Secret != nil && !recorded })
+	return entries
+}
