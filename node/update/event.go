@@ -207,6 +207,11 @@ type StopAsked struct {
 // StartAsked is a manual request to start the payload again.
 type StartAsked struct{}
 
+// RestartAsked is a request to restart the committed payload. The restart does not count as a crash.
+// It is ignored during a trial or a rollback. A payload that was stopped manually stays stopped; the
+// Updater then emits a Switch with Still set, so that the driver can prepare the next start.
+type RestartAsked struct{}
+
 // Leaving signals a clean shutdown of this process, for example at power-off. A payload exit during
 // or just before it is not a failure. It produces at most a Save, and later events are ignored.
 type Leaving struct{}
@@ -253,6 +258,7 @@ func (PayloadExited) event()  {}
 func (PayloadStopped) event() {}
 func (PayloadStarted) event() {}
 func (StopAsked) event()      {}
+func (RestartAsked) event()   {}
 func (StartAsked) event()     {}
 func (Leaving) event()        {}
 func (CommitDone) event()     {}

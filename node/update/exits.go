@@ -55,14 +55,14 @@ func (u *Updater) countExit(reason string) {
 	}
 	var recent []time.Time
 	for _, t := range u.exits {
-		if u.now.Sub(t) < SettledAfter && len(recent) < CrashLoop-1 {
+		if u.now.Sub(t) < SettledAfter && len(recent) < u.cfg.CrashLoopExits-1 {
 			recent = append(recent, t)
 		}
 	}
 	u.exits = append(recent, u.now)
-	if len(u.exits) >= CrashLoop {
+	if len(u.exits) >= u.cfg.CrashLoopExits {
 		u.exits = nil
-		u.crashLoop(fmt.Sprintf("crash loop, %d exits: %s", CrashLoop, reason))
+		u.crashLoop(fmt.Sprintf("crash loop, %d exits: %s", u.cfg.CrashLoopExits, reason))
 	}
 }
 

@@ -19,6 +19,7 @@ func (u *Updater) onStopped(e PayloadStopped) {
 	u.creditHealthyTime()
 	u.refund()
 	u.stoppedBy, u.up, u.ended, u.save = clip(e.Reason), false, nil, true
+	u.toRestart = false
 	if u.rec.Phase == member.Trial {
 		u.resumed = true
 	}

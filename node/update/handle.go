@@ -60,6 +60,8 @@ func (u *Updater) handle(e Event) {
 		u.toStop = true
 	case StartAsked:
 		u.stoppedBy, u.blocked, u.toStop, u.actAt = "", "", false, u.now
+	case RestartAsked:
+		u.onRestart()
 	case Leaving:
 		u.onLeaving()
 	case CommitDone:

@@ -10,11 +10,13 @@ var noTime time.Time
 
 func (u *Updater) switchTo(s Slot, back bool) {
 	u.act, u.actOp, u.actTo, u.earlyExit, u.ended = actSwitch, u.nextOp(), s, nil, nil
+	u.toRestart = false
 	u.emit(Switch{Op: u.actOp, To: s, Content: u.rec.Slots[s], Back: back, Still: u.stoppedBy != ""})
 }
 
 func (u *Updater) startPayload(s Slot) {
 	u.act, u.actOp, u.actTo, u.earlyExit, u.ended = actStart, u.nextOp(), s, nil, nil
+	u.toRestart = false
 	u.emit(Start{Op: u.actOp, Slot: s, Content: u.rec.Slots[s]})
 }
 

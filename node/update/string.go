@@ -120,6 +120,9 @@ func (e StopAsked) String() string { return "stop asked: " + e.Reason }
 // String is "start asked".
 func (e StartAsked) String() string { return "start asked" }
 
+// String is "restart asked".
+func (e RestartAsked) String() string { return "restart asked" }
+
 // String is "leaving".
 func (e Leaving) String() string { return "leaving" }
 

@@ -54,6 +54,9 @@ type Config struct {
 	// NoLateFallback leaves a robot on a committed release that crash-loops, and
 	// only reports it.
 	NoLateFallback bool
+	// CrashLoopExits is the number of exits within SettledAfter that counts as a crash loop. Zero
+	// means CrashLoop.
+	CrashLoopExits int
 }
 
 // prep identifies the pending operation that prepares the target release: a Fetch, Stage or Arm.
@@ -119,6 +122,7 @@ type Updater struct {
 
 	stoppedBy string         // reason for an external stop; empty if not stopped
 	toStop    bool           // a requested stop is pending, even if the record cannot be saved
+	toRestart bool           // a requested restart is pending
 	blocked   string         // why the payload cannot be started; it is retried
 	leaving   bool           // shutting down
 	ended     *PayloadExited // an exit that is waiting for exitGrace
@@ -128,7 +132,7 @@ type Updater struct {
 
 	up          bool          // the payload runs, from rec.Current
 	upAt        time.Time     // when it started
-	exits       []time.Time   // recent exits of the committed payload, at most CrashLoop
+	exits       []time.Time   // recent exits of the committed payload, at most Config.CrashLoopExits
 	restarts    int           // during this trial
 	resumed     bool          // this trial was interrupted, and its batch goes on without it
 	healthyAt   time.Time     // start of the current healthy period; zero if not healthy
@@ -149,6 +153,7 @@ type Updater struct {
 // New returns an Updater that resumes from rec, which must come from NewRecord or pass Check.
 func New(rec Record, cfg Config) *Updater {
 	cfg.LateWindow = cmp.Or(cfg.LateWindow, DefaultLateWindow)
+	cfg.CrashLoopExits = cmp.Or(cfg.CrashLoopExits, CrashLoop)
 	return &Updater{cfg: cfg, rec: rec, durable: rec, saving: rec}
 }
 
@@ -201,6 +206,7 @@ func (u *Updater) advance() {
 			u.maybeBegin()
 		}
 	}
+	u.restartIfRequested()
 	u.supervise()
 	u.mark()
 }
