@@ -125,21 +125,22 @@ func isAgent(rel *manifest.Release) bool {
 	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver })
 }
 
-// withAgentReports returns the given nodes with placeholder reports added for the component
-// "agent", which is Starling itself. It adds them only if the draft's release updates that
-// component. They are needed because robots do not report the component before its first rollout.
+// withBuiltInReports returns the given nodes with placeholder reports added for the draft's component,
+// if that is Starling itself or the fleet configuration. They are needed because robots do not report
+// a built-in component before its first rollout.
 //
 // A robot that responded to the release's disk space query gets a placeholder, because the response
-// shows that the robot has the component. An offline robot also gets a placeholder, because it may
-// have the component.
-func (p *Draft) withAgentReports(all *node.Nodes) *node.Nodes {
-	if !isAgent(p.Release) {
+// shows that the robot has the component. An offline robot also gets a placeholder if it may have the
+// component.
+func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
+	if !isAgent(p.Release) && !isConfig(p.Release) {
 		return all
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		if n.State != gossip.Alive.String() || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
-			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: manifest.AgentComponent})
+		tooOld := isConfig(p.Release) && n.Level > 0 && n.Level < rollout.RecoveryLevel
+		if n.State != gossip.Alive.String() && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
+			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: p.Release.Component})
 		}
 	}
 	return out

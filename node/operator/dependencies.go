@@ -75,6 +75,7 @@ type unmetNeed struct {
 	behind     []string // robots that run an older release, but will catch up with the swarm
 	without    []string // robots that do not have the component
 	agent      bool     // the release updates Starling itself
+	config     bool     // the release holds the fleet configuration
 	configHint string   // the component's entry in robot.yaml, if it needs more than a name
 }
 
@@ -83,7 +84,7 @@ type unmetNeed struct {
 // intervention.
 func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
-		s := unmetNeed{need: n, agent: isAgent(rel)}
+		s := unmetNeed{need: n, agent: isAgent(rel), config: isConfig(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.configHint = ": " + n.Component + ": {driver: data}"
 		}
@@ -136,6 +137,9 @@ func restrictToRobots(lacks []unmetNeed, robots []string) (out []unmetNeed) {
 // warnings returns messages that name the robots that cannot update, and the remedy.
 func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) {
 	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return human.JoinFirst(list, 8, " ") }
+	if s.need.Component == rel.Component && s.config {
+		return []string{fmt.Sprintf("these robots did not confirm that their version of Starling supports settings, and defer the change until it does: %s; %s", who(s.without), s.remedy(v))}
+	}
 	if s.need.Component == rel.Component {
 		return []string{fmt.Sprintf("component %s is not configured on %s, which will delay the rollout; exclude these robots (--only, or variants), or %s", rel.Component, who(s.without), s.remedy(v))}
 	}
@@ -153,6 +157,9 @@ func (s *unmetNeed) warnings(v *Operator, rel *manifest.Release) (out []string) 
 
 // remedy returns a hint on how to satisfy the dependency.
 func (s *unmetNeed) remedy(v *Operator) string {
+	if s.need.Counter == 0 && s.config {
+		return "update Starling on the robots: starling ship --component agent FILE.deb --version V"
+	}
 	if s.need.Counter == 0 && s.agent {
 		return "install the Starling package on each robot and run it as a systemd service: sudo starling join FILE --service"
 	}
@@ -198,6 +205,10 @@ func checkNeedsSatisfiable(v *Operator, p *Draft) error {
 	var why []string
 	for _, s := range p.unmet {
 		who := human.JoinFirst(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8, " ")
+		if s.config {
+			why = append(why, fmt.Sprintf("the version of Starling on %s does not support settings", who))
+			continue
+		}
 		if s.need.Component == p.Release.Component {
 			why = append(why, fmt.Sprintf("component %s is not configured on %s", s.need.Component, who))
 			continue

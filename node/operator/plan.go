@@ -153,7 +153,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 		return nil, err
 	}
 	if p.Plan.Release.Counter > p.Plan.From.Counter { // a downgrade does not wait for dependencies
-		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, p.withAgentReports(all))
+		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, p.withBuiltInReports(all))
 	}
 	p.markFullDisks(v)
 	planner, isNew := p.planner(ctx, v, all), p.Preview == nil && p.sealed == nil

@@ -19,6 +19,9 @@ type Selection struct {
 	Together Selector // these robots switch simultaneously, after all others
 	Replace  bool     // the plan replaces the open rollout of its component
 	InUse    bool     // soak time counts only while a robot is working
+	// Affected, if not empty, are the only robots that the release changes; see [fleetconfig.Changes].
+	// The canaries are drawn among them, and the other robots go last.
+	Affected member.Set
 }
 
 // UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
@@ -53,6 +56,9 @@ type Planner struct {
 // feature level [rollout.ChoiceLevel], plans cannot name robots: Choose then only validates the
 // selection, and Divide searches for a suitable seed instead.
 func (p *Planner) Choose(plan *rollout.Plan) error {
+	if err := p.focus(plan); err != nil {
+		return err
+	}
 	c, err := p.selected(plan.Component)
 	if err != nil || !p.namesRobots() {
 		return err
@@ -70,7 +76,7 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 	if err := p.checkConflicts(&c); err != nil {
 		return err
 	}
-	c.Last = p.unavailable(plan.Component).Minus(c.First).Trim()
+	c.Last = p.unavailable(plan.Component).Union(p.unaffected()).Minus(c.First).Trim()
 	if !c.IsZero() {
 		c.Generation = p.Swarm.Status.Order.Generation
 		plan.Choose(c)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -68,6 +69,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
 		if r.Component == manifest.AgentComponent {
 			next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
+		}
+		if r.Component == fleetconfig.Component {
+			next = "remove the values with starling config unset, then run: starling config apply"
 		}
 		return nil, problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
 	}

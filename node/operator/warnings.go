@@ -104,7 +104,7 @@ func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	for _, s := range p.Preview.Stages {
 		if s.Stage == order.Wave {
 			for _, i := range s.Robots.All() {
-				if !seen[kind(i)] {
+				if affected := p.selection.Affected; !seen[kind(i)] && (affected.Count() == 0 || affected.Has(i)) {
 					out = append(out, string(r.At(member.Index(i)).ID))
 				}
 			}
