@@ -1,10 +1,7 @@
 package node
 
 import (
-	"cmp"
 	"crypto/ed25519"
-	"fmt"
-	"os"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -40,19 +37,7 @@ func BookOf(path string) (*join.Book, error) {
 // RosterOf returns the last roster that the node in a state directory has verified. RosterOf does
 // not verify it again, so use the result only for display.
 func RosterOf(path string) (*member.Roster, error) {
-	data, err := os.ReadFile(statedir.Dir(path).Path("roster"))
-	if err != nil {
-		return nil, fmt.Errorf("read the member list: %w", err)
-	}
-	var r member.Roster
-	e, err := envelope.Decode(data, envelope.Roster)
-	if err == nil {
-		err = e.Open(member.RosterFormat, &r)
-	}
-	if err = cmp.Or(err, r.Check()); err != nil {
-		return nil, fmt.Errorf("read the member list: %w", err)
-	}
-	return &r, nil
+	return statedir.Dir(path).Roster()
 }
 
 // SwarmOf returns the name of the swarm that a state directory belongs to, or ErrNotJoined.

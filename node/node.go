@@ -43,6 +43,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/status"
 	"github.com/starling-swarm/starling/node/internal/storage"
@@ -66,6 +67,7 @@ type Node struct {
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
 	programs  *programs.Set
+	settings  *robotconfig.Service
 	images    *storage.Images
 	transfer  *transfer.Service
 	voter     *voter.Voter

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/component"
@@ -105,11 +106,9 @@ func (n *Node) openPrograms() (err error) {
 		if _, self := c.Installer.(*agent.Driver); self {
 			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
 		}
-		r, err := component.New(component.Config(c), component.Env{
-			Dir: n.cluster.Dir.Path("state", c.Name), Cache: n.images.Cache, Releases: n.cluster.Releases,
-			RetryDelay: n.cluster.Timing.Retry, RequestTimeout: n.cluster.Timing.Call, ProgressInterval: n.cluster.Timing.Report / 2, Log: n.cfg.Log, Measure: n.metrics.Board.Program,
-			BeforeStart: n.programs.ReplaceFormer,
-		}, n.host)
+		env := n.componentEnv(c.Name)
+		env.Measure, env.BeforeStart, env.Config = n.metrics.Board.Program, n.programs.ReplaceFormer, n.settings
+		r, err := component.New(component.Config(c), env, n.host)
 		if err != nil {
 			return err
 		}
@@ -119,7 +118,17 @@ func (n *Node) openPrograms() (err error) {
 			n.programs.Components = append(n.programs.Components, r)
 		}
 	}
+	n.settings.Open(n.componentEnv(fleetconfig.Component), n.host)
 	return nil
+}
+
+// componentEnv returns the resources that every component gets.
+func (n *Node) componentEnv(name string) component.Env {
+	t := n.cluster.Timing
+	return component.Env{
+		Dir: n.cluster.Dir.Path("state", name), Cache: n.images.Cache, Releases: n.cluster.Releases,
+		RetryDelay: t.Retry, RequestTimeout: t.Call, ProgressInterval: t.Report / 2, Log: n.cfg.Log,
+	}
 }
 
 // closeServices closes the open services, in the reverse order of opening.

@@ -47,7 +47,7 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 	}
 	s.HasComponents, s.Gates = len(n.programs.Components) > 0, map[string]install.GateState{}
 	for _, r := range n.programs.Visible() {
-		s.Gates[r.Name()] = r.Gate().State()
+		s.Gates[r.Name()] = r.Lock()
 	}
 	s.Plans = map[manifest.Digest]*rollout.Plan{}
 	for _, v := range append([]*verified.View{v}, s.Concurrent...) {

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/storage"
@@ -53,6 +54,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Programs and images.
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
+	n.settings = robotconfig.New(robotconfig.Config{Cluster: c, RPC: n.rpc, Programs: n.programs, Log: log})
 	cache := images.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
 	n.images = &storage.Images{
 		Cluster: c, Cache: cache, Documents: n.documents, Plans: tracker, Programs: n.programs, History: n.history, Log: log,
@@ -99,7 +101,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	// The interface between the components and the node.
 	n.host = &updates.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
-		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint,
+		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited,
 		Permits: &updates.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
 		},

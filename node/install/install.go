@@ -30,6 +30,7 @@ package install
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
@@ -66,6 +67,8 @@ type Capabilities struct {
 	Compose bool
 	// Agent is set if the driver runs only releases of Starling itself.
 	Agent bool
+	// FleetConfig is set if the driver applies only releases of the fleet configuration.
+	FleetConfig bool
 	// Settings is set if the driver applies a release's settings. Limits is set if the kernel
 	// enforces their resource limits.
 	Settings, Limits bool
@@ -83,7 +86,7 @@ func (c Capabilities) Missing(names []string) string {
 		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
 		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.AgentDriver: c.Agent,
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings, manifest.ThresholdsRequirement: c.Settings,
-		manifest.StopSignalRequirement: c.Settings,
+		manifest.StopSignalRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
 	}
 	for _, n := range names {
 		if !can[n] {
@@ -103,6 +106,9 @@ type Payload struct {
 	// Rollback tells Install that the release is not newer than the committed one. A driver
 	// should then install it if at all possible.
 	Rollback bool
+	// Config holds the robot's identity and the payload's values from the fleet configuration. It is
+	// nil if the values cannot be read; a driver should then use those of its last start.
+	Config *RobotConfig
 }
 
 // An Attended driver is a driver whose payload users can also stop and start manually, for example

@@ -79,7 +79,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 				return e
 			}
 			p := r.payload(a.Slot, a.Content)
-			return r.activated(a.Op, r.cfg.Installer.Start(ctx, p))
+			return r.activated(a.Op, r.configured(p, r.cfg.Installer.Start(ctx, p)))
 		})
 	case update.Stop:
 		r.stopProbes()
@@ -115,12 +115,20 @@ func (r *Runner) reportStatus(s update.Status) {
 }
 
 func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
-	return install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
+	p := install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
+	if r.env.Config != nil {
+		p.Config = r.env.Config.ConfigFor(r.cfg.Name)
+	}
+	return p
 }
 
 // hook runs the hooks of the hook point p for the given release. The parameter to is the slot in
 // which the release is installed.
 func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref manifest.Ref) error {
+	return r.cfg.Hooks.Run(ctx, r.hookInput(p, to, ref))
+}
+
+func (r *Runner) hookInput(p install.Point, to update.Slot, ref manifest.Ref) install.HookInput {
 	s := r.Status()
 	in := install.HookInput{
 		API: install.Protocol, Point: p, Component: r.cfg.Name, Version: ref.Version, Release: ref.Digest,
@@ -135,7 +143,7 @@ func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref 
 	if f, ok := r.cfg.Installer.(folderProvider); ok {
 		in.Data, in.Cache = f.Folders()
 	}
-	return r.cfg.Hooks.Run(ctx, in)
+	return in
 }
 
 // runHealthHooks runs the health hooks while a release is on trial.
@@ -268,6 +276,9 @@ func shouldDefer(err error) bool {
 // arm obtains permission to switch to the prepared release, first from the robot's hooks and then
 // from a voter.
 func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
+	if r.env.Config != nil && r.env.Config.Testing(r.cfg.Name) {
+		return update.Refused{Op: a.Op, Reason: errConfigOnTrial.Error(), Turn: true}
+	}
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {
 			return update.Refused{Op: a.Op, Reason: err.Error()}
@@ -296,7 +307,8 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	if a.Still {
 		e = r.switchStopped(ctx, a)
 	} else if e = r.prepareStart(ctx, a.Op, a.To, a.Content); e == nil {
-		e = r.activated(a.Op, r.cfg.Installer.Activate(ctx, r.payload(a.To, a.Content), a.Back))
+		p := r.payload(a.To, a.Content)
+		e = r.activated(a.Op, r.configured(p, r.cfg.Installer.Activate(ctx, p, a.Back)))
 	}
 	if a.Back {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
@@ -326,8 +338,9 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 	if !ok {
 		return update.ActivateFailed{Op: a.Op, Err: "this driver can roll back only after the program is started", Later: true}
 	}
-	if err := d.Move(ctx, r.payload(a.To, a.Content)); err != nil {
-		return update.ActivateFailed{Op: a.Op, Err: err.Error()}
+	p := r.payload(a.To, a.Content)
+	if err := r.configured(p, d.Move(ctx, p)); err != nil {
+		return update.ActivateFailed{Op: a.Op, Err: err.Error(), Later: errors.Is(err, install.ErrLater)}
 	}
 	return update.Activated{Op: a.Op}
 }

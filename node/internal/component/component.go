@@ -5,6 +5,7 @@
 package component
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,6 +53,11 @@ type Env struct {
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 	// BeforeStart is called before each start of the program. An error defers the start. It may be nil.
 	BeforeStart func(ctx context.Context, component string) error
+	// Config configures the program. It may be nil.
+	Config Configurer
+	// Lock, if not nil, replaces the component's own update lock. It is evaluated before each event;
+	// call Runner.Ping after a change.
+	Lock func() install.GateState
 }
 
 // A Node hosts a component and connects it to the swarm.
@@ -155,6 +161,11 @@ func (t TurnError) Error() string { return string(t) }
 
 // Name returns the component's name, as used in releases.
 func (r *Runner) Name() string { return r.cfg.Name }
+
+// TrialTimes returns the durations of a trial that no plan governs.
+func (r *Runner) TrialTimes() (minHealthy, deadline time.Duration) {
+	return cmp.Or(r.cfg.MinHealthy, update.DefaultMinHealthy), cmp.Or(r.cfg.HealthyDeadline, update.DefaultHealthyDeadline)
+}
 
 // Gate returns the update lock, with which the application controls when updates happen.
 func (r *Runner) Gate() *install.Gate { return r.cfg.Gate }

@@ -23,7 +23,7 @@ import (
 func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
 	s := r.current.Load()
 	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}
-	if g := r.cfg.Gate.State(); !g.Open {
+	if g := r.Lock(); !g.Open {
 		p.Lock = cmp.Or(g.Reason, "closed")
 	}
 	for _, a := range r.probes.Last() {

@@ -51,6 +51,9 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 		r.program.exited(time.Now(), x)
 	}
 	r.node.RecordExit(r.cfg.Name, x)
+	if r.env.Config != nil {
+		r.env.Config.OnExit(r.cfg.Name, x)
+	}
 	return update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
 }
 

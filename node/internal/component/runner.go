@@ -80,6 +80,8 @@ type Snapshot struct {
 	ProgramCause string
 
 	record     update.Record
+	busy       bool         // a start or stop is in progress
+	startError string       // why the last start failed; empty if it succeeded
 	lastExit   install.Exit // of the release Running
 	causes     []string     // full texts from which Reason and Stopped may have been shortened
 	fullReason string       // set if the Runner has replaced Reason
@@ -91,7 +93,7 @@ func (r *Runner) Close() error { return r.images.Close() }
 // publish stores a new snapshot of the component's state and signals the changes.
 func (r *Runner) publish() {
 	rec := r.u.Record()
-	s := &Snapshot{Status: r.u.Status(), record: rec}
+	s := &Snapshot{Status: r.u.Status(), record: rec, busy: r.busy, startError: r.program.startError}
 	for i := range rec.Slots {
 		s.Filled[i] = rec.Slots[i].State != update.Empty
 	}
@@ -111,6 +113,9 @@ func (r *Runner) publish() {
 	old := r.current.Swap(s)
 	if old != nil && old.Program != s.Program {
 		r.node.SendReport()
+	}
+	if old != nil && r.env.Config != nil && (old.Program != s.Program || old.Phase != s.Phase || old.Held != s.Held) {
+		r.env.Config.OnChange()
 	}
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
 		r.Reconcile() // the robot may be due for another release
@@ -191,7 +196,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 	}
 	r.loadReason()
 	close(r.ready)
-	r.step(ctx, g, r.cfg.Gate.State().Event())
+	r.step(ctx, g, r.Lock().Event())
 	r.step(ctx, g, r.applyStopMarker(found).Event(r.recordLost || had && isBlank(r.u.Record())))
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -228,11 +233,14 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 		case t := <-turns:
 			e = r.onExternalChange(t)
 		case <-r.cfg.Gate.Changed():
-			e = r.cfg.Gate.State().Event()
+			e = r.Lock().Event()
 		case <-timer.C:
 			served = served || r.images.Resume(r.u.Record())
-			r.step(ctx, g, r.cfg.Gate.State().Event())
+			r.step(ctx, g, r.Lock().Event())
 			e = update.Tick{}
+		}
+		if r.env.Lock != nil {
+			r.step(ctx, g, r.Lock().Event())
 		}
 		r.step(ctx, g, e)
 	}
@@ -265,6 +273,8 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	switch e.(type) {
 	case update.Activated, update.ActivateFailed, update.Stopped:
 		r.busy = false
+	case update.RestartAsked: // the exits before a requested restart do not describe the new run
+		r.program.exits = 0
 	}
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -110,6 +111,9 @@ func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, req
 	var q diskSpaceRequest
 	if err := canonical.DecodeFormat(request, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &q); err != nil {
 		return nil, err
+	}
+	if q.Component == fleetconfig.Component && ip.Programs.RunConfig != nil { // it may not be open yet, and its image is small
+		return canonical.Encode(diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}), nil
 	}
 	r, err := ip.Programs.Find(q.Component)
 	if err != nil {

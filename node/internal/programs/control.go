@@ -37,6 +37,9 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 	if err != nil {
 		return nil, err
 	}
+	if r == ps.Config.Load() {
+		return nil, fmt.Errorf("%w: component %s holds settings and has no program", model.ErrRequest, r.Name())
+	}
 	if r.IsSelf() {
 		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
 	}
@@ -66,7 +69,7 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := viewGate(r.Gate().State())
+	g := viewGate(r.Lock())
 	g.Schema, g.Component = model.GateSchema, r.Name()
 	return &g, nil
 }

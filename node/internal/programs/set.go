@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -38,6 +39,11 @@ type Set struct {
 	// Agent is the component that updates starlingd itself, or nil. It is hidden until the swarm has a
 	// release for it, and never counts as "the only component".
 	Agent *component.Runner
+	// RunConfig runs the built-in component of the fleet configuration. It is nil on a machine that
+	// has no such component. Config is nil until the swarm has a release for it. Like Agent, it never
+	// counts as "the only component".
+	RunConfig func(context.Context) error
+	Config    atomic.Pointer[component.Runner]
 	// Former holds the components that are not configured any more.
 	Former []*Former
 
@@ -53,6 +59,9 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 	}
 	if name == manifest.AgentComponent && ps.Agent != nil {
 		return ps.Agent, nil
+	}
+	if r := ps.Config.Load(); r != nil && name == r.Name() {
+		return r, nil
 	}
 	var names []string
 	for _, r := range ps.Components {
@@ -81,10 +90,18 @@ func (ps *Set) Named(name string) *component.Runner {
 // All returns all components, including the component that updates Starling's own binary (see
 // Set.Agent).
 func (ps *Set) All() []*component.Runner {
-	if ps.Agent == nil {
-		return ps.Components
+	return ps.withBuiltIn(ps.Agent, ps.Config.Load())
+}
+
+// withBuiltIn returns the configured components, followed by those built-in ones that are not nil.
+func (ps *Set) withBuiltIn(builtIn ...*component.Runner) []*component.Runner {
+	all := slices.Clip(ps.Components)
+	for _, r := range builtIn {
+		if r != nil {
+			all = append(all, r)
+		}
 	}
-	return append(slices.Clip(ps.Components), ps.Agent)
+	return all
 }
 
 // Visible returns the components that appear in status output and health reports. See Set.Agent.
@@ -97,7 +114,7 @@ func (ps *Set) Visible() []*component.Runner {
 			return ps.All()
 		}
 	}
-	return ps.Components
+	return ps.withBuiltIn(ps.Config.Load())
 }
 
 func (ps *Set) Ping(ctx context.Context) error {
@@ -124,8 +141,11 @@ func (ps *Set) Start() {
 			return nil
 		})
 	}
-	for _, r := range ps.All() {
+	for _, r := range ps.withBuiltIn(ps.Agent) {
 		g.Go(func() error { return r.Run(ctx) })
+	}
+	if ps.RunConfig != nil {
+		g.Go(func() error { return ps.RunConfig(ctx) })
 	}
 }
 

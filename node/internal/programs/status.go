@@ -16,7 +16,7 @@ import (
 // locks of all components are open.
 func (ps *Set) ClosedGate() string {
 	for _, r := range ps.Components {
-		if g := r.Gate().State(); !g.Open {
+		if g := r.Lock(); !g.Open {
 			return r.Name() + ": " + g.Reason
 		}
 	}
@@ -58,7 +58,7 @@ func (ps *Set) Views() []model.ComponentView {
 			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(), Reason: s.Reason,
 			Stopped: s.Stopped, HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
 			Program: s.Program, ProgramCause: s.ProgramCause,
-			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Gate().State()),
+			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Lock()),
 		})
 	}
 	return out

@@ -57,7 +57,7 @@ func (rs *Service) countInUse(v *verified.View, h *member.Health) {
 // that reports neither a lock nor a charging state is always in use.
 func (rs *Service) isInUse(name string, now time.Time) bool {
 	if r := rs.Programs.Named(name); r != nil {
-		if g := r.Gate().State(); g.Mode != install.GateNone {
+		if g := r.Lock(); g.Mode != install.GateNone {
 			return !g.Open
 		}
 	}

@@ -47,6 +47,8 @@ type Host struct {
 	Permits   *Permits
 	History   *history.Log
 	Metrics   Metrics
+	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.
+	AwaitsConfig func(*verified.View) bool
 	// OnStep is node.Config.FailPoint. It may be nil.
 	OnStep func(step string)
 }

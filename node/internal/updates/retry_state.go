@@ -21,7 +21,7 @@ import (
 func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.RetryComponent, manifest.Digest) {
 	v, s := ho.Cluster.View(), r.Status()
 	q := retryQuery{v: v, s: &s, frozen: v.Frozen() && !r.MustRollBack(v)}
-	if g := r.Gate().State(); !g.Open {
+	if g := r.Lock(); !g.Open {
 		q.lock = cmp.Or(g.Reason, "no reason given")
 	}
 	if open := ho.Plans.RolloutFor(s.Release.Digest); open != nil && !open.Status.Final() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -62,6 +63,9 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		never := false
 		if w.Waits, never = ho.Programs.UnmetNeed(v, rel); never {
 			w.Variant = nil
+		}
+		if w.Waits == "" && running.IsZero() && component != fleetconfig.Component && component != manifest.AgentComponent && ho.AwaitsConfig(v) {
+			w.Waits = "waiting for this robot's settings" // a program's first run must not use default values
 		}
 	}
 	switch t.Cause {
