@@ -75,6 +75,9 @@ func newSwarm(t *testing.T, robots int) *swarm {
 		s.robots = append(s.robots, newRobot(t, s.dir, fmt.Sprintf("r%d", i+1), path))
 		s.robots[i].start("")
 	}
+	if robots == 1 { // too few to bootstrap automatically
+		s.until("the swarm is bootstrapped", func() bool { return s.back(s.robots[0]) && s.op.Begin(ctx, 1) == nil })
+	}
 	s.until("every robot runs 1.0.0", func() bool { return s.op.View().Order != nil && s.settled("1.0.0") })
 	return s
 }
