@@ -241,7 +241,7 @@ func (s *swarm) wait(what string, cond func() bool) {
 				if m.cluster.IsReady() {
 					v := m.cluster.ReadyView()
 					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.cluster.Gossip.Members()), len(m.programs.Components))
-					for _, r := range m.Node.programs.Components {
+					for _, r := range m.Node.programs.All() {
 						s.t.Logf("   %s", r.Status().Status)
 					}
 				}
@@ -305,7 +305,11 @@ func (s *swarm) rollOut(rel *manifest.Release) { require.NoError(s.t, s.tryRollO
 
 func (s *swarm) tryRollOut(rel *manifest.Release) error {
 	v := s.op.cluster.ReadyView()
-	p := s.plan(v.Order.Component(rel.Component).Active, rel.Ref())
+	var active manifest.Ref
+	if c := v.Order.Component(rel.Component); c != nil {
+		active = c.Active
+	}
+	p := s.plan(active, rel.Ref())
 	p.Component = rel.Component
 	sealed := p.Seal().Sign(s.operator)
 	x, err := rollout.NewExtract(p, rel, v.Roster, v.RosterRef, v.Trust.Ref().Digest)

@@ -199,6 +199,8 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 		return StopAsked{"stopped by hand: starling program start"}
 	case "start":
 		return StartAsked{}
+	case "restart-asked":
+		return RestartAsked{}
 	case "leaving":
 		return Leaving{}
 	case "gate":

@@ -1,0 +1,239 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/install/installtest"
+	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A configuredRobot is the only robot of a swarm. It has the fake programs app and maps, and app has an
+// update lock and hooks. A program is unhealthy while its variable MODE is "bad".
+type configuredRobot struct {
+	*swarm
+	app, maps *fakeProgram
+	lock      *install.Gate
+	hookLog   string
+}
+
+type fakeProgram struct {
+	*installtest.Driver
+	robotYAML map[string]string
+}
+
+func (p *fakeProgram) Variables(update.Slot) (release, robot map[string]string, err error) {
+	return nil, p.robotYAML, nil
+}
+
+func (p *fakeProgram) values() map[string]string {
+	if payload, running := p.Running(); running && payload.Config != nil {
+		return payload.Config.Values
+	}
+	return nil
+}
+
+func (p *fakeProgram) Probe(context.Context) error {
+	if p.values()["MODE"] == "bad" {
+		return errors.New("no such mode")
+	}
+	return nil
+}
+
+func newConfiguredRobot(t *testing.T) *configuredRobot {
+	slowtest.Skip(t)
+	t.Parallel()
+	r := &configuredRobot{swarm: &swarm{t: t, secondComponent: "maps"}, hookLog: filepath.Join(t.TempDir(), "log")}
+	r.begin(3*time.Minute, 1, "1.0.0", "maps/1.0.0")
+	r.wait("the robot has joined", func() bool { return r.op.Status().Members.Alive == 2 })
+	var err error
+	r.lock, err = install.NewGate(install.GateHold, filepath.Join(t.TempDir(), "gate"))
+	require.NoError(t, err)
+	hooks := t.TempDir()
+	for _, point := range []string{"quiesce", "pre-activate", "commit"} {
+		require.NoError(t, os.Mkdir(filepath.Join(hooks, point), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(hooks, point, "10-log"), fmt.Appendf(nil, "#!/bin/sh\necho %s >> %s\n", point, r.hookLog), 0o755))
+	}
+	slots := filepath.Join(r.robots[0].cfg.Dir, "slots")
+	r.app = &fakeProgram{installtest.New(filepath.Join(slots, "app"), nil), nil}
+	r.maps = &fakeProgram{installtest.New(filepath.Join(slots, "maps"), nil), map[string]string{"MODE": "local"}}
+	r.restartNode(func(cfg *Config) {
+		of := func(name string, p *fakeProgram) Component {
+			watch := install.Watch{Name: "health", Prober: p, Every: 50 * time.Millisecond, FailAfter: 1}
+			return Component{Name: name, Installer: p, MinHealthy: time.Second, HealthyDeadline: time.Minute, Watches: []install.Watch{watch}}
+		}
+		cfg.Components = []Component{of("app", r.app), of("maps", r.maps)}
+		cfg.Components[0].Gate, cfg.Components[0].Hooks, cfg.Components[1].Watches = r.lock, install.Hooks{Dir: hooks}, nil
+	})
+	require.NoError(t, r.op.Begin(r.ctx, 1))
+	r.wait("1.0.0 runs", r.all("1.0.0"))
+	return r
+}
+
+// restartNode stops the robot's node, calls the function, and starts the node again.
+func (r *configuredRobot) restartNode(meanwhile func(*Config)) {
+	old := r.robots[0]
+	r.wait("the robot is ready", old.cluster.IsReady)
+	old.stop()
+	<-old.gone
+	cfg := old.cfg
+	cfg.Invite = nil
+	meanwhile(&cfg)
+	r.robots[0] = r.start(cfg)
+	r.wait("the robot is ready again", r.robots[0].cluster.IsReady)
+}
+
+// apply starts the rollout of a configuration with one setting and one secret.
+func (r *configuredRobot) apply(mode string) manifest.Ref {
+	password, err := fleetconfig.NewSecret("hunter2", []envelope.Key{envelope.KeyOf(r.owner)})
+	require.NoError(r.t, err)
+	entries := []fleetconfig.Entry{{Name: "MODE", Value: mode}, {Name: "PASSWORD", Secret: password, Scope: fleetconfig.Scope{Component: "app"}}}
+	doc, err := fleetconfig.New(entries, r.op.cluster.ReadyView().Roster.Robots())
+	require.NoError(r.t, err)
+	require.NoError(r.t, doc.Seal(func(s *fleetconfig.Secret) (string, error) { return s.Open(r.owner) }))
+	data, err := doc.Encode()
+	require.NoError(r.t, err)
+	dir, star := r.t.TempDir(), filepath.Join(r.t.TempDir(), "config.star")
+	require.NoError(r.t, os.WriteFile(filepath.Join(dir, fleetconfig.File), data, 0o644))
+	r.counter++
+	rel, err := bundle.Build(r.ctx, bundle.Spec{
+		Component: fleetconfig.Component, Version: fmt.Sprint(r.counter), Counter: r.counter,
+		Variants: []bundle.VariantSpec{{Name: "all", Path: dir, Driver: fleetconfig.Component, Requires: []string{fleetconfig.Component}}},
+	}, r.owner, star, nil)
+	require.NoError(r.t, err)
+	r.publish(rel, star)
+	r.rollOut(rel)
+	return rel.Ref()
+}
+
+func (r *configuredRobot) awaitRollout(release manifest.Ref, status order.Status) *order.Rollout {
+	var last *order.Rollout
+	r.wait("the rollout is "+status.String(), func() bool {
+		last = r.op.cluster.ReadyView().Order.Rollout
+		return last != nil && last.Release == release && last.Status == status
+	})
+	return last
+}
+
+func (r *configuredRobot) awaitConfig(what string, cond func(component.Snapshot) bool) {
+	r.wait(what, func() bool {
+		c := r.robots[0].programs.Config.Load()
+		return c != nil && cond(c.Status())
+	})
+}
+
+func (r *configuredRobot) awaitMode(mode string) {
+	r.wait("app runs in mode "+mode, func() bool { return r.app.values()["MODE"] == mode })
+}
+
+func TestSettingsRestartOnlyAffectedProgramsUnderTheirLock(t *testing.T) {
+	r := newConfiguredRobot(t)
+	require.NoDirExists(t, filepath.Join(r.robots[0].cfg.Dir, "slots", fleetconfig.Component), "a swarm without settings stores none")
+	require.Equal(t, &install.RobotConfig{Robot: "r01", Swarm: "orchard-3", Labels: r.robots[0].cluster.View().Me().Labels}, r.app.Starts()[0].Config)
+	require.NoError(t, r.lock.Hold("mission", time.Hour, "airborne"))
+
+	first := r.apply("fast")
+	r.awaitConfig("the settings wait", func(s component.Snapshot) bool { return s.Phase == member.Staged && s.Held })
+	require.Equal(t, "app: held by mission: airborne", r.robots[0].programs.Config.Load().Lock().Reason)
+	require.Len(t, r.app.Starts(), 1)
+
+	require.NoError(t, os.Remove(r.hookLog))
+	require.NoError(t, r.lock.Release("mission"))
+	r.awaitRollout(first, order.Finished)
+	require.Equal(t, map[string]string{"MODE": "fast", "PASSWORD": "hunter2"}, r.app.values())
+	require.Equal(t, []string{"PASSWORD"}, r.app.Starts()[1].Config.Secrets)
+	require.Len(t, r.app.Starts(), 2)
+	require.Len(t, r.maps.Starts(), 1, "its robot.yaml overrides the only value")
+	hooks, err := os.ReadFile(r.hookLog)
+	require.NoError(t, err)
+	require.Equal(t, []string{"quiesce", "pre-activate", "commit"}, strings.Fields(string(hooks)))
+
+	require.Contains(t, r.awaitRollout(r.apply("bad"), order.Reverted).Reason, "no such mode")
+	r.awaitMode("fast")
+	require.Equal(t, "1.0.0", r.robots[0].programs.Named("app").Status().Committed.Version)
+	require.Len(t, r.maps.Starts(), 1)
+}
+
+func TestSettingsSurviveRestartsAndDamage(t *testing.T) {
+	r := newConfiguredRobot(t)
+	r.awaitRollout(r.apply("fast"), order.Finished)
+	dir := r.robots[0].cfg.Dir
+	settled := func(s component.Snapshot) bool { return s.Program == member.ProgramRunning }
+
+	r.restartNode(func(*Config) {})
+	r.awaitConfig("the settings are adopted", settled)
+	require.Len(t, r.app.Starts(), 2, "a restart of the node restarts no program")
+
+	r.restartNode(func(*Config) { r.app.PowerOff() })
+	r.awaitConfig("the settings are adopted after a power cut", settled)
+	r.awaitMode("fast")
+	require.Len(t, r.app.Starts(), 3)
+	require.Equal(t, "r01", r.app.Starts()[2].Config.Robot)
+
+	// Without the record of the last start, the node must assume that a switch was interrupted.
+	require.NoError(t, r.lock.Hold("mission", time.Hour, "airborne"))
+	r.restartNode(func(*Config) {
+		require.NoError(t, os.Remove(filepath.Join(dir, "state", fleetconfig.Component, "programs")))
+	})
+	r.awaitConfig("the restart waits", func(s component.Snapshot) bool { return strings.Contains(s.Stopped, "airborne") })
+	require.Len(t, r.app.Starts(), 3)
+	require.NoError(t, r.lock.Release("mission"))
+	r.awaitConfig("the switch is complete", settled)
+	require.Len(t, r.app.Starts(), 4)
+
+	r.restartNode(func(*Config) {
+		path := filepath.Join(dir, "slots", fleetconfig.Component, "current", fleetconfig.File)
+		data, err := os.ReadFile(path)
+		require.NoError(t, errors.Join(err, os.Chmod(path, 0o644)))
+		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(data), `"fast"`, `"fist"`, 1)), 0o644))
+		r.app.PowerOff()
+	})
+	r.awaitConfig("the image is repaired", func(s component.Snapshot) bool { return settled(s) && s.Committed != update.Packaged })
+	for _, start := range r.app.Starts()[4:] {
+		require.True(t, start.Config == nil || start.Config.Values["MODE"] == "fast", "a program got a damaged value")
+	}
+	r.app.Crash()
+	r.awaitMode("fast")
+}
+
+func TestCrashLoopRollsBackTheSettingsAndNotTheRelease(t *testing.T) {
+	r := newConfiguredRobot(t)
+	r.awaitRollout(r.apply("fast"), order.Finished)
+	second := r.apply("slow")
+	r.awaitRollout(second, order.Finished)
+	for range 3 {
+		starts := len(r.app.Starts())
+		r.app.Crash()
+		r.wait("app runs again", func() bool { return len(r.app.Starts()) > starts })
+	}
+	r.awaitMode("fast")
+	r.awaitConfig("the failure is reported", func(s component.Snapshot) bool { return s.Release == second && s.Result == member.Failed })
+	require.NotEqual(t, member.Failed, r.robots[0].programs.Named("app").Status().Result)
+}
+
+func TestOperatorRollsBackCompletedSettings(t *testing.T) {
+	r := newConfiguredRobot(t)
+	r.awaitRollout(r.apply("fast"), order.Finished)
+	id := r.awaitRollout(r.apply("slow"), order.Finished).ID
+	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "orchard-3", Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbRollback, Rollout: id}
+	require.NoError(t, r.op.Propose(r.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(r.operator).Encode()}))
+	r.awaitMode("fast")
+}
