@@ -171,7 +171,7 @@ func (o *observer) events(n *node.Node) []node.Event {
 // rollout. Failed queries are omitted, because frames are valid without them.
 func querySwarm(n *node.Node, all []netsim.Watched) *viewmodel.Responses {
 	l := &viewmodel.Responses{
-		Status: n.Status(), Nodes: n.Nodes(), Releases: n.Releases(), Simulated: true,
+		Status: n.Status(), Nodes: n.Nodes(), Releases: n.Releases(), Rollouts: n.Rollouts(), Simulated: true,
 		Courses: map[uint64]*node.Course{}, Own: map[string]*node.OwnView{}, OwnErrors: map[string]string{},
 	}
 	if l.Status.Rollout == nil {

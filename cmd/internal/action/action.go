@@ -18,16 +18,22 @@ const (
 	Rollback Kind = "rollback"
 	Plan     Kind = "plan"  // shows and signs a plan
 	Start    Kind = "start" // starts a signed plan
+	Retry    Kind = "retry" // retries a failed update on one robot
+	Pin      Kind = "pin"
+	Unpin    Kind = "unpin"
 )
 
 // A Request is an action and its parameters. Each kind ignores the fields that it does not need.
 type Request struct {
 	Kind    Kind
 	Rollout uint64 // for Pause, Resume and Rollback
-	Reason  string // for Pause, Resume, Rollback and Freeze
+	Reason  string // for Pause, Resume, Rollback, Freeze and Pin
 	Release string // for Plan: COMPONENT/VERSION
 	Preset  string // for Plan: "bench", "careful" or empty
 	Plan    []byte // for Start: the Plan of an earlier Result
+
+	Robot     string // for Retry, Pin and Unpin
+	Component string // for the same kinds; only Retry accepts "", which means all components
 }
 
 // String returns the equivalent command, without its flags.
@@ -41,6 +47,12 @@ func (r Request) String() string {
 		return fmt.Sprint("starling rollback ", r.Rollout)
 	case Pause, Resume:
 		return fmt.Sprintf("starling rollout %s %d", r.Kind, r.Rollout)
+	case Retry:
+		return "starling node retry " + r.Robot
+	case Pin:
+		return "starling pin " + r.Robot
+	case Unpin:
+		return "starling pin " + r.Robot + " --clear"
 	}
 	return "starling rollout " + string(r.Kind)
 }

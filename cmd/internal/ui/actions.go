@@ -50,6 +50,9 @@ type Wish struct {
 	Release string `json:"release,omitempty"`
 	Preset  string `json:"preset,omitempty"`
 	Plan    string `json:"plan,omitempty"`
+	// Robot and Component are the target of an action on one robot.
+	Robot     string `json:"robot,omitempty"`
+	Component string `json:"component,omitempty"`
 }
 
 // Done is the response body of an action.
@@ -115,6 +118,14 @@ func (h *ActionHandler) do(ctx context.Context, kind action.Kind, w *Wish) (*Don
 		q.Reason = w.Reason
 	case action.Pause, action.Resume, action.Rollback:
 		q.Rollout, q.Reason = w.Rollout, w.Reason
+	case action.Retry, action.Pin, action.Unpin:
+		// The node's API would read an empty name as this machine.
+		if w.Robot == "" || w.Component == "" && kind != action.Retry {
+			return nil, problem(api.Usage, "reload the page", "invalid request: the robot or its component is missing")
+		}
+		if q.Robot, q.Component = w.Robot, w.Component; kind == action.Pin {
+			q.Reason = w.Reason
+		}
 	case action.Plan:
 		if !slices.Contains([]string{"", "bench", "careful"}, w.Preset) {
 			return nil, problem(api.Usage, "", `invalid preset %q: expected "bench", "careful" or ""`, w.Preset)

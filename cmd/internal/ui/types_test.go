@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -23,6 +25,7 @@ func TestTypesOfThePage(t *testing.T) {
 	var out strings.Builder
 	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")
 	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", viewmodel.Done, viewmodel.Idle, viewmodel.Waiting, viewmodel.Busy, viewmodel.Failed, viewmodel.Offline)
+	fmt.Fprintf(&out, "\nexport const agentComponent = %q;\nexport const settingsComponent = %q;\n", manifest.AgentComponent, fleetconfig.Component)
 	var todo []reflect.Type
 	seen := map[reflect.Type]bool{}
 	var name func(reflect.Type) string

@@ -27,7 +27,7 @@ import (
 var (
 	noon     = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
 	loopback = netip.MustParseAddr("127.0.0.1")
-	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "plan", "start"}
+	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "retry", "pin", "unpin", "plan", "start"}
 )
 
 // A visit is a page on a listener, with an action handler that only records its calls.
@@ -78,7 +78,7 @@ type deadlineRecorder struct{ *httptest.ResponseRecorder }
 
 func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
 
-const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help"}`
+const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help", "robot": "r7", "component": "maps"}`
 
 func TestOnlyItsOwnPageIsAnswered(t *testing.T) {
 	for _, v := range []*visit{local(t), phone(t, true, time.Hour)} {
@@ -114,7 +114,7 @@ func TestOnlyItsOwnPageIsAnswered(t *testing.T) {
 func TestActionsAreCommands(t *testing.T) {
 	v := local(t)
 	var shown [2]Done
-	for _, action := range actions[:5] {
+	for _, action := range actions[:len(actions)-2] {
 		require.Equal(t, 200, v.ask("/api/actions/"+action, signed).Code)
 	}
 	require.NoError(t, json.Unmarshal(v.ask("/api/actions/plan", signed).Body.Bytes(), &shown[0]))
@@ -124,12 +124,18 @@ func TestActionsAreCommands(t *testing.T) {
 	for path, body := range map[string]string{"init": signed, "plan": `{"passphrase": "right", "preset": "dir=/"}`, "pause": `{"passphrase": "right", "flags": 1}`} {
 		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
 	}
+	for path, body := range map[string]string{"retry": `{"passphrase": "right"}`, "pin": `{"passphrase": "right", "robot": "r7"}`} {
+		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
+	}
 	require.Equal(t, []action.Request{
 		{Kind: action.Freeze, Reason: "--clear"},
 		{Kind: action.Unfreeze},
 		{Kind: action.Pause, Reason: "--clear", Rollout: 3},
 		{Kind: action.Resume, Reason: "--clear", Rollout: 3},
 		{Kind: action.Rollback, Reason: "--clear", Rollout: 3},
+		{Kind: action.Retry, Robot: "r7", Component: "maps"},
+		{Kind: action.Pin, Robot: "r7", Component: "maps", Reason: "--clear"},
+		{Kind: action.Unpin, Robot: "r7", Component: "maps"},
 		{Kind: action.Plan, Release: "--help"},
 		{Kind: action.Plan, Release: "app/2", Preset: "bench"},
 		{Kind: action.Start, Plan: []byte("app/2")},
@@ -142,7 +148,7 @@ func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
 		for _, v := range []*visit{here, there} {
 			v.unlocked = unlocked
 			for _, action := range actions {
-				v.ask("/api/actions/"+action, `{}`)
+				v.ask("/api/actions/"+action, `{"robot": "r7", "component": "maps"}`)
 			}
 		}
 	}

@@ -16,6 +16,7 @@ type Responses struct {
 	Status   *node.Status
 	Nodes    *node.Nodes
 	Releases *node.Releases
+	Rollouts *node.Rollouts
 	Explain  *node.Explanation       // explains the latest rollout
 	Courses  map[uint64]*node.Course // by rollout ID
 	Started  map[uint64]time.Time
@@ -60,6 +61,7 @@ func BuildFrame(l *Responses, before *Frame) *Frame {
 	for _, r := range rollouts {
 		head.Rollouts = append(head.Rollouts, l.rollout(r, members, before))
 	}
+	head.Past = l.past(head.Rollouts)
 	f.Head = shared(head, before.Head)
 	return f
 }
@@ -107,6 +109,24 @@ func releases(all *node.Releases) []Release {
 	return out
 }
 
+// maxPast limits Head.Past, because every change of the head repeats it.
+const maxPast = 20
+
+// past returns the newest rollouts other than the current ones.
+func (l *Responses) past(current []Rollout) (out []PastRollout) {
+	if l.Rollouts == nil {
+		return nil
+	}
+	for _, r := range l.Rollouts.Rollouts {
+		if len(out) < maxPast && !slices.ContainsFunc(current, func(c Rollout) bool { return c.ID == r.ID }) {
+			out = append(out, PastRollout{
+				ID: r.ID, Component: r.Component, To: r.Release.String(), Status: r.Status, Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text,
+			})
+		}
+	}
+	return out
+}
+
 func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
 	name := string(w.ID)
 	m := &Member{
@@ -126,13 +146,23 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 	if len(m.Programs) == 0 && m.Own != nil { // a non-voter receives no reports from other robots
 		m.Programs = l.ownPrograms(m.Own, rollouts)
 	}
+	for i := range m.Programs {
+		p := &m.Programs[i]
+		if p.isSettings() {
+			p.describeSettings()
+		}
+		if pin, err := member.ParsePin(w.Labels[member.PinLabel(p.Component)]); err == nil { // the page shows an invalid pin as a label
+			p.Pin = pin.String()
+		}
+	}
 	m.Mark, m.Text = Idle, "runs no program"
 	if m.Robot {
 		m.Text = "has not reported to " + string(l.Status.Self.ID)
 	}
-	for i, p := range m.Programs {
+	notable := slices.DeleteFunc(slices.Clone(m.Programs), func(p Program) bool { return p.isSettings() && p.settled() })
+	for i, p := range notable {
 		if i == 0 || slices.Index(marks, p.Mark) > slices.Index(marks, m.Mark) {
-			if m.Mark, m.Text = p.Mark, p.Text; len(m.Programs) > 1 {
+			if m.Mark, m.Text = p.Mark, p.Text; len(notable) > 1 {
 				m.Text = p.Component + ": " + p.Text
 			}
 		}

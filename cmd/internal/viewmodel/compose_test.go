@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 var noon = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
@@ -187,4 +189,45 @@ func TestOnlyRunningProgramsAreCounted(t *testing.T) {
 	require.Equal(t, "1/2 updated, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
 	require.Equal(t, Failed, f.Members[1].Mark)
 	require.Equal(t, "has 1.1 installed, but the program is crash-looping: exit status 3", f.Members[1].Text)
+}
+
+func TestPastRolloutsAreBoundedAndExcludeTheCurrent(t *testing.T) {
+	l := lookAt(0)
+	require.Empty(t, BuildFrame(l, nil).Head.Past)
+	const newest = maxPast + 5
+	l.Status.Rollout.ID, l.Rollouts, l.Started = newest, &node.Rollouts{}, map[uint64]time.Time{newest - 1: noon}
+	for id := uint64(newest); id > 0; id-- {
+		l.Rollouts.Rollouts = append(l.Rollouts.Rollouts, node.RolloutView{ID: id, Component: "app", Release: *named("0.9"), Status: "reverted", Text: "it failed"})
+	}
+	past := BuildFrame(l, nil).Head.Past
+	require.Len(t, past, maxPast)
+	require.Equal(t, PastRollout{ID: newest - 1, Component: "app", To: "0.9", Status: "reverted", Mark: Failed, Started: noon, Text: "it failed"}, past[0])
+}
+
+func TestAPinBelongsToItsComponent(t *testing.T) {
+	old := says("1.0", "committed", "1.0")
+	l := lookAt(0, old, old)
+	l.Nodes.Nodes[0].Labels = map[string]string{"pin.app": "1.0 - acceptance"}
+	l.Nodes.Nodes[1].Labels = map[string]string{"pin.maps": "3 -"}
+	all := BuildFrame(l, nil).Members
+	require.Equal(t, []string{"pinned to 1.0: acceptance", ""}, []string{all[0].Programs[0].Pin, all[1].Programs[0].Pin})
+}
+
+func TestSettingsDescribeARobotOnlyWhileTheyChange(t *testing.T) {
+	app, none := says("1.1", "committed", "1.1"), says("", "committed", "")
+	none.Running.Digest = update.Packaged.Digest
+	l := lookAt(0, app, app, app)
+	for i, r := range []node.ReportView{says("3", "committed", "3"), none, says("4", "trial", "4")} {
+		r.Component = fleetconfig.Component
+		l.Nodes.Nodes[i].Reports = append(l.Nodes.Nodes[i].Reports, r)
+	}
+	var got [][]any
+	for _, m := range BuildFrame(l, nil).Members {
+		got = append(got, []any{m.Mark, m.Text, m.Programs[1].Runs, m.Programs[1].Text})
+	}
+	require.Equal(t, [][]any{
+		{Done, "runs 1.1", "3", "has settings version 3"},
+		{Done, "runs 1.1", "", "has no settings"},
+		{Busy, "fleet-config: has 4 on trial", "4", "has 4 on trial"},
+	}, got)
 }

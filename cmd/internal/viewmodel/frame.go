@@ -45,6 +45,19 @@ type Head struct {
 	Releases     []Release      `json:"releases"`
 	// Rollouts holds the latest rollout, followed by any concurrent ones.
 	Rollouts []Rollout `json:"rollouts"`
+	// Past holds up to maxPast other rollouts, newest first. Older recordings lack it.
+	Past []PastRollout `json:"past,omitempty"`
+}
+
+// A PastRollout is the outcome of a rollout that is no longer in Head.Rollouts.
+type PastRollout struct {
+	ID        uint64    `json:"id"`
+	Component string    `json:"component"`
+	To        string    `json:"to"`
+	Status    string    `json:"status"`
+	Mark      Mark      `json:"mark"`
+	Started   time.Time `json:"started,omitzero"` // zero if unknown
+	Text      string    `json:"text"`
 }
 
 // A Release is a release signed by the owner.
@@ -141,6 +154,8 @@ type Program struct {
 	Progress  uint16 `json:"progress_permille"` // download progress of the image
 	// State is the state of the program of the version Runs. It is empty if no report has it.
 	State node.ProgramState `json:"state,omitempty"`
+	// Pin describes the robot's pin of this component, such as "pinned to 1.4", or is empty.
+	Pin string `json:"pin,omitempty"`
 	// Batch is the batch of the component's rollout in which the robot was observed to switch, or
 	// 0.
 	Batch uint16 `json:"batch,omitempty"`

@@ -92,11 +92,23 @@ func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
 	if all, err := cl.Releases(ctx); err == nil {
 		keep(func(l *Responses) { l.Releases = all })
 	}
+	findStart := func(id uint64) {
+		if d, err := cl.Rollout(ctx, id); err == nil && len(d.Events) > 0 {
+			keep(func(l *Responses) { l.Started = with(l.Started, id, d.Events[0].Time) })
+		}
+	}
+	if all, err := cl.Rollouts(ctx); err == nil {
+		var started map[uint64]time.Time
+		keep(func(l *Responses) { l.Rollouts, started = all, l.Started })
+		for _, r := range all.Rollouts[:min(len(all.Rollouts), len(f.Head.Rollouts)+maxPast)] {
+			if f.Rollout(r.ID) == nil && started[r.ID].IsZero() {
+				findStart(r.ID)
+			}
+		}
+	}
 	for _, r := range f.Head.Rollouts {
 		if r.Started.IsZero() {
-			if d, err := cl.Rollout(ctx, r.ID); err == nil && len(d.Events) > 0 {
-				keep(func(l *Responses) { l.Started = with(l.Started, r.ID, d.Events[0].Time) })
-			}
+			findStart(r.ID)
 		}
 		if c, err := cl.Course(ctx, r.ID); err == nil {
 			keep(func(l *Responses) {

@@ -51,7 +51,7 @@ its previous release, first run on the robot: starling rollback --local`,
 			if clear && (len(args) == 2 || until != "" || reason != "") {
 				return problem.Usage("--clear cannot be combined with VERSION, --until or --reason")
 			}
-			return runPin(cmd.Context(), c, member.ID(args[0]), component, p, clear)
+			return Pin(cmd.Context(), c, member.ID(args[0]), component, p, clear)
 		},
 	}
 	cmd.Flags().StringVar(&until, "until", "", "remove the pin on this `DATE`, such as 2027-10-01 (default: keep it until --clear)")
@@ -61,7 +61,8 @@ its previous release, first run on the robot: starling rollback --local`,
 	return cmd
 }
 
-func runPin(ctx context.Context, c *cli.Env, id member.ID, component string, p member.Pin, clear bool) error {
+// Pin pins a robot to the release of a component that it runs. If clear is set, it removes the pin.
+func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p member.Pin, clear bool) error {
 	cl, err := c.Client()
 	if err != nil {
 		return err

@@ -11,10 +11,12 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/nodecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -70,6 +72,10 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 		return nil, rolloutcmd.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
 	case action.Rollback:
 		return nil, rolloutcmd.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
+	case action.Retry:
+		return nil, rolloutcmd.StartRetry(ctx, c, q.Robot, q.Component)
+	case action.Pin, action.Unpin:
+		return nil, nodecmd.Pin(ctx, c, member.ID(q.Robot), q.Component, member.Pin{Reason: q.Reason}, q.Kind == action.Unpin)
 	case action.Plan:
 		err := rolloutcmd.ShowPlan(ctx, c, q.Release, planflags.Preset(q.Preset), func(signed []byte) error {
 			plan = signed

@@ -2,6 +2,9 @@
 
 export type Mark = "done" | "idle" | "waiting" | "busy" | "failed" | "away";
 
+export const agentComponent = "agent";
+export const settingsComponent = "fleet-config";
+
 export interface Hello {
   recording?: string;
   from: string;
@@ -41,6 +44,8 @@ export interface Wish {
   release?: string;
   preset?: string;
   plan?: string;
+  robot?: string;
+  component?: string;
 }
 
 export interface Done {
@@ -99,6 +104,7 @@ export interface Head {
   quorum: string;
   releases: Release[];
   rollouts: Rollout[];
+  past?: PastRollout[];
 }
 
 export interface Member {
@@ -200,6 +206,16 @@ export interface Rollout {
   metrics: CourseMetric[];
 }
 
+export interface PastRollout {
+  id: number;
+  component: string;
+  to: string;
+  status: string;
+  mark: Mark;
+  started?: string;
+  text: string;
+}
+
 export interface Program {
   component: string;
   runs: string;
@@ -209,6 +225,7 @@ export interface Program {
   text: string;
   progress_permille: number;
   state?: string;
+  pin?: string;
   batch?: number;
   heard: string;
   well_seconds: number;
