@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
-import { button, open, panel, pictures, serve } from "./test/harness.js";
+import { button, open, panel, pictures, serve, show } from "./test/harness.js";
 
 const [file, minutes = "60"] = process.argv.slice(2);
 const { url } = await serve(["ui", file]);
@@ -15,7 +15,7 @@ test("the first paint, on a processor that is slowed six times", async (t) => {
     const page = await open("about:blank");
     await (await page.context().newCDPSession(page)).send("Emulation.setCPUThrottlingRate", { rate: 6 });
     await page.goto(url);
-    await panel(page, "Members").waitFor();
+    await panel(page, "Robots").waitFor();
     times.push(await page.evaluate(() => [performance.getEntriesByName("first-contentful-paint")[0].startTime, performance.now()]));
     await page.context().close();
   }
@@ -25,6 +25,7 @@ test("the first paint, on a processor that is slowed six times", async (t) => {
 
 test("frames and memory", async () => {
   const page = await open(url);
+  await show(page, "Rollout");
   const devtools = await page.context().newCDPSession(page);
   await devtools.send("Performance.enable", { timeDomain: "threadTicks" });
   const counters = async () => Object.fromEntries((await devtools.send("Performance.getMetrics")).metrics.map((m) => [m.name, m.value]));

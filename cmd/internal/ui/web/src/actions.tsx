@@ -3,10 +3,16 @@ import { useState } from "preact/hooks";
 import { Trouble } from "./parts";
 import { post, problemOf } from "./server";
 import { Sheet } from "./sheet";
-import type { Done, Head, Hello, Problem, Rollout, Wish } from "./types";
+import { type Done, type Head, type Hello, type Problem, type Rollout, settingsComponent, type Wish } from "./types";
 
 export type Action = keyof typeof actions;
-export type Act = (action: Action, rollout?: Rollout) => void;
+/** The rollout, or the robot and its component, that an action applies to. */
+export interface Target {
+  rollout?: Rollout;
+  robot?: string;
+  component?: string;
+}
+export type Act = (action: Action, target?: Target) => void;
 
 const actions = {
   freeze: { title: "Freeze all updates", about: "Robots that receive the freeze do not download or activate new releases. No quorum is needed. This is not an emergency stop: motors and programs keep running.", reason: true },
@@ -15,16 +21,20 @@ const actions = {
   resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", reason: true },
   rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", reason: true },
   plan: { title: "Ship a release", about: "You can review the plan before the rollout starts.", reason: false },
+  retry: { title: "Retry the update", about: "The robot installs the active release again where it failed, with a full trial. Repair the cause of the failure first.", reason: false },
+  pin: { title: "Pin", about: "The robot keeps its current release, and rollouts skip it until you unpin it. It still rolls back if that release is rolled back.", reason: true },
+  unpin: { title: "Unpin", about: "The robot catches up with the active release, and takes part in rollouts again.", reason: false },
 };
 
 // The result replaces the form that had the focus, so it takes the focus.
 const takeFocus = (answer: HTMLElement | null) => answer?.focus();
 
-export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello; head?: Head; close: () => void }) {
+export function ActionSheet(p: { action: Action; target: Target; hello: Hello; head?: Head; close: () => void }) {
   const words = actions[p.action];
   const [state, set] = useState<{ busy?: boolean; plan?: Done; done?: Done; problem?: Problem }>({});
-  const title = words.title + (p.rollout ? ` rollout ${p.rollout.id} (${p.rollout.component} ${p.rollout.to})` : "");
-  const fresh = (p.head?.releases ?? []).filter((r) => r.standing === "new").reverse();
+  const { rollout, robot, component } = p.target;
+  const title = [words.title, rollout && `rollout ${rollout.id} (${rollout.component} ${rollout.to})`, component, robot && "on " + robot].filter(Boolean).join(" ");
+  const fresh = (p.head?.releases ?? []).filter((r) => r.standing === "new" && r.component !== settingsComponent).reverse();
   const shipping = p.action === "plan";
   const free = p.action === "freeze" && p.hello.unlocked;
   const cannot = p.hello.read_only ?? (shipping && !fresh.length && !state.plan && !state.done ? "There is no new signed release to ship. To build, sign and ship a release, run: starling ship PATH --version V" : "");
@@ -36,7 +46,7 @@ export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello
     const plan = state.plan;
     set({ plan, busy: true });
     try {
-      const done = await post<Done>("actions/" + (plan ? "start" : p.action), { passphrase: "", ...filled, rollout: p.rollout?.id, plan: plan?.plan });
+      const done = await post<Done>("actions/" + (plan ? "start" : p.action), { passphrase: "", ...filled, rollout: rollout?.id, robot, component, plan: plan?.plan });
       set(done.plan ? { plan: done } : { done });
     } catch (thrown) {
       const problem = problemOf(thrown);

@@ -1,14 +1,16 @@
 // The drawer with the details of one member.
 import type { ComponentChildren } from "preact";
+import type { Act } from "./actions";
 import type { Frame } from "./frames";
+import { labelsOf, programsOf } from "./health";
 import { Next, Sign, Trouble } from "./parts";
 import { useAnswer } from "./server";
 import { Sheet } from "./sheet";
-import type { Answer as Logs, Explanation, Member, MetricsView, MetricView, OwnView } from "./types";
+import { type Answer as Logs, type Explanation, type Member, type MetricsView, type MetricView, type OwnView, settingsComponent } from "./types";
 import { ago, bytes, clock, count, millis, number, span } from "./words";
 
 /** Shows a member. In the live view it also requests details that frames do not contain. */
-export function Drawer(p: { frame: Frame; member: Member; present: boolean; close: () => void }) {
+export function Drawer(p: { frame: Frame; member: Member; present: boolean; act?: Act; close: () => void }) {
   const { member: m, frame } = p;
   const path = (more: string, there = true) => (p.present && there ? `members/${encodeURIComponent(m.name)}${more}` : undefined);
   const why = useAnswer<Explanation>(path(""), 2000);
@@ -16,6 +18,7 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
   const logs = useAnswer<Logs>(path("/logs", m.mark !== "away"), 10_000);
   const explained = p.present ? why.value : undefined;
   const metrics = p.present ? measured.value : undefined;
+  const settings = m.programs.find((x) => x.component === settingsComponent);
   return (
     <Sheet name="drawer" title={m.name} close={p.close}>
       <p class="verdict">
@@ -24,21 +27,27 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
       {explained?.until && <p>until {explained.until}</p>}
       {explained?.details.map((line) => <p>{line}</p>)}
       <Next text={explained?.next} />
+      {p.act && m.robot && <RobotActions member={m} act={p.act} />}
       <dl>
         <Fact name="Role">{m.role}</Fact>
         <Fact name="State">
           {m.presence}
           {m.since && ` for ${span((frame.now - Date.parse(m.since)) / 1000)}`}, as seen by {frame.head.seen_by}
         </Fact>
-        {Object.entries(m.labels ?? {}).map(([key, value]) => (
-          <Fact name={key}>{value}</Fact>
-        ))}
-        {m.programs.map((x) => (
+        {labelsOf(m).length > 0 && <Fact name="Labels">{labelsOf(m).map((label) => <span class="tag">{label}</span>)}</Fact>}
+        {settings && (
+          <Fact name="Settings">
+            {settings.runs ? `version ${settings.runs}` : "none"}
+            {settings.mark !== "done" && settings.mark !== "idle" && `; ${settings.text}`}
+          </Fact>
+        )}
+        {m.programs.filter((x) => x !== settings).map((x) => (
           <Fact name={x.component}>
             {x.text}
             {x.well_seconds > 0 && `; healthy for ${span(x.well_seconds)}`}
             {x.crashes > 0 && `; crashes: ${x.crashes}`}
             {x.probe_failures > 0 && `; failed probes: ${x.probe_failures}`}
+            {x.pin && `; ${x.pin}`}
             {x.batch && `; in batch ${x.batch}`} <span class="faint">(reported {ago(frame.now, x.heard)})</span>
           </Fact>
         ))}
@@ -69,6 +78,21 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; clos
   );
 }
 
+function RobotActions({ member: m, act }: { member: Member; act: Act }) {
+  return (
+    <p class="buttons">
+      {programsOf(m).map(({ component, pin }) => (
+        <>
+          <button onClick={() => act(pin ? "unpin" : "pin", { robot: m.name, component })}>
+            {pin ? "Unpin" : "Pin"} {component}
+          </button>
+        </>
+      ))}
+      <button onClick={() => act("retry", { robot: m.name })}>Retry update</button>
+    </p>
+  );
+}
+
 const Fact = (p: { name: string; children: ComponentChildren }) => (
   <>
     <dt>{p.name}</dt>
@@ -83,7 +107,7 @@ function Own({ own, now }: { own: OwnView; now: number }) {
         Reported by {own.node} <span class="faint">{ago(now, own.time)}</span>
       </h3>
       <dl>
-        {own.programs.map((x) => (
+        {own.programs.filter((x) => x.component !== settingsComponent).map((x) => (
           <>
             <Fact name={`Update lock of ${x.component}`}>{x.lock ? `locked: ${x.lock}` : "unlocked"}</Fact>
             {x.probes.map((probe) => (

@@ -15,7 +15,7 @@ export interface Position {
   speed: number;
 }
 
-const natural = new Intl.Collator("en", { numeric: true });
+export const natural = new Intl.Collator("en", { numeric: true });
 export const byName = (a: { name: string }, b: { name: string }) => natural.compare(a.name, b.name);
 
 function apply(before: Frame | undefined, c: Change): Frame {

@@ -25,7 +25,7 @@ export function MapPanel(p: { frame: Frame; chosen?: string; choose: Choose }) {
   const size = Math.max(0.55, Math.min(1.15, Math.sqrt((width * height) / Math.max(1, members.length)) / 62));
   const picture = useMemo(
     () => (
-      <svg width={width} height={height} role="img" aria-label="Map of the swarm. The Members table lists the same members.">
+      <svg width={width} height={height} role="img" aria-label="Map of the swarm. The Fleet view lists the same members.">
         {Object.entries(lines).map(([kind, d]) => (
           <path key={kind} class={"link " + kind} d={d} />
         ))}

@@ -1,22 +1,25 @@
 // The page: its header, its panels and its overlays.
 import { render } from "preact";
-import { useEffect, useErrorBoundary, useState } from "preact/hooks";
+import { useEffect, useErrorBoundary, useMemo, useState } from "preact/hooks";
 import "uplot/dist/uPlot.min.css";
-import { type Act, type Action, ActionSheet } from "./actions";
+import { type Act, type Action, ActionSheet, type Target } from "./actions";
 import { CurvePanels } from "./curves";
 import { Drawer } from "./drawer";
+import { FleetView } from "./fleet";
 import { type Frame, type Position, useFrame } from "./frames";
+import { type Fleet, fleetOf, statusOf } from "./health";
 import { MapPanel } from "./map";
-import { MembersPanel } from "./members";
 import "./page.css";
 import { type Choose, Next, Panel, Shapes, Sign, Trouble } from "./parts";
 import { PiecesPanel } from "./pieces";
+import { ReleasesView } from "./releases";
 import { RolloutPanel } from "./rollout";
 import { useAnswer } from "./server";
 import { ThemeNow, useTheme } from "./theme";
 import { Slider, TimelinePanel } from "./timeline";
-import type { Hello, Problem, Rollout } from "./types";
-import { ago, clock, statusName } from "./words";
+import type { Head, Hello, Problem } from "./types";
+import { useView, type View, views } from "./views";
+import { ago, clock } from "./words";
 
 const newest: Position = { speed: 0 };
 
@@ -26,8 +29,10 @@ function Page() {
   const [position, go] = useState(newest);
   const { frame, broken } = useFrame(position, () => go(newest));
   const [chosen, choose] = useState<string | undefined>(undefined);
-  const [wish, setWish] = useState<{ action: Action; rollout?: Rollout; turn: number }>();
-  const act: Act = (action, rollout) => setWish((before) => ({ action, rollout, turn: (before?.turn ?? 0) + 1 }));
+  const [view, show] = useView();
+  const fleet = useMemo(() => fleetOf(frame?.members ?? [], frame?.head.releases ?? []), [frame?.members, frame?.head.releases]);
+  const [wish, setWish] = useState<{ action: Action; target: Target; turn: number }>();
+  const act: Act = (action, target = {}) => setWish((before) => ({ action, target, turn: (before?.turn ?? 0) + 1 }));
   useEffect(() => {
     const halt = (e: KeyboardEvent) => {
       if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range]), select")) return;
@@ -43,6 +48,8 @@ function Page() {
   const present = !!hello && !hello.recording && position.at === undefined;
   const hands = present && !hello.read_only ? act : undefined;
   const member = frame?.members.find((m) => m.name === chosen);
+  const stale = Boolean(broken || head?.lost);
+  document.body.classList.toggle("troubled", fleet.troubled > 0);
   return (
     <ThemeNow.Provider value={theme}>
       <Shapes />
@@ -58,11 +65,18 @@ function Page() {
         </button>
       </header>
       {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} head={head} close={() => setWish(undefined)} />}
-      <main class={broken || head?.lost ? "stale" : undefined}>
+      <main class={stale ? "stale" : undefined}>
         {frame && hello ? (
           <>
+            <nav aria-label="Views">
+              {views.map((v) => (
+                <button key={v} aria-current={v === view ? "page" : undefined} onClick={() => show(v)}>
+                  {v}
+                </button>
+              ))}
+            </nav>
             <Notices frame={frame} broken={broken} past={!hello.recording && !present ? () => go(newest) : undefined} act={hands} />
-            <Panels frame={frame} hello={hello} position={position} go={go} chosen={chosen} choose={choose} act={hands} />
+            <Panels view={view} show={show} frame={frame} fleet={fleet} stale={stale} hello={hello} position={position} go={go} chosen={chosen} choose={choose} act={hands} />
           </>
         ) : (
           <div class="notice">{(refused ?? broken) ? <Trouble problem={(refused ?? broken)!} /> : "Loading…"}</div>
@@ -75,7 +89,7 @@ function Page() {
           <a href="licences.txt">Licences</a>
         </p>
       </main>
-      {frame && member && <Drawer key={member.name} frame={frame} member={member} present={present} close={() => choose(undefined)} />}
+      {frame && member && <Drawer key={member.name} frame={frame} member={member} present={present} act={hands} close={() => choose(undefined)} />}
       {frame && hello && <Slider frame={frame} hello={hello} position={position} go={go} />}
     </ThemeNow.Provider>
   );
@@ -128,10 +142,17 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
           {p.act && <button onClick={() => p.act!("unfreeze")}>Clear the freeze</button>}
         </div>
       )}
+    </div>
+  );
+}
+
+function Warnings({ head }: { head: Head }) {
+  return (
+    <div class="notices">
       {head.warnings
         .filter((w) => w.code !== "halted")
         .map((w) => (
-          <div class="notice waiting" aria-live="off">
+          <div class="notice waiting">
             <strong class="sign">!</strong>
             <div>
               <p>{w.text}</p>
@@ -143,8 +164,22 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
   );
 }
 
-function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Position) => void; chosen?: string; choose: Choose; act?: Act }) {
-  const { frame, choose } = p;
+interface PanelsProps {
+  view: View;
+  show: (view: View) => void;
+  frame: Frame;
+  fleet: Fleet;
+  stale: boolean;
+  hello: Hello;
+  position: Position;
+  go: (to: Position) => void;
+  chosen?: string;
+  choose: Choose;
+  act?: Act;
+}
+
+function Panels(p: PanelsProps) {
+  const { frame, fleet, choose } = p;
   // If a frame fails to render, the header with the freeze button stays usable.
   const [fault, tryAgain] = useErrorBoundary();
   const [picked, pick] = useState(0);
@@ -156,38 +191,61 @@ function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Po
       </div>
     );
   }
+  const showRollout = (id: number) => {
+    pick(id);
+    p.show("Rollout");
+  };
+  const living = !p.hello.recording;
+  const warnings = <Warnings head={frame.head} />;
+  const map = <MapPanel frame={frame} chosen={p.chosen} choose={choose} />;
+  const timeline = <TimelinePanel frame={frame} position={p.position} living={living} go={p.go} />;
+  switch (p.view) {
+    case "Fleet":
+      return <FleetView frame={frame} fleet={fleet} stale={p.stale} warnings={warnings} choose={choose} showRollout={showRollout} />;
+    case "Releases":
+      return <ReleasesView frame={frame} fleet={fleet} showRollout={showRollout} />;
+    case "Map and timeline":
+      return (
+        <div class="panels">
+          {map}
+          {timeline}
+        </div>
+      );
+  }
   const all = frame.head.rollouts;
   const rollout = all.find((r) => r.id === picked) ?? all.find((r) => !r.final) ?? all[0];
-  const living = !p.hello.recording;
   return (
     <>
+      {warnings}
       {all.length > 1 && (
         <p class="buttons">
-          {all.map((r) => (
-            <button key={r.id} aria-pressed={r === rollout} onClick={() => pick(r.id)}>
-              <Sign mark={r.mark} label={statusName(r.status)} /> {r.component} {r.to}
-            </button>
-          ))}
+          {all.map((r) => {
+            const { mark, text } = statusOf(r, frame.head.frozen, fleet);
+            return (
+              <button key={r.id} aria-pressed={r === rollout} onClick={() => pick(r.id)}>
+                <Sign mark={mark} label={text} /> {r.component} {r.to}
+              </button>
+            );
+          })}
         </p>
       )}
       <div class="panels">
         {rollout ? (
-          <RolloutPanel frame={frame} rollout={rollout} choose={choose} act={p.act} />
+          <RolloutPanel frame={frame} fleet={fleet} rollout={rollout} choose={choose} act={p.act} />
         ) : (
           <Panel name="rollout" title="Rollout">
-            <p class="empty">{frame.head.anew ? "No rollout since the swarm was re-bootstrapped, which ends any rollout in progress. To list earlier rollouts, run: starling rollout ls" : "No rollout has been started yet."}</p>
+            <p class="empty">{frame.head.anew ? "No rollout since the swarm was re-bootstrapped, which ends any rollout in progress. The Releases view lists earlier rollouts." : "No rollout has been started yet."}</p>
             <Next text="starling ship PATH --version V" />
           </Panel>
         )}
-        <MapPanel frame={frame} chosen={p.chosen} choose={choose} />
+        {map}
         {rollout && (
           <div class="three">
             <CurvePanels frame={frame} rollout={rollout} living={living} />
             <PiecesPanel frame={frame} rollout={rollout} choose={choose} />
           </div>
         )}
-        <MembersPanel frame={frame} choose={choose} />
-        <TimelinePanel frame={frame} position={p.position} living={living} go={p.go} />
+        <div class="three">{timeline}</div>
       </div>
     </>
   );

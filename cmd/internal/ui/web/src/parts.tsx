@@ -28,6 +28,10 @@ export const Shapes = () => (
       <rect x="-8" y="-8" width="16" height="16" rx="2" class="solid" />
       <path d="M-2.5-4v8M2.5-4v8" class="cut" />
     </g>
+    <g id="warning">
+      <path d="M0-10L10.5 9h-21z" class="solid" />
+      <path d="M0-3v5M0 5.8v.1" class="cut" />
+    </g>
     <g id="idle">
       <circle r="7" class="hollow" />
     </g>
@@ -42,8 +46,11 @@ export const Shapes = () => (
   </svg>
 );
 
+/** The marks of the view model, and the mark of a fleet or a robot that needs attention. */
+export type Shape = Mark | "warning";
+
 /** A status mark. It needs a label unless adjacent text has the same meaning. */
-export const Sign = ({ mark, label }: { mark: Mark; label?: string }) => (
+export const Sign = ({ mark, label }: { mark: Shape; label?: string }) => (
   <svg class={"sign " + mark} viewBox="-11 -11 22 22" role={label ? "img" : undefined} aria-label={label} aria-hidden={label ? undefined : true}>
     <use href={"#" + mark} />
   </svg>

@@ -22,7 +22,7 @@ export interface Line {
 const looks = {
   new: { colour: "busy", dash: undefined, width: 2.5 },
   others: { colour: "waiting", dash: [7, 4], width: 2 },
-  fetched: { colour: "done", dash: [2, 3], width: 2 },
+  fetched: { colour: "ink", dash: [2, 3], width: 2 },
   forecast: { colour: "faint", dash: [7, 4], width: 1.5 },
 };
 

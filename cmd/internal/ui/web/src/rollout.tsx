@@ -2,19 +2,21 @@
 import { useState } from "preact/hooks";
 import type { Act } from "./actions";
 import { byName, type Frame } from "./frames";
+import { type Fleet, statusOf } from "./health";
 import { Chip, type Choose, Next, Panel, programOf, Sign } from "./parts";
 import type { Mark, Member, Rollout, Stage } from "./types";
-import { ago, count, span, statusName } from "./words";
+import { ago, count, span } from "./words";
 
 const stageWords: Record<Mark, string> = { done: "passed", busy: "in progress", waiting: "held", idle: "not started", failed: "stopped in this stage", away: "" };
 const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
 // The maximum number of robots in the current stage that get a line of their own.
 const lines = 6;
 
-export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose; act?: Act }) {
+export function RolloutPanel(p: { frame: Frame; fleet: Fleet; rollout: Rollout; choose: Choose; act?: Act }) {
   const { frame, rollout: r, act } = p;
   const members = new Map(frame.members.map((m) => [m.name, m]));
   const frozen = frame.head.frozen && r.status === "running";
+  const status = statusOf(r, frame.head.frozen, p.fleet);
   const source = [
     `Robot status as seen by ${frame.head.seen_by}.`,
     r.stages_by ? `Stages reported by ${r.stages_by}.` : "Only the current stage is shown, because no voter has reported the other stages.",
@@ -27,16 +29,16 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
           {r.component} {r.from && `${r.from} → `}
           {r.to}
         </strong>
-        <span class={"status " + (frozen ? "waiting" : r.mark)}>
-          <Sign mark={frozen ? "waiting" : r.mark} /> {frozen ? "frozen" : statusName(r.status)}
+        <span class={"status " + status.mark}>
+          <Sign mark={status.mark} /> {status.text}
         </span>
         <span>{running(r)}</span>
       </p>
       {act && (
         <p class="buttons">
-          {r.status === "running" && <button onClick={() => act("pause", r)}>Pause</button>}
-          {r.status === "held" && <button onClick={() => act("resume", r)}>Resume</button>}
-          {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", r)}>Roll back</button>}
+          {r.status === "running" && <button onClick={() => act("pause", { rollout: r })}>Pause</button>}
+          {r.status === "held" && <button onClick={() => act("resume", { rollout: r })}>Resume</button>}
+          {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", { rollout: r })}>Roll back</button>}
         </p>
       )}
       <p class="verdict" role="status">
@@ -120,7 +122,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
 }
 
 /** Counts the robots that run the release. Robots without a report are counted apart. */
-function running(r: { run: number; robots: number; unknown?: number }): string {
+export function running(r: { run: number; robots: number; unknown?: number }): string {
   const unknown = r.unknown ?? 0;
   if (unknown > 0 && unknown >= r.robots) return "no reports yet";
   return `${r.run} of ${count(r.robots - unknown, "robot")} updated` + (unknown > 0 ? `, ${unknown} unknown` : "");

@@ -8,7 +8,7 @@ const token = (() => {
   const given = location.hash.slice(1);
   try {
     if (given) sessionStorage.setItem("token", given);
-    history.replaceState(null, "", location.pathname);
+    history.replaceState(history.state, "", location.pathname);
     return sessionStorage.getItem("token") ?? "";
   } catch {
     return given; // without session storage, the token stays in the address bar

@@ -73,6 +73,7 @@ export async function open(url, options) {
 
 export const panel = (page, name) => page.getByRole("region", { name });
 export const button = (within, name) => within.getByRole("button", { name, exact: typeof name === "string" });
+export const show = (page, view) => button(page.getByRole("navigation"), view).click();
 export const sees = (within, text) => within.getByText(text).first().waitFor();
 
 /** Fails on every finding of axe, by WCAG 2.2 AA and its own best practices. */

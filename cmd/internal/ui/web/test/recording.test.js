@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { accessible, button, goTo, open, panel, pictures, sees, serve } from "./harness.js";
+import { accessible, button, goTo, open, panel, pictures, sees, serve, show } from "./harness.js";
 
 const day = process.env.STARLING_DAY;
 
@@ -12,11 +12,12 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
   await sees(page.getByRole("banner"), "simulated");
   const slider = page.getByRole("slider", { name: "Time" });
   assert.ok(Number(await slider.getAttribute("max")) >= 23 * 3600);
+  await show(page, "Rollout");
   await sees(panel(page, "Swarm"), "Positions are reported by the robots");
 
   await goTo(page, "rollout held");
   await sees(panel(page, /vs\. other releases/), "worse by");
-  await panel(page, "Members").getByRole("button", { name: /, updated$/ }).first().click();
+  await panel(page, /^Rollout \d/).getByRole("button", { name: /, updated$/ }).first().click();
   await sees(page.getByRole("dialog"), "Logs are not recorded");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "day.png") });

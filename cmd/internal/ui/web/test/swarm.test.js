@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { accessible, atEnd, browser, button, findMoment, goToMoment, narrow, open, panel, pictures, run, scratch, sees, serve, wide } from "./harness.js";
+import { accessible, atEnd, browser, button, findMoment, goToMoment, narrow, open, panel, pictures, run, scratch, sees, serve, show, wide } from "./harness.js";
 
 const recording = join(scratch, "demo.rec");
 const passphrase = "demo-only";
@@ -21,6 +21,7 @@ test("the demo's page follows its story, also while the operator's node is kille
   const meanwhile = (seen) => Promise.race([seen, demo.ended.then(({ code, said }) => assert.equal(code, 0, said)).then(() => seen)]);
   await meanwhile(sees(page.getByRole("banner"), /as seen by r\d\d just now/));
   demo.signal("SIGPIPE"); // as after a write to a browser that has disconnected
+  await show(page, "Map and timeline");
   await meanwhile(sees(panel(page, "Timeline"), /Rollout 2 .*rolled back/));
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "the demo controls the swarm");
@@ -31,6 +32,8 @@ test("the demo's page follows its story, also while the operator's node is kille
   atEnd.push(() => run(["demo", "--stop", dir]));
   killed = said.match(/Fault 2: killed (\w+)/)[1];
   await sees(page, "the starling command that serves this page has exited");
+  await show(page, "Fleet");
+  await sees(panel(page, "Fleet health"), "The current health is unknown");
   assert.deepEqual(page.faults, []);
   await page.close();
 });
@@ -38,6 +41,7 @@ test("the demo's page follows its story, also while the operator's node is kille
 test("pictures of its three moments", async () => {
   const ui = await serve(["ui", recording]);
   const page = await open(ui.url);
+  await show(page, "Rollout");
   const rollout = panel(page, /^Rollout \d/);
   const stage = (r) => r.stages.find((s) => s.open)?.name ?? "";
   const offline = (robots) => robots.filter((m) => m.mark === "away").map((m) => m.name);
@@ -54,12 +58,18 @@ test("pictures of its three moments", async () => {
         await sees(panel(page, "Rollout 1").locator(".open"), /wave \d/);
         await button(rollout, `${killed}, offline`).first().waitFor();
         await sees(panel(page, "Swarm"), new RegExp(`^\\s*${offline(robots).length} offline$`));
+        await show(page, "Fleet");
+        await button(panel(page, "Fleet health"), `${offline(robots).length} Offline`).waitFor();
+        await sees(panel(page, "Rollout in progress"), /wave \d/);
+        await page.screenshot({ path: join(pictures, "fleet-demo.png") });
+        await show(page, "Rollout");
       },
     ],
     "thrown-back": [({ rollout: r }) => r.id === 2 && cause.test(r.text), () => sees(panel(page, "Rollout 2"), cause)],
   };
   for (const [moment, [wanted, shows]] of Object.entries(moments)) {
     await page.setViewportSize(wide);
+    await page.emulateMedia({ colorScheme: "light" });
     const found = findMoment(recording, wanted);
     await goToMoment(page, found);
     await shows(found);
@@ -84,6 +94,7 @@ test("a rehearsal lies as a band under the rollout of its plan, and of no other"
   const points = [0, 0.2, 0.6, 1].map((median, i) => ({ seconds: 5 * i, low: median ** 2, median, high: Math.sqrt(median) }));
   writeFileSync(join(scratch, "forecast"), JSON.stringify({ schema: "starling.forecast/v1", plan, runs: 20, points }));
   const page = await open((await serve(["ui", recording, "--forecast", join(scratch, "forecast")])).url);
+  await show(page, "Rollout");
   const progress = panel(page, "Progress");
   await sees(progress, "To add a forecast");
   await goToMoment(page, findMoment(recording, ({ rollout: r }) => r.id === 1 && r.status === "done"));
@@ -108,7 +119,7 @@ test("another site's page can do nothing, even with the token and the passphrase
   for (const host of ["127.0.0.1", "localhost"]) {
     await page.goto(`http://${host}:${site.address().port}/`);
     answers.length = 0;
-    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "plan", "start"]) {
+    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "retry", "pin", "unpin", "plan", "start"]) {
       const outcomes = await page.evaluate(
         async ([to, token, body]) => {
           const tried = (init) => fetch(to, { method: "POST", body, ...init }).then((r) => r.type, () => "refused");
@@ -117,7 +128,7 @@ test("another site's page can do nothing, even with the token and the passphrase
           await new Promise((loaded) => ((frame.onload = loaded), form.submit()));
           return [await tried({ headers: { Authorization: "Bearer " + token } }), await tried({ mode: "no-cors" })];
         },
-        [`${address}api/actions/${action}`, token, JSON.stringify({ passphrase, release: "app/1.1" })],
+        [`${address}api/actions/${action}`, token, JSON.stringify({ passphrase, release: "app/1.1", robot: "r01", component: "app" })],
       );
       assert.deepEqual(outcomes, ["refused", "refused"], action);
     }
@@ -129,6 +140,40 @@ test("another site's page can do nothing, even with the token and the passphrase
   assert.deepEqual([after.halted, after.rollout.id], [false, before.rollout.id]);
   await page.goto(address + "#guessed");
   await sees(page, "the access token in the URL is missing");
+  await page.close();
+});
+
+test("a person lists past rollouts, and manages one robot", async () => {
+  const page = await open(url);
+  await show(page, "Releases");
+  await sees(panel(page, "Rollouts").getByRole("row", { name: /^1: app 1\.1 \d{4}-/ }), "completed");
+  await sees(panel(page, "Rollouts").getByRole("row", { name: /^2: app 1\.2 / }), "navigation lost its heartbeat");
+  await panel(page, "Releases").getByRole("row", { name: "app 1.1 active 12" }).waitFor();
+  await show(page, "Fleet");
+
+  const row = panel(page, "Robots").getByRole("row", { name: /^r01, / });
+  await row.getByRole("button").click();
+  const sign = async (what, title, phrase, result) => {
+    await button(page.getByRole("dialog", { name: "r01", exact: true }), what).click();
+    const sheet = page.getByRole("dialog", { name: title });
+    await sheet.getByLabel("Passphrase").fill(phrase);
+    await button(sheet, /now$/).click();
+    await sees(sheet, result);
+    await button(sheet, "Close").click();
+  };
+  const labels = async () => JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.id === "r01").labels;
+  await sign("Pin app", "Pin app on r01", "not the one", "wrong passphrase");
+  assert.equal((await labels())["pin.app"], undefined);
+  await sign("Pin app", "Pin app on r01", passphrase, "r01 is pinned to 1.1");
+  await sees(row, "pinned");
+  assert.equal((await labels())["pin.app"], "1.1 -");
+  await accessible(page);
+  await page.screenshot({ path: join(pictures, "robot.png") });
+  await sign("Unpin app", "Unpin app on r01", passphrase, "r01 is no longer pinned");
+  await row.getByText("pinned").waitFor({ state: "detached" });
+  assert.equal((await labels())["pin.app"], undefined);
+  await sign("Retry update", "Retry the update on r01", passphrase, "nothing to retry: r01 already has the active release app 1.1");
+  assert.deepEqual(page.faults, []);
   await page.close();
 });
 
@@ -146,7 +191,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
     await sheet.getByLabel("Passphrase").fill(phrase);
     await button(sheet, what).click();
   };
-  await panel(page, "Rollout 3").waitFor();
+  await button(page, "Open rollout 3").waitFor();
   assert.equal(new URL(page.url()).hash, "", "the token is on the screen");
 
   await button(page, "Ship").click();
@@ -163,6 +208,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   await sees(sheet, "Rollout 4 (app 1.3): started");
   await button(sheet, "Close").click();
 
+  await button(panel(page, "Rollout in progress"), "Open rollout 4").click();
   const rollout = panel(page, "Rollout 4");
   await sees(rollout, /soaking, at least .* left/);
   await button(rollout, "Pause").click();
@@ -185,8 +231,10 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   const spare = quorum.voters.filter((v) => !held.opened.includes(v.id)); // a later test needs a robot on 1.3
   for (const voter of [...new Set([...spare, ...quorum.voters])].slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
   await sees(page.locator(".notices"), /voters/); // may appear after the first voter has left
-  await sees(page, /no quorum: \d of \d voters reachable/);
+  await show(page, "Fleet");
+  await sees(panel(page, "Fleet health"), /no quorum: \d of \d voters reachable/);
   assert.equal((await status()).quorum.ok, false);
+  await sees(panel(page, "Fleet health"), /robots need attention/);
   await button(page, "Freeze updates").click();
   const halt = page.getByRole("dialog", { name: "Freeze all updates" });
   await halt.getByLabel("Passphrase").fill(passphrase);
@@ -240,7 +288,11 @@ test("a robot's daemon gives the same page, to look at", async () => {
   const there = JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.role === "robot" && !n.voter && n.state === "alive").id;
   const page = await open((await serve(["ui", "--dir", join(dir, there)])).url);
   await sees(page.getByRole("banner"), `as seen by ${there} just now`);
-  await sees(panel(page, "Members"), /runs 1\.3|has 1\.3 installed/); // another robot's own view has no program state
+  await sees(panel(page, "Robots").getByRole("table"), /^1\.3$/); // another robot's own view has no program state
+  await panel(page, "Robots").getByRole("button", { name: new RegExp(`^${there}, `) }).click();
+  await page.getByRole("dialog", { name: there }).waitFor();
+  assert.equal(await button(page, /^(Restart|Pin|Retry)/).count(), 0);
+  await page.keyboard.press("Escape");
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "sudo starling freeze --from FILE");
   await page.close();
