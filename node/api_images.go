@@ -77,3 +77,10 @@ func (n *Node) Stored() (*StoreView, error) { return n.images.Stored() }
 
 // Works lists the long-running operations that are in progress on this node, oldest first.
 func (n *Node) Works() *Works { return n.images.Works() }
+
+// FleetConfig returns the encoded document of a signed version of the fleet configuration; see
+// package fleetconfig. If this node does not have the image, it downloads the image from other
+// members. Errors include ErrNoRelease, and ErrNoDocument if no reachable member has the version.
+func (n *Node) FleetConfig(ctx context.Context, version string) ([]byte, error) {
+	return n.transfer.FleetConfig(ctx, version)
+}

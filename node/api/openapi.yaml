@@ -249,6 +249,29 @@ paths:
                 contentMediaType: application/octet-stream
         default:
           $ref: '#/components/responses/Problem'
+  /v1/fleet-config/{version}:
+    get:
+      operationId: getFleetConfig
+      tags: [look]
+      summary: A signed version of the fleet configuration
+      description: The node downloads the release from other members if necessary.
+      parameters:
+        - name: version
+          in: path
+          required: true
+          description: The release's version.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: The file `config.json` of the release. Secrets in it are encrypted.
+          content:
+            application/octet-stream:
+              schema:
+                type: string
+                contentMediaType: application/octet-stream
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/rollouts:
     get:
       operationId: listRollouts

@@ -100,6 +100,9 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	third, _ := l.star("1.2", 3, true)
 	c.must(op, "POST /v1/import", fmt.Sprintf(`{"path": %q}`, third))
 	c.must(op, "POST /v1/releases/app/1.2/rm", "")
+	settings, _ := l.configStar()
+	c.must(op, "POST /v1/import", fmt.Sprintf(`{"path": %q}`, settings))
+	c.must(op, "GET /v1/fleet-config/1", "")
 	token := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: uint64(time.Now().Unix()), Halted: true, Reason: "rain"}
 	c.must(op, "POST /v1/halt", string(token.Seal().Sign(l.operator).Encode()))
 	look()

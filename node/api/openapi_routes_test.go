@@ -64,6 +64,8 @@ var lookRoutes = []route{
 	{pattern: "GET /v1/releases/{component}/{version}/bundle", id: "exportRelease", summary: "A release as a .star file", out: octets("A .star file."),
 		params: append(aRelease[:2:2], param{name: "packs", kind: "boolean", text: "Include the delta packs that lead to the release. The default is false."}),
 		text:   "If the export fails midway, the body is shorter than Content-Length."},
+	{pattern: "GET /v1/fleet-config/{version}", id: "getFleetConfig", summary: "A signed version of the fleet configuration", out: octets("The file `config.json` of the release. Secrets in it are encrypted."),
+		params: aRelease[1:2], text: "The node downloads the release from other members if necessary."},
 	{pattern: "GET /v1/rollouts", id: "listRollouts", summary: "Rollouts", out: node.Rollouts{}, text: "For a finished rollout, only the data in this node's history may be available."},
 	{pattern: "GET /v1/rollouts/{id}", id: "getRollout", summary: "One rollout and its history", params: aRollout, out: node.RolloutDetail{},
 		text: "Includes the rollout's events from this node's history."},

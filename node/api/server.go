@@ -8,6 +8,7 @@
 //	GET  /v1/rollouts/{id}/course                              (requested from a voter)
 //	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the bundle is binary)
 //	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (binary)
+//	GET  /v1/fleet-config/{version}                            (binary)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
 //	GET  /v1/watch             (SSE; the full status after each change)
 //	GET  /v1/gate?component=C /v1/conditions /v1/alerts
@@ -151,6 +152,7 @@ func (s *Server) routes() {
 	get("/v1/nodes/{id}/retry", s.getRetry)
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
+	get("/v1/fleet-config/{version}", s.getFleetConfig)
 	get("/v1/work", func(*http.Request) (any, error) { return s.n.Works(), nil })
 	get("/v1/metrics", s.getMetrics)
 	post("/v1/metrics", s.postMetrics)

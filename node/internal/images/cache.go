@@ -266,6 +266,6 @@ func (s *Cache) Remove(d manifest.Digest) error {
 	return store.Remove(gone)
 }
 
-// TempPrefix is the name prefix of temporary directories in the cache: packs being built and images
-// being removed. Leftovers are deleted at the next start.
+// TempPrefix is the name prefix of temporary directories in the cache: packs being built, and images
+// being downloaded or removed. Leftovers are deleted at the next start.
 const TempPrefix = "pack-"
