@@ -80,7 +80,7 @@ func summarize(c contents, in *swarm, about collected, signed bool) []byte {
 	s.order()
 	s.events()
 	s.head("Files")
-	s.printf("Logs are unfiltered, and may contain secrets and terminal escape sequences. Read them with less or an editor.")
+	s.printf("Logs may contain terminal escape sequences, and passwords that Starling does not manage. Read them with less or an editor.")
 	documents := 0
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
 		if strings.Contains(name, "/documents/") {

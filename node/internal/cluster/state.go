@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -27,6 +28,7 @@ type State struct {
 	OperatorNode bool      // the node has an operator's key
 	Started      time.Time // the start time of in-memory counters
 	Leaving      atomic.Bool
+	Secrets      *redact.Known // the values that must not leave this machine
 
 	// Tests lower these limits.
 	LargeFrom    int  // the number of members from which a swarm is large
@@ -51,7 +53,8 @@ type State struct {
 func New(dir statedir.Dir, profile string, t Timing) *State {
 	docs := verified.NewDocuments(dir.Path("docs"))
 	return &State{
-		Dir: dir, Docs: docs, Releases: verified.NewReleases(docs), Profile: cmp.Or(profile, DefaultProfile), Timing: t,
+		Secrets: &redact.Known{},
+		Dir:     dir, Docs: docs, Releases: verified.NewReleases(docs), Profile: cmp.Or(profile, DefaultProfile), Timing: t,
 		Started: time.Now(), LargeFrom: LargeSwarm, loaded: make(chan struct{}), ready: make(chan struct{}),
 	}
 }

@@ -196,10 +196,16 @@ func (w evidenceWriter) metrics(to io.Writer) error {
 	return err
 }
 
-// logs writes the complete, unmodified output of the daemon and the programs.
+// logs writes the complete output of the daemon and the programs, unmodified except for secrets.
 func (w evidenceWriter) logs(ctx context.Context) {
+	secrets := w.records.Cluster.Secrets
 	keep := func(folder string, s logs.Source) {
-		s.Export(ctx, func(name string, fill func(io.Writer) error) { w.File(folder+"/"+name, fill) })
+		s.Export(ctx, func(name string, fill func(io.Writer) error) {
+			w.File(folder+"/"+name, func(to io.Writer) error {
+				out := secrets.Redactor().Writer(to)
+				return secrets.Error(errors.Join(fill(out), out.Close()))
+			})
+		})
 	}
 	if h, ok := w.records.Log.Handler().(logs.Handler); ok {
 		keep("daemon", h.Ring)
@@ -208,7 +214,7 @@ func (w evidenceWriter) logs(ctx context.Context) {
 		folder, all := "logs/"+r.Name(), r.Logs()
 		if r == w.records.Programs.Agent {
 			folder = "daemon"
-		} else if len(all) == 0 {
+		} else if len(all) == 0 && r != w.records.Programs.Config.Load() {
 			w.Bytes(folder+"/none.txt", []byte(outputElsewhere(r.Output())+"\n"))
 		}
 		for _, l := range all {

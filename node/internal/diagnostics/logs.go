@@ -123,6 +123,9 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 	if len(streams) == programs && (q.Component != "" || len(streams) == 0) {
 		return &Logs{Format: logs.Format, Refusal: "no such component (available: " + has + ")"}
 	}
+	for i := range streams {
+		streams[i].Secrets = rd.Cluster.Secrets.Redactor()
+	}
 	return logs.Read(ctx, q, streams)
 }
 

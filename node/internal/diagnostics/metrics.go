@@ -90,7 +90,7 @@ func (mt *Metrics) Exited(component string) { mt.Board.Exited(time.Now(), compon
 // collector begins measuring only when the node runs and when the components' programs start.
 func (mt *Metrics) openCollector() {
 	mt.Board.Open(measure.Config{
-		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Log: mt.Log,
+		Machine: mt.Measure.Measures, Root: mt.Measure.Root, Disk: string(mt.Cluster.Dir), Series: mt.Series, Secrets: mt.Cluster.Secrets, Log: mt.Log,
 		OnThreshold: func(component string, over bool, words string) {
 			ev := model.Event{Kind: "threshold", Member: string(mt.Cluster.ID()), Component: component, Text: words}
 			if over {

@@ -174,8 +174,13 @@ func (h filePair) read(p *page, cursor string, last int) (string, error) {
 		return "", err
 	}
 	s := &splitter{max: rawLineBytes}
+	torn := cursor == "" || pos == 0 || line != lineNotShown // the first line may lack its beginning
 	s.each = func() bool {
-		if shown := line == lineTruncated || line == linePartlyShown && len(s.head) == 0; !shown && !p.add(time.Time{}, s.text()) {
+		text := s.text()
+		if torn {
+			text, torn = p.secrets.Fragment(text), false
+		}
+		if shown := line == lineTruncated || line == linePartlyShown && len(s.head) == 0; !shown && !p.add(time.Time{}, text) {
 			return false
 		}
 		pos, line = pos+s.size, lineNotShown
@@ -185,7 +190,7 @@ func (h filePair) read(p *page, cursor string, last int) (string, error) {
 		return "", err
 	}
 	if long := s.size-s.nuls > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
-		if line == lineTruncated || p.add(time.Time{}, s.text()) {
+		if line == lineTruncated || p.add(time.Time{}, p.secrets.Fragment(s.text())) {
 			pos, line = pos+s.size, max(line, linePartlyShown)
 			if long {
 				line = lineTruncated

@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 const (
@@ -170,6 +171,7 @@ type Stream struct {
 	Name      string
 	Source    Source
 	Elsewhere string
+	Secrets   *redact.Redactor // may be nil
 }
 
 // Read returns the response to q, which must have passed Check.
@@ -182,7 +184,7 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 	for _, s := range streams[:min(len(streams), maxLogs)] {
 		l := Log{Name: s.Name, Lines: []Line{}, Unread: Sanitize(s.Elsewhere)}
 		if s.Source != nil {
-			l.fill(ctx, s.Source, &page{remaining: room / len(streams)}, q.Cursors[s.Name], q.Lines)
+			l.fill(ctx, s.Source, &page{remaining: room / len(streams), secrets: s.Secrets}, q.Cursors[s.Name], q.Lines)
 		}
 		a.Logs = append(a.Logs, l)
 	}
@@ -202,7 +204,7 @@ func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last i
 	}
 	next, err := s.read(ctx, p, at, last)
 	if err != nil {
-		l.Cursor, l.Unread, l.Failed = cursor, Sanitize("cannot read the log: "+err.Error()), true
+		l.Cursor, l.Unread, l.Failed = cursor, Sanitize("cannot read the log: "+p.secrets.String(err.Error())), true
 		return
 	}
 	l.Cursor, l.Lines, l.More = mark+next, append(l.Lines, p.lines...), p.more
@@ -216,6 +218,7 @@ type page struct {
 	lines     []Line
 	remaining int  // remaining bytes; the last line may exceed them
 	more      bool // a line was rejected because the page is full
+	secrets   *redact.Redactor
 }
 
 // add appends a line, or returns false if the page is full. A zero time means that the line has no
@@ -223,6 +226,11 @@ type page struct {
 func (p *page) add(at time.Time, text string) bool {
 	if p.more = p.remaining <= 0; p.more {
 		return false
+	}
+	if head, cut := strings.CutSuffix(text, cutMark); cut {
+		text = p.secrets.Fragment(head) + cutMark
+	} else {
+		text = p.secrets.String(text)
 	}
 	l := Line{Text: Sanitize(text)}
 	if !at.IsZero() {

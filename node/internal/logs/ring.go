@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 // RingBytes limits the daemon's in-memory log to about 2,000 lines. The oldest lines are dropped.
@@ -32,6 +34,8 @@ func NewRing() *Ring { return &Ring{run: rand.Uint64()} }
 type Handler struct {
 	slog.Handler
 	Ring *Ring
+	// Secrets are the values that the handler redacts. The node adds them as it learns them.
+	Secrets *redact.Known
 }
 
 // Add appends a line with the current time.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/internal/series"
 )
 
@@ -40,7 +41,9 @@ type Config struct {
 	// OnThreshold is called when a threshold is breached and when the breach ends. component is empty for
 	// the machine's own thresholds.
 	OnThreshold func(component string, over bool, words string)
-	Log         *slog.Logger
+	// Secrets are removed from the errors of sources. It may be nil.
+	Secrets *redact.Known
+	Log     *slog.Logger
 }
 
 // A Collector collects metrics and tracks thresholds and failing sources. The zero value reports no

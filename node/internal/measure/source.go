@@ -103,7 +103,7 @@ func (s *source) run(ctx context.Context, tell func(*fault)) {
 		case failures < failAfter:
 			wait = min(wait, retryDelay)
 		default:
-			tell(&fault{strings.ReplaceAll(err.Error(), "\n", "; "), since})
+			tell(&fault{strings.ReplaceAll(s.b.cfg.Secrets.String(err.Error()), "\n", "; "), since})
 		}
 		if !async.Sleep(ctx, wait-time.Since(start)) {
 			return

@@ -3,7 +3,7 @@
 //
 // It finds a value as it is, and as it appears inside a JSON or Go string literal. Each line of a value
 // is found separately, because logs add a prefix to every line. It cannot find a value that was encoded
-// in another way or cut short, so redact a text before truncating it.
+// in another way. Redact a text before truncating it, or else use [Redactor.Fragment].
 package redact
 
 import (
@@ -68,14 +68,20 @@ func (r *Redactor) String(text string) string { return r.Part(text, 0, len(text)
 // Part returns text[from:to] with Mask in place of each secret, including a secret that begins before
 // from or ends after to. The text needs [Redactor.Margin] bytes on either side, where they exist.
 func (r *Redactor) Part(text string, from, to int) string {
-	part, _ := r.replace(text, from, to, false)
+	part, _ := replace(text, r.find(text, false, false), from, to, false)
 	return part
 }
 
-// replace implements Part. The flag says whether the byte before the part has been masked already.
-// The result says the same of the part's last byte.
-func (r *Redactor) replace(text string, from, to int, masking bool) (string, bool) {
-	hidden := r.find(text)
+// Fragment is like String for a text that was cut from a longer one. It also replaces the end of a
+// secret at the start of the text, and the start of a secret at its end, unless they are very short.
+func (r *Redactor) Fragment(text string) string {
+	part, _ := replace(text, r.find(text, true, true), 0, len(text), false)
+	return part
+}
+
+// replace returns text[from:to] with Mask for each run of hidden bytes. The flag says whether the byte
+// before the part has been masked already. The result says the same of the part's last byte.
+func replace(text string, hidden []bool, from, to int, masking bool) (string, bool) {
 	if hidden == nil {
 		return text[from:to], false
 	}
@@ -100,11 +106,28 @@ func (r *Redactor) Margin() int {
 }
 
 // find marks the bytes that belong to a secret. Secrets may overlap. It returns nil if there are none.
-func (r *Redactor) find(text string) (hidden []bool) {
+// The flags say whether the text may start or end within a secret.
+func (r *Redactor) find(text string, cutStart, cutEnd bool) (hidden []bool) {
 	if r == nil {
 		return nil
 	}
+	mark := func(from, to int) {
+		if hidden == nil {
+			hidden = make([]bool, len(text))
+		}
+		for i := from; i < to; i++ {
+			hidden[i] = true
+		}
+	}
 	for _, p := range r.patterns {
+		for n := min(len(p)-1, len(text)); n >= shortBytes && (cutStart || cutEnd); n-- {
+			if cutStart && text[:n] == p[len(p)-n:] {
+				mark(0, n)
+			}
+			if cutEnd && text[len(text)-n:] == p[:n] {
+				mark(len(text)-n, len(text))
+			}
+		}
 		for start, marked := 0, 0; ; start++ {
 			i := strings.Index(text[start:], p)
 			if i < 0 {
@@ -115,12 +138,8 @@ func (r *Redactor) find(text string) (hidden []bool) {
 			if len(p) < shortBytes && (start > 0 && isWordByte(text[start-1]) || end < len(text) && isWordByte(text[end])) {
 				continue
 			}
-			if hidden == nil {
-				hidden = make([]bool, len(text))
-			}
-			for marked = max(marked, start); marked < end; marked++ {
-				hidden[marked] = true
-			}
+			mark(max(marked, start), end)
+			marked = end
 		}
 	}
 	return hidden

@@ -1,6 +1,10 @@
 package redact
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -20,6 +24,7 @@ var cases = []struct {
 	{"lines", []string{"{\r\n  first line\r\n  ab\r\n}"}, "1: {\n2:   first line\n3:   ab\n4: } about", "1: {\n2:   #\n3:   #\n4: } about"},
 	{"escaped", []string{"a\"b<\\é"}, `{"go":"a\"b<\\é","json":"a\"b\u003c\\é","ascii":"a\"b<\\\u00e9"}`, `{"go":"#","json":"#","ascii":"#"}`},
 	{"short", []string{"42"}, "PIN=42 at 1420, 142 or 42", "PIN=# at 1420, 142 or #"},
+	{"cut", []string{"correct horse"}, "horse, and correct", "horse, and correct"},
 	{"punctuation", []string{"!?"}, "PW=!? ok", "PW=# ok"},
 }
 
@@ -31,6 +36,38 @@ func TestString(t *testing.T) {
 
 func TestPartMasksASecretThatCrossesItsEnds(t *testing.T) {
 	require.Equal(t, Mask+" and "+Mask, New("hunter2").Part("a hunter2 and hunter2.", 5, 17))
+}
+
+func TestFragmentMasksTheEndsOfACutText(t *testing.T) {
+	r := New("correct horse")
+	require.Equal(t, Mask+" correct ho, "+Mask, r.Fragment("t horse correct ho, corr"))
+	require.Equal(t, "rse, cor", r.Fragment("rse, cor"), "too short to be recognised")
+}
+
+func TestKnownForgetsTheOldestSecrets(t *testing.T) {
+	var k Known
+	k.Add("first", "second")
+	k.Add("second")
+	k.Add(strings.Repeat("x", maxKnownBytes-len("second")))
+	require.Equal(t, "first "+Mask, k.String("first second"))
+}
+
+func TestErrorKeepsItsCause(t *testing.T) {
+	var k Known
+	k.Add("hunter2")
+	err := k.Error(fmt.Errorf("hunter2: %w", io.EOF))
+	require.EqualError(t, err, Mask+": EOF")
+	require.ErrorIs(t, err, io.EOF)
+	require.NoError(t, k.Error(nil))
+}
+
+func TestHandlerUsesSecretsThatAreAddedLater(t *testing.T) {
+	var k Known
+	var out strings.Builder
+	log := slog.New(k.Handler(slog.NewJSONHandler(&out, nil))).With("component", "app").WithGroup("g")
+	k.Add("hunter2", "42")
+	log.Info("PW=hunter2", "said", "hunter2", "err", errors.New("bad hunter2"), "n", 42)
+	require.Contains(t, out.String(), `"msg":"PW=[redacted]","component":"app","g":{"said":"[redacted]","err":"bad [redacted]","n":42}`)
 }
 
 func TestWriterPassesCompleteLinesAtOnce(t *testing.T) {
@@ -57,6 +94,6 @@ func FuzzWriter(f *testing.F) {
 			rest = rest[n:]
 		}
 		require.NoError(t, w.Close())
-		require.Equal(t, r.String(text), out.String())
+		require.Equal(t, r.Fragment(text), out.String())
 	})
 }
