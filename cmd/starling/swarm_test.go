@@ -21,19 +21,19 @@ import (
 // in progress.
 func TestUpgradeOfTheSwarm(t *testing.T) {
 	at := func(level uint, l *node.LevelView) node.Status {
-		s := node.Status{Joined: true, Order: &node.OrderView{Level: level, BuildLevel: 5}, FeatureLevel: l, Quorum: node.Quorum{OK: true}}
+		s := node.Status{Joined: true, Order: &node.OrderView{Level: level, BuildLevel: 6}, FeatureLevel: l, Quorum: node.Quorum{OK: true}}
 		s.Self.Operator = true
 		return s
 	}
-	offer := &node.LevelView{Next: 5, Asks: true, Brings: "much", Text: "the swarm can go to feature level 5"}
-	offered, newest := at(4, offer), at(5, nil)
-	oldAgent := at(4, nil)
-	oldAgent.Order.BuildLevel = 4
-	waits := at(4, &node.LevelView{Next: 5, Asks: true, WaitsFor: []node.LevelWait{{ID: "r03", Reads: 4}}, Text: "it waits for r03 (reads 4)"})
+	offer := &node.LevelView{Next: 6, Asks: true, Brings: "much", Text: "the swarm can go to feature level 6"}
+	offered, newest := at(5, offer), at(6, nil)
+	oldAgent := at(5, nil)
+	oldAgent.Order.BuildLevel = 5
+	waits := at(5, &node.LevelView{Next: 6, Asks: true, WaitsFor: []node.LevelWait{{ID: "r03", Reads: 5}}, Text: "it waits for r03 (reads 5)"})
 	waits.Warnings = []node.Warning{{Code: "level_waits", Next: "update starling there, and more"}}
 	byItself := at(1, &node.LevelView{Next: 2, Text: "level 2 comes by itself"})
-	leaves, robot, running, ahead := offered, offered, offered, at(6, nil)
-	leaves.FeatureLevel = &node.LevelView{Next: 5, Asks: true, Brings: "much", LeftBehind: []member.ID{"r04", "r05"}}
+	leaves, robot, running, ahead := offered, offered, offered, at(7, nil)
+	leaves.FeatureLevel = &node.LevelView{Next: 6, Asks: true, Brings: "much", LeftBehind: []member.ID{"r04", "r05"}}
 	robot.Self.Operator = false
 	running.Rollout = &node.RolloutView{ID: 7, Status: "running"}
 	for _, tt := range []struct {
@@ -46,17 +46,17 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 		out    string
 		errOut string
 	}{
-		{"newest already", "", newest, nil, 0, 0, "the swarm is at feature level 5, the highest that this Starling version supports\n", ""},
-		{"all read it", "--yes", offered, []node.Status{offered}, 0, 5, "the swarm is at feature level 5, the highest", ""},
-		{"as JSON", "--yes --json", offered, []node.Status{offered}, 0, 5, `"schema": "starling.done/v1"`, ""},
-		{"one is left behind", "--yes", leaves, []node.Status{leaves}, 0, 5, "at feature level 5", "warning: these members have been offline for a month, and will install only Starling updates if their version is too old: r04 r05\n"},
-		{"nobody is there to ask", "", leaves, nil, 2, 0, "Feature level 5 enables much.\n", "hint: to confirm, add --yes"},
-		{"one does not read it", "--yes", waits, nil, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 4)\nhint: update starling there, and more\n"},
-		{"one went back meanwhile", "--yes", running, []node.Status{running, waits}, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 4)\nhint: update starling there, and more\n"},
-		{"a rollout is under way", "--yes", running, []node.Status{running, running, offered}, 0, 5, "at feature level 5", "waiting for rollout 7 to end (status: running)\n"},
-		{"a rollout is under way for long", "--yes --timeout 300ms", running, []node.Status{running}, 5, 0, "", "error: stopped waiting before feature level 5 was requested"},
-		{"a level that comes by itself", "--yes", byItself, []node.Status{byItself, newest}, 0, 0, "at feature level 5", ""},
-		{"only the first of two levels is supported", "--yes", byItself, []node.Status{byItself, waits}, 0, 0, "it waits for r03 (reads 4)", ""},
+		{"newest already", "", newest, nil, 0, 0, "the swarm is at feature level 6, the highest that this Starling version supports\n", ""},
+		{"all read it", "--yes", offered, []node.Status{offered}, 0, 6, "the swarm is at feature level 6, the highest", ""},
+		{"as JSON", "--yes --json", offered, []node.Status{offered}, 0, 6, `"schema": "starling.done/v1"`, ""},
+		{"one is left behind", "--yes", leaves, []node.Status{leaves}, 0, 6, "at feature level 6", "warning: these members have been offline for a month, and will install only Starling updates if their version is too old: r04 r05\n"},
+		{"nobody is there to ask", "", leaves, nil, 2, 0, "Feature level 6 enables much.\n", "hint: to confirm, add --yes"},
+		{"one does not read it", "--yes", waits, nil, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 5)\nhint: update starling there, and more\n"},
+		{"one went back meanwhile", "--yes", running, []node.Status{running, waits}, 9, 0, "", "error: cannot upgrade the swarm: it waits for r03 (reads 5)\nhint: update starling there, and more\n"},
+		{"a rollout is under way", "--yes", running, []node.Status{running, running, offered}, 0, 6, "at feature level 6", "waiting for rollout 7 to end (status: running)\n"},
+		{"a rollout is under way for long", "--yes --timeout 300ms", running, []node.Status{running}, 5, 0, "", "error: stopped waiting before feature level 6 was requested"},
+		{"a level that comes by itself", "--yes", byItself, []node.Status{byItself, newest}, 0, 0, "at feature level 6", ""},
+		{"only the first of two levels is supported", "--yes", byItself, []node.Status{byItself, waits}, 0, 0, "it waits for r03 (reads 5)", ""},
 		{"on a robot", "--yes", robot, []node.Status{robot}, 9, 0, "", "not an operator's node"},
 		{"this machine is older", "--yes", ahead, nil, 9, 0, "", "hint: update Starling on this machine"},
 		{"the agent is older than the command", "--yes", oldAgent, nil, 9, 0, "", "hint: stop the agent and start it again: starling agent"},

@@ -22,9 +22,9 @@ const (
 	// Format is the newest order format this build reads and writes.
 	Format = 1
 	// Level is the highest feature level that this build supports. Level 2 adds transfer limits,
-	// level 3 adds robot selection and concurrent rollouts, level 4 adds metric comparisons, and
-	// level 5 has stricter rules for deferred robots and rollbacks.
-	Level = 5
+	// level 3 adds robot selection and concurrent rollouts, level 4 adds metric comparisons,
+	// level 5 has stricter rules for deferred robots and rollbacks, and level 6 adds update windows.
+	Level = 6
 	// MaxBytes bounds an encoded order.
 	MaxBytes = 4 << 10
 	// MaxVoters bounds an electorate.

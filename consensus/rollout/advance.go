@@ -57,7 +57,7 @@ func (s *State) step() (wait string) {
 		s.enterStage(r.nextStage(r.Stage, r.Wave))
 		return ""
 	}
-	if s.gather() {
+	if s.followWindows() || s.gather() {
 		return ""
 	}
 	if r.gathers() {
@@ -105,7 +105,7 @@ func (s *State) updateDeferred() {
 // nextBatch closed the batch of another rollout to let this rollout go next.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
-	if (r.Stage == order.Soak && s.Level < RecoveryLevel) || s.Time > r.Plan.Expires {
+	if (r.Stage == order.Soak && s.Level < RecoveryLevel) || s.Time > r.Plan.Expires || s.windowClosed() {
 		return nil, "", false
 	}
 	if len(r.Recalled) > 0 {
@@ -165,6 +165,9 @@ func (s *State) openBatch(batch member.Set) {
 // hold.
 func (s *State) passStage() (wait string) {
 	r := s.Rollout
+	if wait := s.windowWait(); wait != "" {
+		return wait
+	}
 	onPass := Advance
 	switch r.Stage {
 	case order.Sim, order.HIL:

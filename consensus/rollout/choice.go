@@ -45,6 +45,8 @@ func (p *Plan) Choose(c Choice) {
 // minFormat returns the lowest format that can represent p.
 func (p *Plan) minFormat() uint {
 	switch {
+	case !p.Window.IsZero():
+		return WindowPlanFormat
 	case len(p.Metrics) > 0:
 		return WatchedPlanFormat
 	case !p.Choice.IsZero():

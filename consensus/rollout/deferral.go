@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -40,11 +41,15 @@ type deferrals struct {
 	Late member.Set `cbor:"3,keyasint,omitempty"`
 	// Missed[n] are the robots that have missed more than n turns.
 	Missed []member.Set `cbor:"4,keyasint,omitempty"`
+	// OutsideWindow and UnusableWindow are the robots whose last logged report has the reason
+	// ReasonWindowClosed or ReasonWindowUnusable. They are empty below WindowLevel.
+	OutsideWindow  member.Set `cbor:"5,keyasint,omitempty"`
+	UnusableWindow member.Set `cbor:"6,keyasint,omitempty"`
 }
 
 // valid reports whether d is within its bounds.
 func (d *deferrals) valid() bool {
-	sets := append([]member.Set{d.Locked, d.Unable, d.Extra, d.Late}, d.Missed...)
+	sets := append([]member.Set{d.Locked, d.Unable, d.Extra, d.Late, d.OutsideWindow, d.UnusableWindow}, d.Missed...)
 	return len(d.Missed) <= maxMissedTurns && !slices.ContainsFunc(sets, func(s member.Set) bool { return !isNormalized(s) })
 }
 
@@ -82,6 +87,7 @@ func (s *State) noteReadiness(h *member.Health) {
 	r := s.Rollout
 	d := &r.Deferrals
 	d.Locked = withMember(d.Locked, h.Robot, h.Held)
+	s.noteWindow(h)
 	switch {
 	case h.Level < s.Level:
 		d.Unable = withMember(d.Unable, h.Robot, true)
@@ -100,11 +106,12 @@ func (s *State) showsReadiness(h *member.Health, t int64) bool {
 	}
 	at, found := r.record(h.Robot)
 	if !found { // most robots arm soon, and need no log entry before that
-		return h.Held || st == deferred || 2*(s.clockAt(t)-r.BatchAt) >= int64(r.Plan.SecondsWaitedFor(h.Robot))
+		blocked, _ := s.windowState(h)
+		return h.Held || blocked || st == deferred || 2*(s.clockAt(t)-r.BatchAt) >= int64(r.Plan.SecondsWaitedFor(h.Robot))
 	}
 	rec := &r.Records[at]
 	staged := h.Release == r.Plan.Release.Digest && h.Phase == member.Staged
-	return staged != (rec.Phase == member.Staged) || h.Held != r.Deferrals.Locked.Has(int(h.Robot)) ||
+	return staged != (rec.Phase == member.Staged) || h.Held != r.Deferrals.Locked.Has(int(h.Robot)) || s.windowChanged(h) ||
 		s.clockAt(t)-rec.SeenAt >= refreshInterval(&r.Plan, false)
 }
 
@@ -118,10 +125,11 @@ func (s *State) onlineRecord(i member.Index) *Record {
 	return nil
 }
 
-// isReady reports whether robot i is online, has staged the release and has an open update lock.
+// isReady reports whether robot i is online, has staged the release, and has an open update lock and
+// an open update window.
 func (s *State) isReady(i member.Index) bool {
 	rec := s.onlineRecord(i)
-	return rec != nil && rec.Phase == member.Staged && !s.Rollout.Deferrals.Locked.Has(int(i))
+	return rec != nil && rec.Phase == member.Staged && !s.Rollout.Deferrals.Locked.Has(int(i)) && !s.Rollout.Deferrals.blockedByWindow(i)
 }
 
 // needTimedRetry returns the candidates that get another batch after RetrySeconds. From
@@ -204,7 +212,7 @@ func (s *State) closeMissedBatch() (closed bool) {
 	}
 	for _, i := range members(s.robotsWith(r.Open, deferred)) {
 		ready := s.isReady(i)
-		if !ready && !r.Deferrals.Extra.Has(int(i)) {
+		if !ready && !r.Deferrals.Extra.Has(int(i)) || r.Deferrals.OutsideWindow.Has(int(i)) {
 			continue
 		}
 		r.Deferrals.addMiss(i)
@@ -273,8 +281,8 @@ func (s *State) deferralReason() string {
 	return fmt.Sprintf("no robot of this stage has updated yet; waiting for %s (deferred) %s; skip or resume to continue without waiting", robots(all), until)
 }
 
-// publishWaits copies deferralReason into the Reason of each running rollout that has no open
-// batch, so that orders show it.
+// publishWaits copies windowWait or deferralReason into the Reason of each running rollout that has
+// no open batch, so that orders show it.
 func (s *State) publishWaits() {
 	if s.Level < RecoveryLevel {
 		return
@@ -284,7 +292,7 @@ func (s *State) publishWaits() {
 			continue
 		}
 		if r.Reason = ""; len(r.Open) == 0 {
-			r.Reason = truncate(s.withRollout(r).deferralReason())
+			r.Reason = truncate(cmp.Or(s.withRollout(r).windowWait(), s.withRollout(r).deferralReason()))
 		}
 	}
 }

@@ -61,6 +61,8 @@ func describeRunning(r *order.Rollout, stage string) string {
 	switch {
 	case r.Stage == order.Verify:
 		return "started"
+	case strings.HasPrefix(r.Reason, ReasonWindowClosed):
+		return stage
 	case r.Stage == order.Sim || r.Stage == order.HIL:
 		return stage + ", waiting for a signed result"
 	case r.Open.Count() > 0:

@@ -230,6 +230,9 @@ func TestGolden(t *testing.T) {
 
 	g = golden(t, 5, recoveryLog)
 	require.True(t, g.state.quarantined(g.state.Rollout.Plan.Release.Digest))
+
+	g = golden(t, 6, windowLog)
+	require.Equal(t, order.Expired, g.state.Rollout.Status)
 }
 
 // golden compares the states that a log produces with testdata, and returns the final rig.

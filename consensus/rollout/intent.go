@@ -160,7 +160,7 @@ func (s *State) resume() error {
 	if err := r.checkInProgress(); err != nil {
 		return err
 	}
-	for _, i := range members(r.Opened) {
+	for _, i := range members(minus(r.Opened, s.outsideWindow())) { // waiting for a window is no problem
 		if st := s.statusOf(i); st == failed || st == lost || st == silent || (st == deferred && !r.Open.Has(int(i))) {
 			r.Excused = union(r.Excused, setOf(i))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/window"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	PlanFormat, LimitedPlanFormat, ChosenPlanFormat = 1, 2, 3
 	// WatchedPlanFormat is the format of a plan with Metrics.
 	WatchedPlanFormat = 4
+	// WindowPlanFormat is the format of a plan with a Window.
+	WindowPlanFormat = 5
 	// MaxWaves bounds the waves of a plan.
 	MaxWaves = 16
 	// MaxFloors bounds the availability floors of a plan.
@@ -136,6 +139,8 @@ type Plan struct {
 	// Metrics are compared at the end of each stage with a soak time. They require
 	// WatchedPlanFormat.
 	Metrics []Watch `cbor:"31,keyasint,omitempty" json:"metrics,omitempty"`
+	// Window limits when batches open and robots switch. It requires WindowPlanFormat.
+	Window window.Window `cbor:"32,keyasint,omitzero" json:"window,omitzero"`
 }
 
 // DefaultPlan returns a cautious plan: 5 % canaries that soak for 2 hours and 20 robot-hours, waves
@@ -169,6 +174,9 @@ func (p *Plan) Check() error {
 	p.Transfer.check(bad)
 	p.Choice.check(bad)
 	p.checkMetrics(bad)
+	if err := p.Window.Check(); err != nil {
+		bad("%v", err)
+	}
 	if !manifest.ValidName(p.Component) || p.Release.IsZero() || !manifest.ValidVersion(p.Release.Version) || p.Release.Counter == 0 {
 		bad("no release is named")
 	}
@@ -236,7 +244,7 @@ func (p *Plan) Seal() *envelope.Envelope {
 // given keys.
 func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.Envelope, error) {
 	var p Plan
-	e, err := open(data, envelope.Plan, swarm, keys, WatchedPlanFormat, &p)
+	e, err := open(data, envelope.Plan, swarm, keys, WindowPlanFormat, &p)
 	if err != nil {
 		return nil, nil, err
 	}

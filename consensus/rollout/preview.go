@@ -23,9 +23,11 @@ type StagePreview struct {
 	Limit int
 	// Soak and Exposure are the gate's requirements.
 	Soak, Exposure time.Duration
-	// Opens and Ends are the earliest times after the start, assuming that only trials and soaking
-	// take time.
+	// Opens and Ends are the earliest times after the start, assuming that only trials, soaking and
+	// the plan's window take time.
 	Opens, Ends time.Duration
+
+	lastBatch time.Duration // when the last batch opens
 }
 
 // A Preview shows a plan in concrete numbers for a particular swarm.
@@ -68,6 +70,7 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	p.simulate(r, &e)
 	p.warn(r)
 	p.warnMetrics(r)
+	p.warnWindow(plan)
 	return p, p.checkExpiry(plan)
 }
 
@@ -85,6 +88,10 @@ func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 			batch := r.chooseBatch(left, nil, e)
 			if len(batch) == 0 {
 				break // blocked by a floor; checkFloors reports that
+			}
+			now = r.Plan.whenOpen(now)
+			if st.lastBatch = now; st.Batches == 0 {
+				st.Opens = now
 			}
 			now += trial
 			for _, i := range members(batch) {
@@ -124,6 +131,10 @@ func earliestPass(now time.Duration, g gate, at map[member.Index]time.Duration) 
 // checkExpiry rejects a plan that expires before its last batch can open.
 func (p *Preview) checkExpiry(plan *Plan) error {
 	life := time.Duration(plan.Expires-plan.Created) * time.Second
+	if last := p.lastBatch(); !plan.Window.IsZero() && last > life {
+		return fmt.Errorf("%w: with the update window %s, the last robots can update after %s at the earliest, but the plan expires after %s; increase --expires, widen the window, or reduce the soak times",
+			ErrImpossible, plan.Window.Text, approxDuration(last), approxDuration(life))
+	}
 	var errs []error
 	for _, st := range p.Stages {
 		if st.Stage != order.Soak && st.Opens > life {
@@ -196,5 +207,29 @@ func (p *Preview) warnMetrics(r *Rollout) {
 		if !(stats.Chance{Cases: 1, Of: stats.Choose(m+n, m)}).AtMost(alpha.Cases, alpha.Of) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("metrics of %s: too few robots of this model for a significance test (%d updated, %d not updated), so only a change beyond the limit holds the rollout", robots(trial), m, n))
 		}
+	}
+}
+
+// whenOpen returns the earliest time from d on at which the plan's window is open. Both times count
+// from the creation of the plan.
+func (p *Plan) whenOpen(d time.Duration) time.Duration {
+	created := time.Unix(p.Created, 0)
+	return p.Window.Next(created.Add(d)).Sub(created)
+}
+
+// lastBatch returns when the last batch of the rollout opens.
+func (p *Preview) lastBatch() (last time.Duration) {
+	for _, st := range p.Stages {
+		last = max(last, st.lastBatch)
+	}
+	return last
+}
+
+// warnWindow warns if a delay of one day would make a plan with a window expire.
+func (p *Preview) warnWindow(plan *Plan) {
+	last, life := p.lastBatch(), time.Duration(plan.Expires-plan.Created)*time.Second
+	if !plan.Window.IsZero() && plan.whenOpen(last+24*time.Hour) > life {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the plan may expire too early: the last robots update after at least %s, and the plan expires after %s, so a missed update window can end the rollout; increase --expires",
+			approxDuration(last), approxDuration(life)))
 	}
 }

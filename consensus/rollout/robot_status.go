@@ -40,7 +40,7 @@ func (s *State) statusOf(i member.Index) robotStatus {
 		return committed
 	case !rec.Leaving && r.Open.Has(int(i)) && r.gathers():
 		return waiting // for the rest of its group; see together.go
-	case rec.Leaving || rec.Result == member.Deferred:
+	case rec.Leaving || rec.Result == member.Deferred, r.Deferrals.blockedByWindow(i) && !r.Bench.Has(int(i)):
 		return deferred
 	case rec.Phase == member.Armed && quiet:
 		return lost

@@ -70,6 +70,9 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 	if len(p.Metrics) > 0 && s.Level < MetricsLevel {
 		return fmt.Errorf("%w: comparing metrics requires feature level %d, but the swarm is at level %d", ErrImpossible, MetricsLevel, s.Level)
 	}
+	if !p.Window.IsZero() && s.Level < WindowLevel {
+		return fmt.Errorf("%w: an update window requires feature level %d, but the swarm is at level %d", ErrImpossible, WindowLevel, s.Level)
+	}
 	if rel.Format > manifest.PlainReleaseFormat && s.Level < ChoiceLevel {
 		return fmt.Errorf("%w: a release that depends on other components requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
 	}

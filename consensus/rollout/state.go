@@ -24,9 +24,9 @@ import (
 
 const (
 	// StateFormat is the newest state format this build reads and writes. States below
-	// ChoiceLevel are of format 1, those below MetricsLevel of format 2, and those below
-	// RecoveryLevel of format 3.
-	StateFormat = 4
+	// ChoiceLevel are of format 1, those below MetricsLevel of format 2, those below
+	// RecoveryLevel of format 3, and those below WindowLevel of format 4.
+	StateFormat = 5
 	// RecoveryLevel is the feature level at which waves wait for busy robots, deferred robots
 	// switch as soon as they are ready, and rollbacks respect dependencies and replaced releases.
 	RecoveryLevel = 5
@@ -151,6 +151,8 @@ type Rollout struct {
 	Comparison *Comparison `cbor:"31,keyasint,omitempty"`
 	// Deferrals tracks the readiness of deferred robots, from RecoveryLevel on.
 	Deferrals deferrals `cbor:"32,keyasint,omitzero"`
+	// WindowWaitAt is the State.Clock since which an update window has been closed, or 0.
+	WindowWaitAt int64 `cbor:"33,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.
@@ -226,6 +228,8 @@ func stateFormat(level uint) uint {
 		return 2
 	case level < RecoveryLevel:
 		return 3
+	case level < WindowLevel:
+		return 4
 	}
 	return StateFormat
 }

@@ -56,10 +56,10 @@ func (s *State) undoTimeouts() {
 }
 
 // expired reports whether the plan has expired before every robot was in a batch. A rollout in its
-// final soak stage does not expire. A wave that waits for deferred robots does.
+// final soak stage does not expire. A stage that waits for deferred robots or a window does.
 func (s *State) expired() bool {
 	r := s.Rollout
-	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), r.Opened) || s.awaitsDeferred())
+	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), r.Opened) || s.awaitsDeferred() || s.windowWait() != "")
 }
 
 // expire ends a rollout whose plan has expired.

@@ -40,6 +40,9 @@ func (s *State) gather() bool {
 	if !r.gathers() || len(s.unready()) > 0 && s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) {
 		return false
 	}
+	if len(intersect(r.Open, s.outsideWindow())) > 0 {
+		return false
+	}
 	r.Gathered = true
 	for i := range r.Records {
 		if rec := &r.Records[i]; r.Open.Has(int(rec.Robot)) && rec.Phase == member.Armed {

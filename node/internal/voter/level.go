@@ -44,6 +44,7 @@ var levelFeatures = map[uint]string{
 	3: "concurrent rollouts of several components, --only, --replace, --together and rollout skip",
 	4: "rollouts that compare metrics",
 	5: "waves that wait for busy robots, immediate updates of deferred robots once they are ready, and rollbacks that respect --needs and --replace",
+	6: "update windows in plans, and stages that wait for the update windows of their robots",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all
