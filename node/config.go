@@ -69,6 +69,12 @@ type Config struct {
 	// OnlyWhen lists the conditions that must all hold for the node to download images. While one
 	// of them does not hold, the node still serves other members, at a tenth of its upload rate.
 	OnlyWhen []Condition
+	// Window is the robot's update window, in the syntax of window.Parse. Outside it, the node
+	// downloads releases and rolls back, but activates no update. The default is always open.
+	Window string
+	// ClockSynchronized reports whether the system clock is synchronized. While it returns false, no
+	// update window opens. If it is nil, the node only compares the clock with the swarm's signed time.
+	ClockSynchronized func() bool
 	// ReserveBytes is the amount of free disk space that is never used for images.
 	ReserveBytes int64
 	// StoreHigh and StoreLow are the watermarks of the image store, which holds the images outside

@@ -26,10 +26,12 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/admin"
 	"github.com/starling-swarm/starling/node/internal/cluster"
@@ -103,6 +105,11 @@ func New(cfg Config) (*Node, error) {
 	}
 	if err := transfer.CheckConditions(cfg.OnlyWhen); err != nil {
 		return nil, err
+	}
+	if cfg.Window != "" {
+		if _, err := window.Parse(cfg.Window, time.Now()); err != nil {
+			return nil, fmt.Errorf("%w: Window %w", ErrConfig, err)
+		}
 	}
 	n := assemble(cfg, t)
 	if err := n.open(); err != nil {

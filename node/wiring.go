@@ -102,6 +102,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.host = &updates.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
 		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited,
+		Windows: updates.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
 		Permits: &updates.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
 		},

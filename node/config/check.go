@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/window"
 )
 
 // A fault is an invalid setting.
@@ -52,6 +54,11 @@ func (c *Config) faults() (all faults) {
 	}
 	if !slices.Contains([]string{"lan", "mesh", "narrow", "local"}, c.Profile) {
 		all.bad("profile", "profile %q: expected lan, mesh, narrow or local", c.Profile)
+	}
+	if c.Window != "" {
+		if _, err := window.Parse(c.Window, time.Now()); err != nil {
+			all.bad("window", "window %v", err)
+		}
 	}
 	all = append(all, c.Measure.faults()...)
 	if err := c.Store.check(); err != nil {

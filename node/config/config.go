@@ -44,6 +44,14 @@ type Config struct {
 	// Components are the separately updated parts of the robot's software, by name. The default is
 	// one component "app" with default settings.
 	Components map[string]Component `yaml:"components"`
+	// Window is the update window of all components, such as "Mon-Fri 22:00-05:00 Europe/Berlin".
+	// Outside it, the robot downloads releases and rolls back, but activates no update. If the
+	// rollout's plan has a window too, both must be open. By default the robot updates at any time.
+	Window string `yaml:"window"`
+	// TrustClock, if true, lets update windows open although the system clock is not synchronized. Set
+	// it on a robot that has a correct clock but no time service. The clock must still agree with the
+	// swarm's signed time.
+	TrustClock bool `yaml:"trust_clock"`
 	// Measure configures metric sources and thresholds.
 	Measure Measure `yaml:"measure"`
 	// Reserve is the disk space that downloads always leave free, so that the node can still write

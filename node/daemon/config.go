@@ -46,7 +46,10 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		CongestionControl: c.Transfer.CongestionControl, FormerName: c.FormerName(),
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
-	out.Measure = measure(c, log)
+	out.Measure, out.Window = measure(c, log), c.Window
+	if !c.TrustClock {
+		out.ClockSynchronized = clockSynchronized(queryClock, log)
+	}
 	for _, w := range c.Transfer.OnlyWhen {
 		out.OnlyWhen = append(out.OnlyWhen, node.Condition(w))
 	}

@@ -66,7 +66,10 @@ type Wanted struct {
 	MayArm  bool // its batch is open, or it may catch up
 	// Waits, if not empty, is a message naming another component that must be updated first. Until
 	// then the release is staged but not activated. If Variant is nil, the wait never ends.
-	Waits   string
+	Waits string
+	// Window, if not empty, is the reason why an update window forbids a switch now. Until the driver
+	// resends Wanted without it, the release is staged but not activated.
+	Window  string
 	Kind    Kind
 	Rollout uint64 // ID of the rollout that assigns it; increases
 	// MinHealthy is how long a trial must run without a failed probe to commit. HealthyDeadline is

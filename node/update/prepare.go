@@ -163,9 +163,10 @@ func (u *Updater) prepare() {
 	}
 }
 
-// mayArm reports whether the order, the dependencies, the gate and a manual stop all allow a switch.
+// mayArm reports whether the order, the dependencies, the update window, the gate and a manual stop
+// all allow a switch.
 func (u *Updater) mayArm(w *Wanted) bool {
-	return w.MayArm && w.Waits == "" && !u.closed && u.stoppedBy == ""
+	return w.MayArm && w.Waits == "" && w.Window == "" && !u.closed && u.stoppedBy == ""
 }
 
 func (u *Updater) idlePrep() bool { return u.prep == prepNone && !u.now.Before(u.prepAt) }

@@ -94,10 +94,13 @@ func (u *Updater) Status() Status {
 	return s
 }
 
-// waitReason sets s.Reason if the robot may switch but must wait for another component.
+// waitReason sets s.Reason if the robot waits for its update window, or if it may switch but must
+// wait for another component.
 func (u *Updater) waitReason(s *Status) {
 	w := &u.want
 	switch {
+	case w.Window != "" && w.Waits == "" && s.Phase == member.Staged && s.Result != member.Failed:
+		s.Result, s.Reason = member.Unknown, clip(w.Window)
 	case !u.wanted || !w.MayArm || w.Waits == "" || s.Result > member.Good: // other problems take priority
 	case preparing(s.Phase):
 		s.Result, s.Reason = member.Deferred, w.Waits

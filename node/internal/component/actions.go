@@ -284,7 +284,11 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 			return update.Refused{Op: a.Op, Reason: err.Error()}
 		}
 	}
-	if err := r.node.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero()); err != nil {
+	err := r.node.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero())
+	if err == nil {
+		err = r.confirmWindow(a.Kind)
+	}
+	if err != nil {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
 			r.log.Warn("hook after a refusal", "err", e)
 		}

@@ -53,6 +53,9 @@ type Env struct {
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 	// BeforeStart is called before each start of the program. An error defers the start. It may be nil.
 	BeforeStart func(ctx context.Context, component string) error
+	// Window returns why the update windows forbid a switch now, or "", and for how long that result is
+	// valid; 0 means until the view changes. It may be nil.
+	Window func(v *verified.View, component string) (reason string, valid time.Duration)
 	// Config configures the program. It may be nil.
 	Config Configurer
 	// Lock, if not nil, replaces the component's own update lock. It is evaluated before each event;

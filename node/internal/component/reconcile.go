@@ -1,6 +1,7 @@
 package component
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,7 +20,8 @@ func (r *Runner) reconcile(ctx context.Context) error {
 		v := r.node.View()
 		e, err := r.desired(ctx, v)
 		good = r.refreshKnownGood(good)
-		retry := time.NewTimer(time.Hour)
+		e, valid := r.withWindow(v, e)
+		retry := time.NewTimer(cmp.Or(valid, time.Hour))
 		if err != nil {
 			r.log.Debug("not clear yet what is wanted", "err", err)
 			retry.Reset(r.env.RetryDelay)

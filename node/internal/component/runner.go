@@ -160,7 +160,7 @@ func (r *Runner) Report() (*member.Health, Snapshot) {
 	h := &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,
 		Phase: s.Phase, Result: s.Result, Healthy: s.Healthy, Progress: s.Progress, Crashes: s.Crashes, Failures: s.Failures,
-		Held: s.Held, Reason: Shorten(s.Reason),
+		Held: s.Held || r.reportsWindowAsLock(&s), Reason: Shorten(s.Reason),
 	}
 	h.SetProgram(s.Program)
 	return h, s

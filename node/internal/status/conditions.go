@@ -281,6 +281,12 @@ var Conditions = []Condition{
 		find:   findFormerComponents,
 	},
 	{
+		Code: "window_unusable", Rule: "node", Severity: Warning, For: linger,
+		Cause:  "A robot does not activate a release, because it cannot trust its clock, or because its update window and the plan's never overlap.",
+		Remedy: "`starling rollout explain ROBOT` shows the cause. Correct the robot's clock, or one of the windows.",
+		find:   findUnusableWindow,
+	},
+	{
 		Code: "no_inodes", Rule: "disk", Severity: Warning,
 		Cause:  "A robot's disk has too few free inodes for a release, or almost none at all.",
 		Remedy: "Find the file system with `df -i`. Delete small files there, or ship a release with fewer files.",

@@ -254,6 +254,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "trial", wait, "%s is in its trial (health check period) and %s", w.ID, rep.DescribeProblem())
 	case phase == member.Trial.String():
 		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, rep.Release)
+	case rollout.BlockedByWindow(rep.Reason):
+		explainWindow(x, w.ID, rep)
 	case gate != "" && t.Cause != rollout.Stay:
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show", "%s is waiting to update to %s: %s", w.ID, to, gate)
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, localfs.NoInodes):

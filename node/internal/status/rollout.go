@@ -147,7 +147,7 @@ func (sn *Snapshot) rolloutText(v *verified.View) string {
 	pending, known := sn.pendingRobots(v, r)
 	switch {
 	case !known:
-		return text + sn.describeProgress(v, r)
+		return text + sn.describeOpening(v, r) + sn.describeProgress(v, r)
 	case r.Status == order.Finished:
 		return strings.Replace(text, rollout.FinishedWords, sn.describeCompleted(v, pending), 1)
 	}

@@ -68,6 +68,8 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 			state = "paused"
 		}
 		return model.Wait{Reason: "the rollout is " + state, Until: "an operator resumes it or rolls it back"}
+	case p != nil && waitsForWindow(r):
+		return windowWait(v, r, p)
 	case r.Stage == order.Sim || r.Stage == order.HIL:
 		w := model.Wait{Reason: "the plan requires a signed test result", Until: "the result is submitted, or the plan expires"}
 		if p != nil {
@@ -142,7 +144,7 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 // switchWait describes the online robots that switch outside a batch: to leave a release that was
 // rolled back, or to catch up.
 func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
-	var switching, voters, others, locked, stopped []string
+	var switching, voters, others, locked, stopped, outside []string
 	rollingBack := map[string]bool{}
 	r := v.Order.Rollout
 	rollback := r != nil && r.Component == component && r.Status == order.RollingOff
@@ -168,6 +170,9 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		case t.Cause != rollout.GoingBack && (v.Halted || isPinned(v, m, component, h.Running)):
 		case h.Program() == member.ProgramStopped:
 			stopped = append(stopped, name)
+		case strings.HasPrefix(h.Reason, rollout.ReasonWindowUnusable): // it has a warning
+		case strings.HasPrefix(h.Reason, rollout.ReasonWindowClosed):
+			outside = append(outside, name)
 		case h.Held:
 			locked = append(locked, name)
 		case h.Result == member.Deferred: // its explanation names the cause
@@ -184,6 +189,8 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
 	case len(switching)+len(others) > 0:
 		return busyWait(slices.Concat(switching, others), rollingBack)
+	case len(outside) > 0 && len(locked)+len(stopped) == 0:
+		return model.Wait{Reason: "outside the update window: " + nameList(outside), Until: untilWindowOpens}
 	}
 	return sn.blockedWait(v, component, locked, stopped)
 }
@@ -278,7 +285,9 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 		return "the update lock is unlocked"
 	case "stopped":
 		return "the program is started, or the robot reboots"
-	case "deferred":
+	case "window":
+		return untilWindowOpens
+	case "deferred", "window_unusable":
 		return "this cause is resolved (the robot then continues automatically)"
 	case "fetch_waits":
 		return "this cause is resolved (the download then continues automatically)"

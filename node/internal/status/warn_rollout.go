@@ -34,7 +34,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		return
 	}
 	p := sn.Plans[r.Plan]
-	if p == nil || (!sn.watchesSwarm() && !v.IsVoter()) {
+	if p == nil || waitsForWindow(r) || (!sn.watchesSwarm() && !v.IsVoter()) {
 		return
 	}
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open
@@ -72,7 +72,8 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 	next := ""
 	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, missing) {
 		switch x.Code {
-		case "off", "out_of_reach", "fetching", "trial", "reverting", "failed": // failures have a warning of their own
+		case "off", "out_of_reach", "fetching", "trial", "reverting", "window":
+		case "failed", "window_unusable": // these have a warning of their own
 		default:
 			if why = append(why, x.Text); next == "" {
 				next = x.Next
@@ -122,12 +123,12 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 }
 
 // stallReason returns the next step for a stalled rollout and the cause of the stall. Both are
-// empty if a blocking robot is making progress.
+// empty if a blocking robot is making progress or waits for its update window.
 func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, why string) {
 	next = rolloutHint(r)
 	for i, x := range way {
 		switch {
-		case x.Code == "fetching" || x.Code == "trial" || x.Code == "reverting":
+		case x.Code == "fetching" || x.Code == "trial" || x.Code == "reverting" || x.Code == "window":
 			return "", ""
 		case i == 0:
 			next = x.Next

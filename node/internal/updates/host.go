@@ -45,6 +45,7 @@ type Host struct {
 	Transfer  *transfer.Service
 	Reports   *reports.Service
 	Permits   *Permits
+	Windows   Windows
 	History   *history.Log
 	Metrics   Metrics
 	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.

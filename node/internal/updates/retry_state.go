@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -131,6 +132,8 @@ func (q *retryQuery) waitReason(w *update.Wanted) string {
 		return "the program is not running: " + s.FullStopped()
 	case q.lock != "":
 		return "the update lock is locked: " + q.lock
+	case rollout.BlockedByWindow(s.Reason):
+		return s.Reason
 	case w.Waits != "":
 		return w.Waits
 	case !w.MayArm:

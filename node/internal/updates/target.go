@@ -23,6 +23,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	if v.Order == nil {
 		return nil, nil
 	}
+	ho.Windows.clock.observe(v)
 	behind := v.Order.Level > ho.Cluster.Level()
 	if behind && component != manifest.AgentComponent { // the agent must still update, or it would never catch up
 		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this robot supports %d: update Starling", v.Order.Level, ho.Cluster.Level())}, nil
@@ -73,6 +74,11 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		w.Kind = update.Revert
 	case rollout.CatchingUp:
 		w.Kind = update.CatchUp
+	}
+	if w.Kind != update.Revert {
+		if err := ho.learnWindow(ctx, v, component, t.Release); err != nil && !behind {
+			return nil, err
+		}
 	}
 	if r := v.Order.Rollout; r != nil {
 		w.Rollout = r.ID
