@@ -112,6 +112,15 @@ func (v *Operator) CheckLevel(s Selection, watchesMetrics bool) error {
 	return cmp.Or(s.CheckLevel(v.Status), checkMetricsLevel(watchesMetrics, v.Status))
 }
 
+// CheckWindow returns an error if the plan has an update window that some members may be too old to
+// read. [Operator.Plan] makes the same check; call CheckWindow to fail early, before a long build.
+func (v *Operator) CheckWindow(p *rollout.Plan) error {
+	if o := v.Status.Order; !p.Window.IsZero() && o != nil && o.Level < rollout.WindowLevel {
+		return problem(api.Refused, UpgradeHint, "--window requires feature level %d, but the swarm is at level %d", rollout.WindowLevel, o.Level)
+	}
+	return nil
+}
+
 // checkMetricsLevel rejects a plan that watches metrics if some members may be too old to read it.
 func checkMetricsLevel(watches bool, s *node.Status) error {
 	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {

@@ -188,7 +188,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	}
 	p.unmet = restrictToRobots(p.unmet, v.Roster.Names(participants(p.Preview)))
 	p.queryMetrics(ctx, v)
-	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan)); err != nil {
+	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan), v.CheckWindow(p.Plan)); err != nil {
 		return nil, err
 	}
 	p.offline = offlineRobots(all, p.Preview)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -198,15 +199,15 @@ func followsSwarm(n *node.NodeView) bool {
 }
 
 // staysBehind reports whether a robot will not catch up after a rollout has ended. This is the case
-// if the robot failed with the release, lacks a dependency or lacks the component. It is also the
-// case after a partial rollout, which does not change the active release.
+// if the robot failed with the release, lacks a dependency, lacks the component or waits for an update
+// window. It is also the case after a partial rollout, which does not change the active release.
 func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	i := slices.IndexFunc(n.Reports, func(rep node.ReportView) bool { return rep.Component == r.Component })
 	if i < 0 {
 		return len(n.Reports) > 0
 	}
 	rep := &n.Reports[i]
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == member.Failed.String() || rep.LacksNeed()) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == member.Failed.String() || rep.LacksNeed() || rollout.BlockedByWindow(rep.Reason)) {
 		return true
 	}
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != member.Armed.String() && rep.Phase != member.Trial.String()

@@ -38,6 +38,7 @@ func TestAnyPlanReadsBack(t *testing.T) {
 		"floor":              {"role=fire:2", `site="a, b":1`},
 		"max-rate":           {"200KiB/s", "up=1MB,down=2MB"},
 		"only":               {"site=north", "010", "null"},
+		"window":             {"Mon-Wed,Sat 22:00-05:00 Europe/Berlin", "1:00-2:00, 3:00-4:00 UTC"},
 		"together":           {"site=hall-1"},
 		"requires":           {"atomic,revert"},
 		"require-provenance": {"revision,lockfiles"},

@@ -29,7 +29,7 @@ type Flags struct {
 	soak, robotHours, waveSoak, finalSoak                 string
 	minHealthy, healthyDeadline, silenceDeadline          string
 	installDeadline, expires, lease                       string
-	maxRate, onlyWhen                                     string
+	maxRate, onlyWhen, window                             string
 	prefetch, onLost, onCanaryFail, onWaveFail, holdAfter string
 	floors                                                []string
 	quick, careful, sim, benchResult                      bool
@@ -70,6 +70,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	f.StringVar(&k.prefetch, "prefetch", "next", "robots that may download ahead of their update: stage (the current stage), next (also the next stage) or all")
 	f.StringVar(&k.maxRate, "max-rate", "", "limit each node's image uploads and downloads during the rollout: a `RATE` such as 200KiB/s, or up=RATE,down=RATE,peer=RATE")
 	f.StringVar(&k.onlyWhen, "only-when", "", "download only while a robot meets all of the listed conditions: charging, still, idle")
+	f.StringVar(&k.window, "window", "", "activate the release only at these times, such as \"Mon-Fri 22:00-05:00 Europe/Berlin\"; downloads and rollbacks do not wait")
 	f.StringVar(&k.expires, "expires", "14d", "time after which the plan expires and no further updates start")
 	f.StringVar(&k.lease, "lease", "0s", "time for which the rollout continues without contact with the operator; 0s means until the plan expires")
 	f.StringVar(&k.onLost, "on-operator-lost", "finish", "action when --lease expires: advance, hold, or finish (complete the stage, then hold)")
@@ -141,6 +142,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 		p.Floors = append(p.Floors, r.floors(f)...)
 	}
 	p.Limit(r.transfer(k.maxRate, k.onlyWhen))
+	p.Restrict(r.updateWindow(k.window, k.Cmd.Flags().Changed("window"), now))
 	p.Watch(r.metrics(k.Metrics))
 	p.Sim, p.HIL, p.Waived, p.DespiteQuarantine, p.Reason = k.sim, k.benchResult, k.waived, k.AllowBlocked, k.Reason
 	p.Created = now.Unix()

@@ -25,6 +25,7 @@ var repeatRules = map[string]flagrules.Rule{
 	"only":       flagrules.Always(flagrules.Refuse),
 	"plan":       flagrules.Always(flagrules.Refuse),
 	"together":   flagrules.Always(flagrules.Refuse),
+	"window":     flagrules.Always(flagrules.Refuse),
 }
 
 // ApplyRepeatRules defines what happens if a flag of cmd is repeated. The parameter once lists

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -67,4 +68,12 @@ func expiryWarning(plan *rollout.Plan, p *rollout.Preview) string {
 	}
 	return fmt.Sprintf("the plan may expire too early: the last robots update after at least %s of 8 hours, but the plan expires after %s; use --expires %dd",
 		cli.Plural(days, "working day"), cli.Plural(int(life/(24*time.Hour)), "day"), 2*days)
+}
+
+// formatWindow describes a plan's update window, and whether it is open.
+func formatWindow(w window.Window, now time.Time) string {
+	if w.Contains(now) {
+		return w.Text + " (open now)"
+	}
+	return w.Text + w.Next(now).Format(" (opens at Mon 2006-01-02 15:04 MST)")
 }

@@ -40,6 +40,9 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	if !p.Plan.Transfer.IsZero() {
 		field("Limits", p.Plan.Transfer.String())
 	}
+	if w := p.Plan.Window; !w.IsZero() {
+		field("Window", formatWindow(w, time.Now()))
+	}
 	field("Duration", formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now())+transferCaveat(p.Preview.Earliest, &p.Cost))
 	field("Expires", time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
 	if name := p.signerName(c, v); name != "" {

@@ -56,7 +56,7 @@ var flagTopics = []section{
 	{"Release contents", "notes settings variant driver follow-links no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
-	{"Robots and stages", "only canary canary-min waves batch together floor hold-after replace"},
+	{"Robots and stages", "only canary canary-min waves batch together floor window hold-after replace"},
 	{"Soak times and metrics", "soak wave-soak final-soak robot-hours soak-in-use metrics"},
 	{"Failure handling", "on-canary-fail on-wave-fail canary-max-failures max-failures"},
 	{"Health checks and deadlines", "min-healthy healthy-deadline silence-deadline install-deadline expires lease on-operator-lost"},

@@ -1,6 +1,7 @@
 package shipcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +89,8 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 			return err
 		}
 	}
-	if _, err := k.Plan(time.Now()); err != nil {
+	requested, err := k.Plan(time.Now())
+	if err != nil {
 		return err
 	}
 	planflags.NotePreset(c, k)
@@ -99,7 +101,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		return err
 	}
 	defer v.Client.Close()
-	if err := v.CheckLevel(k.Selection, k.Metrics != ""); err != nil {
+	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(requested)); err != nil {
 		return err
 	}
 	o.Robots = v.Roster.Robots()
