@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
@@ -66,6 +67,13 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 		return nil, err
 	}
 	p.Limit(rollout.Transfer{UpBytesPerSec: int64(s.MaxRate), DownBytesPerSec: int64(s.MaxRate), OnlyWhen: when})
+	if s.Window != "" {
+		open, err := window.Parse(s.Window, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		p.Restrict(open)
+	}
 	for _, text := range s.Metrics {
 		watch, err := rollout.ParseWatch(text)
 		if err != nil {

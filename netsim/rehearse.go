@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -226,12 +227,14 @@ func rehearsalDuration(p *rollout.Plan, robots int) time.Duration {
 
 // rehearsedPlan adapts the rehearsed plan to the simulated swarm and release. It removes the
 // transfer conditions, because simulated robots never report that they are charging or stationary.
+// It also removes the update window, because a run does not start at the real time of day.
 func (w *World) rehearsedPlan(r *release) *rollout.Plan {
 	p := *w.rehearsed
 	p.Swarm, p.Release = w.swarm, r.Ref()
 	t := p.Transfer
 	t.OnlyWhen = 0
 	p.Limit(t)
+	p.Restrict(window.Window{})
 	life := p.Expires - p.Created
 	p.Created = time.Now().Unix()
 	p.Expires = p.Created + life

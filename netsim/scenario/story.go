@@ -125,6 +125,9 @@ type Ship struct {
 	// programs never report charging or still, so a robot that must be charging is deferred.
 	MaxRate  Bytes    `yaml:"max_rate"`
 	OnlyWhen []string `yaml:"only_when,one"`
+	// Window is the plan's update window, such as "08:05-09:00 Europe/Berlin". Runs start on Monday,
+	// 2026-06-01 at 06:00 UTC.
+	Window string `yaml:"window"`
 	// Expires is the lifetime of the plan. No update starts after it.
 	Expires time.Duration `yaml:"expires" default:"14d" min:"1s"`
 	// Lease is how long the operator may be inactive before OnOperatorLost applies. Zero means the

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -160,6 +161,11 @@ func (c *checker) ship(path string, p *Ship) {
 	for i, name := range p.OnlyWhen {
 		if !slices.Contains([]string{"charging", "still", "idle"}, name) || slices.Contains(p.OnlyWhen[:i], name) {
 			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "expected \"charging\", \"still\" or \"idle\", each at most once")
+		}
+	}
+	if p.Window != "" {
+		if _, err := window.Parse(p.Window, time.Now()); err != nil {
+			c.fail(path+".window", "%v", err)
 		}
 	}
 	c.planMetrics(path+".metrics", p.Metrics)

@@ -67,7 +67,7 @@ func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 	paused := c.paused[r.ID]
 	c.mu.Unlock()
 	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
-	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() &&
+	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() && !c.windowClosed(o) &&
 		len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
 }
 

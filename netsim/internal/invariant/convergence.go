@@ -44,7 +44,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 	since := max(c.live.since, c.live.moved)
 	if r := o.Rollout; r != nil && !r.Status.Final() {
 		plan := c.planOf(r)
-		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r)
+		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r) && !c.windowClosed(o)
 		if plan != nil && c.live.late.overdue("rollout", !waits, now, since, stallLimit(plan.plan)) {
 			list = append(list, newFinding("waits-for-nobody", "rollout %d made no progress at swarm state %s in %s for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
@@ -57,12 +57,22 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		}
 		for _, p := range r.Payloads {
 			text := c.Unsettled(p, o)
-			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "", now, since, within.settle+c.transferLimit(p)) {
+			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
 				list = append(list, newFinding("converges-after-heal", "%s %s, even %s after swarm state %s was published", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))
 			}
 		}
 	}
 	return list
+}
+
+// windowClosed reports whether the plan of the order's rollout has an update window that is closed, and
+// the rollout was not rolled back.
+func (c *Checker) windowClosed(o *order.Order) bool {
+	if o.Rollout == nil || o.Rollout.Status == order.Reverted {
+		return false
+	}
+	plan := c.planOf(o.Rollout)
+	return plan != nil && !plan.plan.Window.Contains(time.Now())
 }
 
 func (c *Checker) planOf(r *order.Rollout) *signedPlan {

@@ -64,6 +64,7 @@ story:
       floors: [{label: role, value: carry, min_available: 3}]
       max_rate: 300KiB
       only_when: idle
+      window: Mon-Fri 08:00-09:00 Europe/Berlin
       min_healthy: 6s
       healthy_deadline: 70s
       silence_deadline: 3m
