@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -121,6 +122,9 @@ func statusLine(s *node.Status) string {
 }
 
 func componentStatus(c *node.ComponentView) string {
+	if c.Name == fleetconfig.Component {
+		return fmt.Sprintf("this robot %s, phase %s", c.Describe(), c.Phase)
+	}
 	if c.Stopped != "" {
 		return c.Name + " is not running: " + c.Stopped
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -164,7 +165,7 @@ func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.
 // previousVersion returns the version before the active one, or a placeholder, for use in a hint.
 func (v *Operator) previousVersion() string {
 	for _, s := range v.Status.Components {
-		if s.Previous != nil {
+		if s.Previous != nil && s.Name != fleetconfig.Component {
 			return s.Previous.Version
 		}
 	}

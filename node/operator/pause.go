@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -65,13 +66,17 @@ func skipsCanary(r *node.RolloutView) bool {
 
 // NextStep returns a hint on what a user can do about a rollout that has ended or is rolling back.
 func NextStep(r *node.RolloutView) string {
+	next := "to ship the next release, run: starling ship PATH --version V"
+	if r.Component == fleetconfig.Component {
+		next = "to apply further changes, run: starling config apply"
+	}
 	switch r.Status {
 	case order.RollingOff.String():
 		return "to follow the rollback, run: starling rollout watch"
 	case order.Finished.String():
-		return "to roll back, run: starling rollback; to ship the next release, run: starling ship PATH --version V"
+		return "to roll back, run: starling rollback; " + next
 	}
-	return "to ship the next release, run: starling ship PATH --version V"
+	return next
 }
 
 // statusAfter maps each verb to the rollout statuses that show that it has taken effect.

@@ -45,6 +45,12 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if q.Component != "" && to == "" {
 		return nil, problem(api.Usage, "starling release ls", "no rollback target is specified for component %s", q.Component)
 	}
+	var err error
+	if id == 0 && to != "" && q.Component == "" {
+		if q.Component, err = v.componentOfTarget(to); err != nil {
+			return nil, err
+		}
+	}
 	r, err := v.FindRollout(ctx, id)
 	if v.Status.Rollout == nil && id == 0 && to != "" {
 		r, err = v.earlierGenerationRollout(ctx, q, err)
@@ -59,6 +65,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	}
 	if r.Status == order.Reverted.String() && to == "" {
 		next := "there is no earlier release to roll back to; to ship a fixed release, run: starling ship PATH --version V"
+		if r.Component == fleetconfig.Component {
+			next = NextStep(r)
+		}
 		if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
 			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
 		}

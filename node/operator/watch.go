@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -207,6 +208,10 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 		return len(n.Reports) > 0
 	}
 	rep := &n.Reports[i]
+	stopped := func(rep node.ReportView) bool { return rep.Program == member.ProgramStopped }
+	if r.Component == fleetconfig.Component && rep.Held && slices.ContainsFunc(n.Reports, stopped) {
+		return true // new settings wait until the program is started
+	}
 	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == member.Failed.String() || rep.LacksNeed() || rollout.BlockedByWindow(rep.Reason)) {
 		return true
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -121,7 +122,7 @@ func (h *account) addReport(e entry, r *member.Health) {
 func (h *account) summary() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
-		all = append(all, name+" "+h.version(h.runs[name].report.Running))
+		all = append(all, name+" "+h.versionOf(name, h.runs[name].report.Running))
 	}
 	return strings.Join(all, ", ")
 }
@@ -136,7 +137,11 @@ func isSwitching(r *member.Health) bool {
 // robot's name in front.
 func (s *swarm) describeReport(r *member.Health) string {
 	text := "runs " + s.version(r.Running)
-	switch state := r.Program(); {
+	switch state := programOf(r); {
+	case r.Component == fleetconfig.Component && r.Running == update.Packaged.Digest:
+		text = "has no settings"
+	case r.Component == fleetconfig.Component:
+		text = "has settings version " + s.version(r.Running)
 	case r.Running.IsZero():
 	case state.NotRunning():
 		text = fmt.Sprintf("has %s installed (not running: %s)", s.version(r.Running), state)
@@ -149,9 +154,10 @@ func (s *swarm) describeReport(r *member.Health) string {
 	case r.Leaving:
 		return "is shutting down, and " + text
 	case isSwitching(r) && r.Phase == member.Trial:
-		text = "is switching from " + s.version(r.Running) + " to " + s.version(r.Release)
+		text = "is switching from " + s.versionOf(r.Component, r.Running) + " to " + s.version(r.Release)
 	case r.Phase == member.Trial:
 		text += ", in trial"
+	case r.Phase == member.Committed && r.Component == fleetconfig.Component && r.Running == update.Packaged.Digest:
 	case r.Phase == member.Committed:
 		text += ", which has passed its trial"
 	case r.Phase == member.Reverting:
@@ -164,7 +170,7 @@ func (s *swarm) describeReport(r *member.Health) string {
 	if r.Result == member.Failed || r.Result == member.Deferred {
 		text += "; " + s.version(r.Release) + " " + r.Result.String()
 	}
-	if r.Crashes > 0 {
+	if r.Crashes > 0 && r.Component != fleetconfig.Component {
 		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
 	}
 	if r.Reason != "" {
@@ -174,6 +180,22 @@ func (s *swarm) describeReport(r *member.Health) string {
 		text += " [truncated in the signed report; for the full text, run: starling preserve ROBOT]"
 	}
 	return text
+}
+
+// programOf returns the state of the report's program. The fleet configuration has none.
+func programOf(r *member.Health) member.ProgramState {
+	if r.Component == fleetconfig.Component {
+		return member.ProgramNone
+	}
+	return r.Program()
+}
+
+// versionOf is like version, for a release that a robot has reported for a component.
+func (s *swarm) versionOf(component string, d manifest.Digest) string {
+	if component == fleetconfig.Component && d == update.Packaged.Digest {
+		return "no settings"
+	}
+	return s.version(d)
 }
 
 // unreleased describes a digest that is not a signed release.

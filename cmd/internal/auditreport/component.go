@@ -70,8 +70,8 @@ func (s *Sheet) component(name string, all []*account) Component {
 	r := h.runs[name]
 	d := r.report.Running
 	c := Component{
-		Name: name, Version: h.version(d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
-		LastReport: Line{Time: r.at, Text: h.describeReport(r.report)}, Program: r.report.Program(), Why: []string{},
+		Name: name, Version: h.versionOf(name, d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
+		LastReport: Line{Time: r.at, Text: h.describeReport(r.report)}, Program: programOf(r.report), Why: []string{},
 	}
 	if isSwitching(r.report) {
 		s.note("NOT CERTAIN: %s was switching %s to another release, and may have switched before it reported the switch", s.Robot.ID, name)
@@ -83,7 +83,7 @@ func (s *Sheet) component(name string, all []*account) Component {
 		}
 		c.Built = h.built(rel)
 		s.variant(&c, rel, all)
-	} else if c.Version != unreleased(d) {
+	} else if h.version(d) != unreleased(d) {
 		s.note("no recorder has the release document of %s %s", name, c.Version)
 	}
 	from := r.since

@@ -12,10 +12,12 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 var noon = time.Date(2026, 6, 3, 12, 0, 0, 0, time.Local)
@@ -243,6 +245,16 @@ func TestAProgramThatDidNotRunIsNotShownAsRunning(t *testing.T) {
 	s, _ := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/app", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
 	require.Contains(t, s.Text(), "NOT RUNNING: down")
 	require.NotContains(t, s.Components[0].LastReport.Text, "runs")
+}
+
+func TestSettingsAreNotShownAsAProgram(t *testing.T) {
+	o := newOrchard(t)
+	h := member.Health{Format: 1, Sequence: 2, Component: fleetconfig.Component, Phase: member.Committed, Running: update.Packaged.Digest, Crashes: 1}
+	h.SetProgram(member.ProgramDown)
+	s, _ := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/fleet-config", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
+	require.Contains(t, s.Text(), "fleet-config: no settings, since")
+	require.NotContains(t, s.Text(), "NOT RUNNING")
+	require.Equal(t, "has no settings", s.Components[1].LastReport.Text)
 }
 
 func TestKeysAppearByName(t *testing.T) {

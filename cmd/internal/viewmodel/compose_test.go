@@ -215,7 +215,7 @@ func TestAPinBelongsToItsComponent(t *testing.T) {
 
 func TestSettingsDescribeARobotOnlyWhileTheyChange(t *testing.T) {
 	app, none := says("1.1", "committed", "1.1"), says("", "committed", "")
-	none.Running.Digest = update.Packaged.Digest
+	none.Running.Component, none.Running.Digest = fleetconfig.Component, update.Packaged.Digest
 	l := lookAt(0, app, app, app)
 	for i, r := range []node.ReportView{says("3", "committed", "3"), none, says("4", "trial", "4")} {
 		r.Component = fleetconfig.Component

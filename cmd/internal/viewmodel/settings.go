@@ -8,7 +8,7 @@ import (
 )
 
 // noSettings is the version that a robot reports before its first fleet configuration.
-var noSettings = version(&node.ReleaseName{Digest: update.Packaged.Digest})
+var noSettings = version(&node.ReleaseName{Component: fleetconfig.Component, Digest: update.Packaged.Digest})
 
 // isSettings reports whether p is the fleet configuration. Robots report it like a program.
 func (p *Program) isSettings() bool { return p.Component == fleetconfig.Component }

@@ -71,7 +71,7 @@ func (ip *Inspector) localDetails(v *verified.View, why bool) *own.View {
 		if v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Component == r.Name() {
 			rolling = v.Order.Rollout.Release
 		}
-		o.Programs = append(o.Programs, r.Details(rolling, displayVersion, why))
+		o.Programs = append(o.Programs, r.Details(rolling, func(ref manifest.Ref) string { return displayVersion(r.Name(), ref) }, why))
 	}
 	if ip.Metrics.Measure.Root != "" {
 		free, all, err := store.Disk(string(ip.Cluster.Dir))
@@ -88,11 +88,11 @@ func (ip *Inspector) localDetails(v *verified.View, why bool) *own.View {
 }
 
 // displayVersion returns a release's version for display, or "" for the zero Ref.
-func displayVersion(r manifest.Ref) string {
+func displayVersion(component string, r manifest.Ref) string {
 	if r.IsZero() {
 		return ""
 	}
-	return model.ReleaseByRef("", r).String()
+	return model.ReleaseByRef(component, r).String()
 }
 
 // addLinks adds this node's network links to o. It includes a link for each live member that has

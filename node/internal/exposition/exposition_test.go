@@ -65,6 +65,16 @@ func TestPage(t *testing.T) {
 	require.Equal(t, string(want), string(page), "-update writes it anew")
 }
 
+func TestSettingsHaveNoProgramMetrics(t *testing.T) {
+	v := full()
+	v.status.Here = []node.ComponentView{{Name: "fleet-config", Phase: "reverted", Result: "failed", Running: &node.ReleaseName{Version: "installed"}}}
+	require.Equal(t, []string{
+		`starling_component_info{component="fleet-config",phase="reverted"} 1`,
+		`starling_component_failed{component="fleet-config"} 1`,
+		`starling_component_progress_ratio{component="fleet-config"} 0`,
+	}, regexp.MustCompile(`.*fleet-config.*`).FindAllString(string(v.page()), -1))
+}
+
 func TestRulesAndManualNameWhatThereIs(t *testing.T) {
 	page := string(full().page())
 	rules, err := os.ReadFile("../../../cmd/starling/prometheus-rules.yml")

@@ -2,8 +2,10 @@ package exposition
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -125,28 +127,29 @@ func (p *page) components(here []node.ComponentView) {
 	p.family("component_info", "The installed version and the update phase of a component on this robot.")
 	for i := range here {
 		c, version := &here[i], ""
-		if c.Running != nil {
+		if c.Running != nil && (c.Name != fleetconfig.Component || c.Running.Counter > 0) {
 			version = c.Running.Version
 		}
 		p.add(1, "component", c.Name, "version", version, "phase", c.Phase)
 	}
 	p.family("component_program", "The state of a component's program on this robot.")
-	for i := range here {
-		p.add(1, "component", here[i].Name, "state", string(cmp.Or(here[i].Program, member.ProgramUnknown)))
+	programs := slices.DeleteFunc(slices.Clone(here), func(c node.ComponentView) bool { return c.Name == fleetconfig.Component })
+	for i := range programs {
+		p.add(1, "component", programs[i].Name, "state", string(cmp.Or(programs[i].Program, member.ProgramUnknown)))
 	}
-	each := func(name, help string, value func(*node.ComponentView) float64) {
+	each := func(of []node.ComponentView, name, help string, value func(*node.ComponentView) float64) {
 		p.family(name, help)
-		for i := range here {
-			p.add(value(&here[i]), "component", here[i].Name)
+		for i := range of {
+			p.add(value(&of[i]), "component", of[i].Name)
 		}
 	}
-	each("component_failed", "Whether the component's newest release has failed on this robot.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
-	each("component_stopped", "Whether the component's program was stopped manually or cannot be started.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
-	each("component_locked", "Whether the component's update lock is locked.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
-	each("component_healthy_seconds", "How long the component's program has been healthy.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
-	each("component_crashes", "Number of unexpected exits of the component's program with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
-	each("component_probe_failures", "Number of failed health probes of the component with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
-	each("component_progress_ratio", "Downloaded fraction of the component's next release.", func(c *node.ComponentView) float64 { return float64(c.Progress) / 1000 })
+	each(here, "component_failed", "Whether the component's newest release has failed on this robot.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
+	each(programs, "component_stopped", "Whether the component's program was stopped manually or cannot be started.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
+	each(programs, "component_locked", "Whether the component's update lock is locked.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
+	each(programs, "component_healthy_seconds", "How long the component's program has been healthy.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
+	each(programs, "component_crashes", "Number of unexpected exits of the component's program with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
+	each(programs, "component_probe_failures", "Number of failed health probes of the component with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
+	each(here, "component_progress_ratio", "Downloaded fraction of the component's next release.", func(c *node.ComponentView) float64 { return float64(c.Progress) / 1000 })
 }
 
 func (p *page) alerts(a *api.Alerts) {

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -12,13 +13,19 @@ type ProgramState = member.ProgramState
 
 // Describe states which release is installed and whether it runs, as a sentence without a subject:
 // "runs 1.0", or "has 1.0 installed, but it is crash-looping". It leaves out the cause.
-func (r *ReportView) Describe() string { return describeProgram(r.Running, r.Program, r.Stale) }
+func (r *ReportView) Describe() string {
+	return describeProgram(r.Component, r.Running, r.Program, r.Stale)
+}
 
 // Describe is like [ReportView.Describe].
-func (c *ComponentView) Describe() string { return describeProgram(c.Running, c.Program, false) }
+func (c *ComponentView) Describe() string {
+	return describeProgram(c.Name, c.Running, c.Program, false)
+}
 
-func describeProgram(installed *ReleaseName, s ProgramState, stale bool) string {
+func describeProgram(component string, installed *ReleaseName, s ProgramState, stale bool) string {
 	switch {
+	case component == fleetconfig.Component:
+		return describeSettings(installed, stale)
 	case stale && installed != nil && (s.NotRunning() || s.Failing()):
 		return fmt.Sprintf("had %s installed at its last report, and the program was %s", installed, s)
 	case stale:

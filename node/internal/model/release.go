@@ -3,6 +3,7 @@ package model
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
@@ -53,6 +54,8 @@ func (r *ReleaseName) String() string {
 		return "nothing"
 	case r.Digest == update.Adopted.Digest:
 		return "its own program"
+	case r.Digest == update.Packaged.Digest && r.Component == fleetconfig.Component:
+		return "no settings"
 	case r.Digest == update.Packaged.Digest:
 		return "the packaged version"
 	case r.Version == "":

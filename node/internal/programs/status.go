@@ -60,6 +60,9 @@ func (ps *Set) Views() []model.ComponentView {
 			Program: s.Program, ProgramCause: s.ProgramCause,
 			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Lock()),
 		})
+		if c := &out[len(out)-1]; r == ps.Config.Load() { // these fields mirror the programs, which have their own views
+			c.Program, c.ProgramCause, c.Stopped, c.LastExit, c.Log, c.Crashes, c.Failures = member.ProgramNone, "", "", "", "", 0, 0
+		}
 	}
 	return out
 }

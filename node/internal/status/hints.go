@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -86,6 +87,9 @@ func rolloutHint(r *order.Rollout) string {
 	case order.Finished:
 		return "no action is needed; to roll back: starling rollout rollback " + id
 	}
+	if r.Component == fleetconfig.Component {
+		return model.FixHint(r.Component)
+	}
 	return "ship a fix with a new version number: starling ship PATH --version V"
 }
 
@@ -107,7 +111,16 @@ func furtherRollbackHint(o *order.Order) string {
 	if o.Rollout.Status != order.Reverted || c == nil || c.Previous.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("; to roll back %s as well: starling rollback --to %s", c.Active.Version, c.Previous.Version)
+	return fmt.Sprintf("; to roll back %s as well: starling rollback --to %s", c.Active.Version, rollbackTarget(c))
+}
+
+// rollbackTarget returns the argument of "rollback --to" for a component's previous release. A version of
+// the settings needs its component, because a program may have the same version.
+func rollbackTarget(c *order.Component) string {
+	if c.Name == fleetconfig.Component {
+		return c.Name + "/" + c.Previous.Version
+	}
+	return c.Previous.Version
 }
 
 // unhealthyHint returns the next step for a release that is unhealthy on a robot.
@@ -120,9 +133,9 @@ func unhealthyHint(o *order.Order, robot member.ID, component string, d manifest
 	case r != nil && r.Release.Digest == d && !r.Status.Final():
 		return rolloutHint(r)
 	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
-		return repair + "run: starling rollback --to " + c.Previous.Version
+		return repair + "run: starling rollback --to " + rollbackTarget(c)
 	}
-	return repair + "ship a fix: starling ship PATH --version V"
+	return repair + model.FixHint(component)
 }
 
 // logsHint returns the next step for a release that has failed on a robot and is no longer its target.

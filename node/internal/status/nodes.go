@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // Nodes lists all members of the roster. The list is empty until the node has joined.
@@ -26,19 +28,22 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	if v.Electorate != nil {
 		leader, known = sn.Leader, sn.LeaderKnown
 	}
-	var agents []member.Report
+	var configs, agents []member.Report
 	reports := map[member.Index][]member.Report{}
 	for _, r := range sn.Health.All() {
 		if r.Component == model.LevelComponent {
 			continue // carries only the feature level
 		}
-		if r.Component == manifest.AgentComponent {
+		switch r.Component {
+		case manifest.AgentComponent:
 			agents = append(agents, r)
-		} else {
+		case fleetconfig.Component:
+			configs = append(configs, r)
+		default:
 			reports[r.Robot] = append(reports[r.Robot], r)
 		}
 	}
-	for _, r := range agents { // last, because callers expect the robot's own software in the first report
+	for _, r := range append(configs, agents...) { // last, because callers expect the robot's own software in the first report
 		reports[r.Robot] = append(reports[r.Robot], r)
 	}
 	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
@@ -89,18 +94,32 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 
 func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
 	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
-	return model.ReportView{
-		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: model.ReleaseByDigest(v, r.Running), Release: model.ReleaseByDigest(v, r.Release),
+	view := model.ReportView{
+		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: releaseOf(v, r.Component, r.Running), Release: releaseOf(v, r.Component, r.Release),
 		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
 		Held: r.Held, Leaving: r.Leaving, Program: r.Program(),
 	}
+	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
+		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
+	}
+	return view
+}
+
+// releaseOf names a release that a robot has reported for a component.
+func releaseOf(v *verified.View, component string, d manifest.Digest) *model.ReleaseName {
+	r := model.ReleaseByDigest(v, d)
+	if d == update.Packaged.Digest && component == fleetconfig.Component {
+		r.Component = component
+	}
+	return r
 }
 
 func addReport(w *model.NodeView, r model.ReportView) {
 	r.Stale = !w.Online()
 	w.Reports = append(w.Reports, r)
-	w.Held, w.Leaving = w.Held || r.Held, w.Leaving || r.Leaving
+	w.Leaving = w.Leaving || r.Leaving
+	w.Held = w.Held || r.Held && r.Component != fleetconfig.Component // its lock also closes during each update of a program
 }
 
 // running returns the digest of the running release in a report, or zero if there is none.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -81,7 +82,7 @@ func (sn *Snapshot) viewOrder(v *verified.View, rosterPending bool) *model.Order
 // replaced by a release yet.
 func adopted(all []member.Report) (n int) {
 	for _, r := range all {
-		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent {
+		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent && r.Component != fleetconfig.Component {
 			n++
 		}
 	}
@@ -150,7 +151,7 @@ func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []mod
 	}
 	var out []model.RunsOn
 	for d, robots := range count {
-		out = append(out, model.RunsOn{Component: c.Name, Release: *model.ReleaseByDigest(v, d), Robots: robots})
+		out = append(out, model.RunsOn{Component: c.Name, Release: *releaseOf(v, c.Name, d), Robots: robots})
 	}
 	slices.SortStableFunc(out, func(a, b model.RunsOn) int {
 		return cmp.Or(cmp.Compare(b.Robots, a.Robots), cmp.Compare(b.Release.Counter, a.Release.Counter), bytes.Compare(a.Release.Digest[:], b.Release.Digest[:]))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -37,6 +38,9 @@ func (c *check) retryHint(robot string, r *model.ReportView) string {
 		if o.Status != order.RollingOff.String() && o.Release.Digest == r.Release.Ref().Digest {
 			open = o.ID
 		}
+	}
+	if r.Component == fleetconfig.Component {
+		return repairHint(member.ID(robot), open) + "; if a value is at fault, " + model.FixHint(r.Component)
 	}
 	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
 }
@@ -111,6 +115,8 @@ func findBothFail(c *check) {
 func programFailure(r *model.ReportView) string {
 	switch _, _, both := bothFail(r); {
 	case both || switching(r) || r.Program == member.ProgramStopped:
+		return ""
+	case r.Component == fleetconfig.Component: // the program that fails has its own report
 		return ""
 	case r.Program == member.ProgramDown:
 		return "program_down"

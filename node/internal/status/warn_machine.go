@@ -14,8 +14,10 @@ import (
 const freeInodesHint = "on the robot, find the full file system with df -i and delete small files there (the update then resumes automatically), or ship a release with fewer files"
 
 func findNoInodes(c *check) {
+	seen := map[string]bool{} // each report of a robot may repeat the reason
 	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
-		if strings.HasPrefix(r.Reason, localfs.NoInodes) {
+		if strings.HasPrefix(r.Reason, localfs.NoInodes) && !seen[robot] {
+			seen[robot] = true
 			c.holds(robot, "inodes", alert.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes again"})
 		}
 	})

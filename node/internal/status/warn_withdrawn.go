@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -72,7 +73,7 @@ func findRolloutRollback(c *check) {
 		}
 		c.holds("", id, alert.Description{
 			Text: withCause(text, c.rollbackReason(r, name)), Robots: failed,
-			Next: "read starling rollout show " + id + ", then ship a fix: starling ship PATH --version V",
+			Next: "read starling rollout show " + id + ", then " + model.FixHint(r.Component),
 			Over: "the rollback of " + name + " is no longer reported: a newer rollout has started, or 24 hours have passed",
 		})
 	}
@@ -115,7 +116,7 @@ func findBlockedRelease(c *check) {
 		next := "to see the reason, run: starling rollout explain " + robot
 		switch {
 		case component.Active.IsZero() || c.Order.Quarantined(component.Active.Digest):
-			next = "there is no release to roll back to; ship a fix: starling ship PATH --version V"
+			next = "there is no release to roll back to; " + model.FixHint(r.Component)
 		case rolledBack(r):
 			next = c.retryHint(robot, r)
 		case w.Held:
@@ -154,6 +155,9 @@ func findAbandonedRelease(c *check) {
 			return
 		}
 		next := "ship a newer release: starling ship PATH --version V"
+		if r.Component == fleetconfig.Component {
+			next = "apply the settings again: starling config apply"
+		}
 		switch {
 		case of == c.Status.Rollout:
 			next = "to roll back: starling rollout rollback " + strconv.FormatUint(of.ID, 10) + "; or " + next

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -131,7 +132,7 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	if sn.watchesSwarm() {
 		for _, r := range sn.Health.All() {
 			cause, refuses := strings.CutPrefix(r.Health.Reason, reports.DiskRefuses)
-			warn(refuses, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
+			warn(refuses && r.Component != fleetconfig.Component, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
 				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), cause)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -90,7 +91,11 @@ func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
 	failed, o := q.s.Release, q.v.Order
 	switch active := o.Component(q.s.Component); {
 	case o.Quarantined(failed.Digest):
-		return refuse(failed, "ship a corrected release: starling ship PATH --version V", "the release was rolled back and is blocked"), true
+		next := "ship a corrected release: starling ship PATH --version V"
+		if q.s.Component == fleetconfig.Component {
+			next = model.FixHint(q.s.Component)
+		}
+		return refuse(failed, next, "the release was rolled back and is blocked"), true
 	case q.rollout != 0:
 		return refuse(failed, "retry once the rollout has completed; to see why it is waiting, run: starling rollout explain",
 			"rollout %d is still in progress, and this failure counts toward its failure limit", q.rollout), true
@@ -113,7 +118,7 @@ func (q *retryQuery) withoutTarget() model.RetryComponent {
 	}
 	if active.Digest == s.Committed.Digest {
 		c := model.RetryComponent{State: model.RetryCurrent, Release: active.Version, Next: "starling node show " + string(v.ID)}
-		if s.Program.Failing() {
+		if s.Program.Failing() && s.Component != fleetconfig.Component {
 			c.Reason, c.Next = fmt.Sprintf("its program is %s: %s", s.Program, s.ProgramCause), "starling logs "+string(v.ID)
 		}
 		return c

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -221,7 +222,7 @@ func (h *swarmHealth) checkInstalled(members []node.NodeView) {
 				names = append(names, string(m.ID))
 			}
 		}
-		if comp.Active != nil && len(names) > 0 {
+		if comp.Active != nil && len(names) > 0 && comp.Name != fleetconfig.Component {
 			h.caveats = append(h.caveats, "no release of "+comp.Name+" is installed on "+nameList(names))
 		}
 	}
@@ -264,7 +265,11 @@ func (h *swarmHealth) headline() (text, color string) {
 func describeActivity(open []*node.RolloutView) string {
 	var updates, rollbacks []string
 	for _, r := range open {
-		if name := r.Component + " " + r.Release.String(); r.Status == order.RollingOff.String() {
+		name := r.Component + " " + r.Release.String()
+		if r.Component == fleetconfig.Component {
+			name = "settings version " + r.Release.String()
+		}
+		if r.Status == order.RollingOff.String() {
 			rollbacks = append(rollbacks, name)
 		} else {
 			updates = append(updates, name)

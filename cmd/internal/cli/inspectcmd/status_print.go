@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -63,7 +64,7 @@ func swarmRows(h *swarmHealth) [][]string {
 	if h.warns("no_voters") { // that warning has the same text
 		voters = "none yet"
 	}
-	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", voters), labelled("Release", describeReleases(s)...))
+	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", voters), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
 	rollouts := s.Beside
 	if s.Rollout != nil {
 		rollouts = append([]node.RolloutView{*s.Rollout}, rollouts...)
@@ -85,6 +86,9 @@ func swarmRows(h *swarmHealth) [][]string {
 // describeReleases returns one line for each component.
 func describeReleases(s *node.Status) (lines []string) {
 	for _, comp := range s.Components {
+		if comp.Name == fleetconfig.Component {
+			continue
+		}
 		text := fmt.Sprintf("%s %s is active", comp.Name, comp.Active)
 		if comp.Active == nil {
 			text = comp.Name + " has no active release"
@@ -117,6 +121,9 @@ var stopCommand = regexp.MustCompile(`: ((?:starling program|systemctl) start)`)
 // swarm.
 func localRows(s *node.Status) (rows [][]string) {
 	for _, here := range s.Here {
+		if here.Name == fleetconfig.Component {
+			continue // see describeSettings
+		}
 		text := fmt.Sprintf("%s %s (phase %s)", here.Name, here.Describe(), here.Phase)
 		switch {
 		case here.Stopped != "":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -49,7 +50,11 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 			runs = "unknown"
 		}
 		for j, r := range w.Reports {
-			if j == 0 {
+			if r.Component == fleetconfig.Component {
+				if r.Phase != member.Committed.String() && r.Phase != member.Idle.String() && !r.Stale && !w.Revoked {
+					phase += " (settings: " + r.Phase + ")"
+				}
+			} else if j == 0 {
 				runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
 			} else if r.Program.Failing() && !r.Stale && !w.Revoked {
 				phase += fmt.Sprintf(" (%s: %s)", r.Component, r.Program)
@@ -69,10 +74,17 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		for _, r := range w.Reports { // the table shows only the first component, and no causes
 			if problem := r.DescribeProblem(); problem != "" && !w.Revoked && !r.Stale {
 				c.Print("! %s: %s %s", w.ID, r.Component, problem)
+			} else if settingsRolledBack(&r) && !w.Revoked && !r.Stale {
+				c.Print("! %s: settings version %s failed, and the robot %s: %s", w.ID, r.Release, r.Describe(), rollout.Named(r.Reason, nil))
 			}
 		}
 	}
 	c.Print("as seen by %s", all.SeenBy)
+}
+
+// settingsRolledBack reports whether r is about settings that have failed on the robot.
+func settingsRolledBack(r *node.ReportView) bool {
+	return r.Component == fleetconfig.Component && r.Result == member.Failed.String() && r.Release.Ref() != r.Running.Ref()
 }
 
 // formatPhase returns a report's phase, with its progress if it has any. It adds a remark if the
@@ -191,6 +203,9 @@ func reportRows(r *node.ReportView) [][]string {
 		{r.Component, fmt.Sprintf("%s; reported %s ago", what, human.FormatAge(r.AgeSeconds))},
 		{"", fmt.Sprintf("healthy for %s; since the node started: %s, %s", human.FormatAge(int64(r.HealthySeconds)), cli.Plural(int(r.Crashes), "unexpected exit"), cli.Plural(int(r.Failures), "failed probe"))},
 	}
+	if r.Component == fleetconfig.Component {
+		rows = rows[:1] // it has no program
+	}
 	if r.Reason != "" {
 		rows = append(rows, []string{"", "reported reason: " + rollout.Named(r.Reason, nil)})
 	}
@@ -253,6 +268,10 @@ a new invite: starling join INVITE --service --rejoin`,
 			return c.Result(out, func() {
 				c.Print("%s", out.Text)
 				for _, r := range out.Held {
+					if r.Component == fleetconfig.Component {
+						c.Hint("%s can still decrypt its secrets; to list those that you should rotate, run: starling status", args[0])
+						continue
+					}
 					c.Print("%s had %s %s installed", args[0], r.Component, r.Running)
 				}
 			})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -37,6 +38,20 @@ func TestAReportIsShownWhole(t *testing.T) {
 	r.Release, r.Phase, r.Result, r.Reason = r.Running, "committed", "good", ""
 	require.Equal(t, []string{"app", "runs 1.1, phase committed, result good; reported 3s ago"}, reportRows(r)[0])
 	require.Len(t, reportRows(r), 2)
+}
+
+func TestListShowsSettingsThatFailed(t *testing.T) {
+	v1, v2 := &node.ReleaseName{Version: "1.0"}, &node.ReleaseName{Version: "2"}
+	settings := node.ReportView{
+		Component: fleetconfig.Component, Running: v2, Release: &node.ReleaseName{Version: "3"}, Phase: "reverted", Result: "failed", Reason: "app: no such map",
+	}
+	var out bytes.Buffer
+	printNodes(&cli.Env{Out: &out}, &node.Nodes{Nodes: []node.NodeView{
+		{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{{Component: "app", Running: v1, Release: v1, Phase: "committed"}, settings}},
+	}})
+	require.Regexp(t, `1.0 +committed \(settings: reverted\)`, out.String())
+	require.Contains(t, out.String(), "! r1: settings version 3 failed, and the robot has settings version 2: app: no such map\n")
+	require.Len(t, reportRows(&settings), 2, "no row about a program")
 }
 
 func TestListShowsAProgramThatDoesNotRun(t *testing.T) {

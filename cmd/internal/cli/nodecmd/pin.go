@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -77,7 +78,7 @@ func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p memb
 	}
 	runs := ""
 	for _, r := range w.Reports {
-		if r.Component == component && r.Running != nil {
+		if r.Component == component && r.Running != nil && (component != fleetconfig.Component || r.Running.Counter > 0) {
 			runs = r.Running.Version
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -71,7 +72,7 @@ func (p *Plan) heading(v *operator.Operator) string {
 	case from != "":
 	case slices.ContainsFunc(p.Release.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver }):
 		from = "(installed package)"
-	case v.Status.Adopted > 0:
+	case v.Status.Adopted > 0 && p.Plan.Component != fleetconfig.Component:
 		from = "(adopted programs)"
 	default:
 		from = "(none)"

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
@@ -204,6 +205,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 		switch {
 		case sc.Accepted:
 			concerned = append(concerned, r)
+		case sc.State == node.RetryCurrent && sc.Component == fleetconfig.Component && component == "": // the results of the programs suffice
 		case sc.State == node.RetryCurrent:
 			r.Code, r.Next = api.Refused, sc.Next
 			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, rollout.Named(sc.Reason, nil)), "; ")
