@@ -1,6 +1,7 @@
 package status
 
 import (
+	"regexp"
 	"strings"
 	"time"
 
@@ -75,10 +76,13 @@ func unusableWindowHint(robot member.ID, cause string) string {
 	return "starling logs " + string(robot)
 }
 
+var digits = regexp.MustCompile(`[0-9]\w*`)
+
 func findUnusableWindow(c *check) {
 	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
 		if cause, ok := strings.CutPrefix(r.Reason, rollout.ReasonWindowUnusable); ok {
-			c.holds(robot, "window", alert.Description{
+			// Findings with the same name share a warning. A difference between clocks may drift.
+			c.holds(robot, "window: "+digits.ReplaceAllString(cause, "N"), alert.Description{
 				Text: describeUnusableWindow(w.ID, r, cause), Next: unusableWindowHint(w.ID, cause), Over: "the update window no longer blocks updates on " + robot,
 			})
 		}
