@@ -2,12 +2,9 @@ package updates
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -21,16 +18,13 @@ import (
 )
 
 // A retry takes two requests. The first, without a ticket, changes nothing and returns the robot's
-// state and a ticket. The second presents the ticket. A ticket works once, for one operator, and
-// briefly by the robot's own clock, so a request that is replayed or arrives late does nothing.
+// state and a ticket. The second presents the ticket; see rpc.Tickets.
 const (
 	retryProtocol         = "/starling/retry/1"
 	retryFormat           = 1
 	maxRetryRequestBytes  = 256
 	maxRetryResponseBytes = member.MaxComponents * (maxRetryText + 1<<10)
 	maxRetryText          = component.MaxCause + 256 // bytes of a cause and the words before it
-	// maxTickets bounds the valid tickets. The oldest is dropped.
-	maxTickets = 64
 
 	retryOperatorsOnly = "only an operator's node may request a retry from another machine"
 )
@@ -53,7 +47,7 @@ type Retrier struct {
 	Host *Host
 	RPC  *rpc.Client
 
-	tickets tickets
+	tickets rpc.Tickets
 }
 
 // Protocols lists the protocols that the Retrier serves.
@@ -158,11 +152,11 @@ func (rt *Retrier) handle(ctx context.Context, peer envelope.Key, request []byte
 		a.Refusal = retryOperatorsOnly
 	case q.Ticket == "":
 		a = rt.respond(ctx, q.Component, "")
-		a.Ticket = rt.tickets.issue(peer, c.Timing.Call)
-	case rt.tickets.redeem(peer, q.Ticket):
+		a.Ticket = rt.tickets.Issue(peer, c.Timing.Call)
+	case rt.tickets.Redeem(peer, q.Ticket):
 		a = rt.respond(ctx, q.Component, "retry requested by "+c.PeerName(peer))
 	default:
-		a.Refusal = "the request arrived late or twice, and was ignored; run the command again"
+		a.Refusal = rpc.LateOrTwice
 	}
 	return canonical.Encode(a), nil
 }
@@ -198,37 +192,4 @@ func (rt *Retrier) respond(ctx context.Context, name, reason string) *retryRespo
 	}
 	a.sanitize()
 	return a
-}
-
-// tickets holds the tickets that a robot has issued. The zero value is ready to use.
-type tickets struct {
-	mu    sync.Mutex // guards valid
-	valid []ticket   // oldest first, at most maxTickets
-}
-
-type ticket struct {
-	text    string
-	holder  envelope.Key
-	expires time.Time
-}
-
-func (t *tickets) issue(to envelope.Key, life time.Duration) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	next := ticket{rand.Text(), to, time.Now().Add(life)}
-	t.valid = append(slices.Delete(t.valid, 0, max(0, len(t.valid)+1-maxTickets)), next)
-	return next.text
-}
-
-// redeem reports whether the ticket is valid, and invalidates it.
-func (t *tickets) redeem(from envelope.Key, text string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	i := slices.IndexFunc(t.valid, func(k ticket) bool { return k.text == text && k.holder == from })
-	if i < 0 {
-		return false
-	}
-	inTime := time.Now().Before(t.valid[i].expires)
-	t.valid = slices.Delete(t.valid, i, i+1)
-	return inTime
 }

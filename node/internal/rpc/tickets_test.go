@@ -1,4 +1,4 @@
-package updates
+package rpc
 
 import (
 	"testing"
@@ -12,20 +12,20 @@ import (
 
 func TestTicketsAreBoundInTimeHolderAndNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all tickets
+		var all Tickets
 		north, south := envelope.Key{1}, envelope.Key{2}
-		late := all.issue(north, time.Second)
-		fresh := all.issue(north, time.Minute)
+		late := all.Issue(north, time.Second)
+		fresh := all.Issue(north, time.Minute)
 		time.Sleep(time.Second)
-		require.False(t, all.redeem(north, late))
-		require.False(t, all.redeem(south, fresh))
-		require.True(t, all.redeem(north, fresh))
+		require.False(t, all.Redeem(north, late))
+		require.False(t, all.Redeem(south, fresh))
+		require.True(t, all.Redeem(north, fresh))
 
-		oldest := all.issue(north, time.Minute)
+		oldest := all.Issue(north, time.Minute)
 		for range maxTickets {
-			all.issue(south, time.Minute)
+			all.Issue(south, time.Minute)
 		}
 		require.Len(t, all.valid, maxTickets)
-		require.False(t, all.redeem(north, oldest))
+		require.False(t, all.Redeem(north, oldest))
 	})
 }
