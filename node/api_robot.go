@@ -30,7 +30,8 @@ func (n *Node) SetConditions(q ConditionsRequest) (*Conditions, error) {
 
 // SetProgram stops or starts the program of a component. It returns when all of the program's
 // processes have exited, or when the program is starting. A stopped program stays stopped, even if
-// this process restarts, until it is started again or the machine reboots.
+// this process restarts, until it is started again or the machine reboots. The action
+// "restart" returns when the program runs again and passes its probes.
 func (n *Node) SetProgram(ctx context.Context, q ProgramRequest) (*ComponentView, error) {
 	return n.programs.SetProgram(ctx, q)
 }

@@ -44,6 +44,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/remote"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
@@ -85,6 +86,9 @@ type Node struct {
 	receipts  *receipts.Exchange
 	host      *updates.Host
 	retrier   *updates.Retrier
+	auditor   *remote.Auditor
+	commands  *remote.Server
+	commander *remote.Client
 
 	lock       *flock.Flock // locks the state directory
 	leaderless status.LeaderlessTimer
@@ -201,7 +205,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
-		n.discovery.WatchClones, n.freezes.Forward,
+		n.discovery.WatchClones, n.freezes.Forward, n.commands.Run,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)

@@ -55,7 +55,7 @@ func (n *Node) open() (err error) {
 		Dir: c.Dir.Path("audit"), Key: c.PrivateKey, View: c.View, Docs: c.Docs, Want: n.documents.Want, Image: n.images.Cache.At,
 		Batch: c.Timing.Retry, Silence: silentReports * max(c.Timing.Report, c.Timing.IdleReport), Log: cfg.Log,
 	})
-	n.records.Recorder, n.reports.Audit, n.voter.Audit = audit, audit, audit
+	n.records.Recorder, n.reports.Audit, n.voter.Audit, n.auditor.Recorder = audit, audit, audit, audit
 	return n.transfer.Open()
 }
 

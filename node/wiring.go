@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/remote"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
@@ -109,6 +110,11 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	}
 	n.retrier = &updates.Retrier{Host: n.host, RPC: n.rpc}
 
+	// Remote restart, stop and start.
+	n.auditor = &remote.Auditor{Cluster: c, RPC: n.rpc}
+	n.commands = remote.NewServer(remote.ServerConfig{Cluster: c, Programs: n.programs, History: n.history, Publish: n.auditor.Publish})
+	n.commander = &remote.Client{Cluster: c, RPC: n.rpc, History: n.history, Auditor: n.auditor}
+
 	// Callbacks to higher services.
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
 	n.discovery.Contact = n.syncer.Pull
@@ -126,7 +132,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
-		n.receipts.Protocols(),
+		n.receipts.Protocols(), n.auditor.Protocols(), n.commands.Protocols(),
 	)...)
 	return n
 }

@@ -24,7 +24,7 @@ const (
 	// format of the body is the Envelope's own Format field.
 	Format = 1
 	// MaxSignatures bounds the signatures on one envelope. Documents from a single robot (Health,
-	// Armed, Ack, Sample) have only one.
+	// Armed, Ack, Sample, Receipt) have only one.
 	MaxSignatures = 8
 	// Overhead is an upper bound on the bytes that an envelope with one signature adds to its body.
 	Overhead = 256
@@ -50,12 +50,15 @@ const (
 	Builder Kind = "builder" // bundle.Provenance, by the builder
 	Delta   Kind = "delta"   // delta.Notice, by role plan
 	Sample  Kind = "sample"  // rollout.Sample, by the robot
+	Command Kind = "command" // control.Command, by role plan
+	Receipt Kind = "receipt" // control.Receipt, by the robot
 )
 
 // maxBody holds the largest body size of each kind, in bytes.
 var maxBody = map[Kind]int{
 	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Health: 512 - 161,
 	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256, Sample: 320,
+	Command: 256, Receipt: 3 << 10,
 }
 
 // MaxBytes returns the largest size of an encoded envelope of kind k, or zero for an unknown kind.
@@ -71,7 +74,7 @@ func MaxBytes(k Kind) int {
 // kinds that a single robot signs, and MaxSignatures for all others. Without the lower limit, a
 // node that forwards a robot's report could inflate it with irrelevant signatures.
 func maxSignatures(k Kind) int {
-	if k == Health || k == Armed || k == Ack || k == Sample {
+	if k == Health || k == Armed || k == Ack || k == Sample || k == Receipt {
 		return 1
 	}
 	return MaxSignatures

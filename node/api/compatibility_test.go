@@ -44,6 +44,7 @@ func TestKeys(t *testing.T) {
 		audit.Schema: audit.Page{}, "POST /v1/audit": audit.Request{},
 		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},
 		node.ReplacementSchema: node.Replacement{}, "POST /v1/nodes/{id}/replace": node.ReplaceRequest{},
+		node.ProgramTicketSchema: node.ProgramTicket{}, node.ProgramResultSchema: node.ProgramResult{}, "POST /v1/nodes/{id}/program/ticket": ticketRequest{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},
 		"POST /v1/conditions": node.ConditionsRequest{}, "POST /v1/gate": node.GateRequest{}, "POST /v1/invites": node.InviteRequest{}, "POST /v1/packs": packRequest{},
 	} {

@@ -725,7 +725,7 @@ paths:
     post:
       operationId: setProgram
       tags: [machine]
-      summary: Stop or start the program
+      summary: Stop, start or restart the program
       description: A stopped program stays stopped until it is started or the machine reboots.
       requestBody:
         required: true
@@ -1011,6 +1011,66 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/Halting'
+        default:
+          $ref: '#/components/responses/Problem'
+  /v1/nodes/{id}/program/ticket:
+    post:
+      operationId: programTicket
+      tags: [swarm]
+      summary: Request the ticket for a remote restart, stop or start
+      description: The ticket is valid for one command, for a few seconds. Only on an operator's node.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/TicketRequest'
+            example:
+              component: app
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ProgramTicket'
+        default:
+          $ref: '#/components/responses/Problem'
+  /v1/nodes/{id}/program:
+    post:
+      operationId: controlProgram
+      tags: [swarm]
+      summary: Restart, stop or start a robot's program
+      description: Responds when the program has exited, or runs and passes its probes. `outcome` shows a refusal or a failure on the robot. Only on an operator's node.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+      requestBody:
+        description: A signed `control.Command` in its envelope, with a fresh ticket.
+        content:
+          application/octet-stream:
+            schema:
+              type: string
+              contentMediaType: application/octet-stream
+        required: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ProgramResult'
         default:
           $ref: '#/components/responses/Problem'
   /v1/publish:
@@ -2751,7 +2811,7 @@ components:
           description: suggested next step; may be empty
     ProgramRequest:
       type: object
-      description: A ProgramRequest stops or starts a component's program. A program that is a systemd unit can also be stopped and started with systemctl.
+      description: A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit can also be stopped and started with systemctl.
       additionalProperties: false
       properties:
         component:
@@ -2759,7 +2819,42 @@ components:
           description: may be empty if there is only one component
         action:
           type: string
-          description: '"stop" or "start"'
+          description: '"stop", "start" or "restart"'
+    ProgramResult:
+      type: object
+      description: A ProgramResult is the result of a remote restart, stop or start.
+      required: [schema, node, component, action, outcome, text, next]
+      properties:
+        schema:
+          type: string
+          const: starling.program-result/v1
+        node:
+          type: string
+        component:
+          type: string
+        action:
+          type: string
+          description: restart, stop or start
+        outcome:
+          type: string
+          description: done, refused or failed
+        text:
+          type: string
+        next:
+          type: string
+          description: suggested next step; may be empty
+    ProgramTicket:
+      type: object
+      description: A ProgramTicket lets an operator send one command to a robot within the next few seconds.
+      required: [schema, component, ticket]
+      properties:
+        schema:
+          type: string
+          const: starling.program-ticket/v1
+        component:
+          type: string
+        ticket:
+          type: string
     Quorum:
       type: object
       description: Quorum lists the voters, and reports whether this node can reach enough of them.
@@ -3496,6 +3591,14 @@ components:
         floor:
           type: integer
           format: int64
+    TicketRequest:
+      type: object
+      description: A TicketRequest requests the ticket for a remote restart, stop or start.
+      additionalProperties: false
+      properties:
+        component:
+          type: string
+          description: may be empty if the robot has only one component
     Transfer:
       type: object
       description: Transfer describes the limits and rates of this machine's image transfers. Rates are in bytes per second, and a limit of 0 means no limit. Each limit is the lower of the configured limit and the limit in the current rollout's plan. `only_when` lists the configured conditions only.

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
@@ -97,6 +98,10 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	c.must(r01, "POST /v1/rollback", "")
 	c.must(op, "POST /v1/nodes/r01/retry", "")
 	c.must(r01, "POST /v1/program", "")
+	c.must(op, "POST /v1/nodes/r01/program/ticket", "")
+	late, err := (&control.Command{Action: control.Start, Component: "app"}).Seal("orchard-3")
+	require.NoError(t, err)
+	c.must(op, "POST /v1/nodes/r01/program", string(late.Sign(l.operator).Encode()))
 	third, _ := l.star("1.2", 3, true)
 	c.must(op, "POST /v1/import", fmt.Sprintf(`{"path": %q}`, third))
 	c.must(op, "POST /v1/releases/app/1.2/rm", "")

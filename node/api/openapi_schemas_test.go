@@ -41,6 +41,7 @@ var documents = map[string]string{
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema,
 	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1",
+	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,
 	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
 }
 

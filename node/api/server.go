@@ -18,6 +18,7 @@
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
+//	POST /v1/nodes/{id}/program/ticket; POST /v1/nodes/{id}/program (signed, binary)
 //	POST /v1/logs /v1/preserve                                 (read-only, but may return secrets)
 //
 // Any process that can open the socket may send GET requests. A request that changes the swarm
@@ -188,6 +189,8 @@ func (s *Server) routes() {
 	post("/v1/nodes/{id}/revoke", s.postRevoke)
 	post("/v1/nodes/{id}/replace", withJSON(s.postReplace))
 	post("/v1/nodes/{id}/retry", withJSON(s.postRetry))
+	post("/v1/nodes/{id}/program/ticket", withJSON(s.postProgramTicket))
+	post("/v1/nodes/{id}/program", withBytes(int64(envelope.MaxBytes(envelope.Command)), s.postProgramCommand))
 	post("/v1/begin", withJSON(s.postBegin))
 	post("/v1/gate", withJSON(s.postGate))
 	post("/v1/reach", withJSON(s.postReach))

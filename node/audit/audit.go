@@ -56,6 +56,7 @@ const (
 	Report   Kind = 16 // a later health report that differs from the previous one
 	Presence Kind = 17 // a Contact; the name is "INDEX"
 	Decision Kind = 18 // a rollout.Decision that a voter has applied, named by its pointer
+	Receipt  Kind = 19 // an envelope with a control.Receipt; the name is "INDEX"; it supersedes nothing
 )
 
 // A Record is one event in the audit log.

@@ -41,6 +41,8 @@ type Sheet struct {
 	Components []Component `json:"components"`
 	Frozen     *Frozen     `json:"frozen,omitempty"`
 	Afterwards []Line      `json:"afterwards"`
+	// Commands lists the remote restarts, stops and starts up to ten minutes after the queried time.
+	Commands []Line `json:"commands,omitempty"`
 	// Recorders starts with the primary recorder, whose records and clock the sheet uses.
 	Recorders []Recorder `json:"recorders"`
 	// Notes lists the uncertainties and caveats that a reader needs to interpret the sheet.
@@ -120,6 +122,7 @@ func (f *File) Sheet() (*Sheet, error) {
 	}
 	rank(accounts, s.At)
 	s.fill(accounts)
+	s.Commands = remoteCommands(accounts, &s.Robot, s.At)
 	for _, h := range accounts {
 		s.addRecorder(h, accounts[0])
 	}

@@ -68,6 +68,11 @@ func (s *Sheet) Text() string {
 	for i := range s.Components {
 		p.component(&s.Components[i])
 	}
+	if len(s.Commands) > 0 {
+		p.printf("")
+		p.printf("Remote commands:")
+		p.lines(s.Commands)
+	}
 	if len(s.Afterwards) > 0 {
 		p.printf("")
 		p.printf("Events in the next ten minutes:")

@@ -279,6 +279,9 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	if r.env.Config != nil && r.env.Config.Testing(r.cfg.Name) {
 		return update.Refused{Op: a.Op, Reason: errConfigOnTrial.Error(), Turn: true}
 	}
+	if r.remote.busy.Load() || r.remote.quiesced.Load() {
+		return update.Refused{Op: a.Op, Reason: errRemoteCommand.Error(), Turn: true}
+	}
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {
 			return update.Refused{Op: a.Op, Reason: err.Error()}

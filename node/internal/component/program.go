@@ -31,14 +31,13 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 		return err
 	}
 	r.note("payload-stopped", r.cfg.Name+" is "+reason)
-	tick := time.NewTicker(stopPollInterval)
-	defer tick.Stop()
-	for r.Status().Up {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%s has not stopped yet: %w", r.cfg.Name, ctx.Err())
-		}
+	return r.awaitStopped(ctx, unsaved)
+}
+
+// awaitStopped waits for a requested stop. unsaved is the error of saving its marker.
+func (r *Runner) awaitStopped(ctx context.Context, unsaved error) error {
+	if err := poll(ctx, func() bool { return !r.Status().Up }); err != nil {
+		return fmt.Errorf("%s has not stopped yet: %w", r.cfg.Name, err)
 	}
 	if err := r.stopErr.Load(); err != nil {
 		return fmt.Errorf("%s is still running: %w", r.cfg.Name, *err)

@@ -111,4 +111,7 @@ func (p *programHistory) state(now time.Time, s *update.Status, busy bool) (memb
 	return member.ProgramRunning, ""
 }
 
-func isManualStop(reason string) bool { return strings.HasPrefix(reason, install.ByHand) }
+// isManualStop reports whether a person has stopped the program, at the robot or remotely.
+func isManualStop(reason string) bool {
+	return strings.HasPrefix(reason, install.ByHand) || isRemoteStop(reason)
+}

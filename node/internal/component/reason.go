@@ -93,6 +93,10 @@ func (m *reasonMemory) observe(e update.Event) {
 		cause = e.Reason
 	case update.PayloadStopped:
 		cause = e.Reason
+	case update.StopAsked:
+		cause = e.Reason
+	case update.Restarted:
+		cause = e.Stopped
 	case update.Unwanted:
 		cause = e.Reason
 	case update.Back:

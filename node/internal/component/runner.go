@@ -39,6 +39,7 @@ type Runner struct {
 	verifiedAt time.Time                    // when repair last verified the image; owned by the start in progress
 	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.
 	stopErr atomic.Pointer[error]
+	remote  remoteState
 	// events receives from running actions, reconcile and the API. It is unbuffered, and senders
 	// give up when their context ends.
 	events       chan update.Event
@@ -197,7 +198,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 	r.loadReason()
 	close(r.ready)
 	r.step(ctx, g, r.Lock().Event())
-	r.step(ctx, g, r.applyStopMarker(found).Event(r.recordLost || had && isBlank(r.u.Record())))
+	r.step(ctx, g, r.applyRemoteMarker(r.applyStopMarker(found)).Event(r.recordLost || had && isBlank(r.u.Record())))
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	bye, turns, served := r.shutdown, r.externalChanges(), true
@@ -207,6 +208,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 			began = nil
 		}
 		r.startProbes(ctx, g)
+		r.endRemoteStop(ctx, g)
 		timer.Reset(r.nextWakeup())
 		var e update.Event
 		select {
@@ -270,6 +272,9 @@ func (r *Runner) nextWakeup() time.Duration {
 // step feeds an event to the state machine and executes the resulting actions in order. A Save
 // action comes first, and reaches the disk before the next action starts.
 func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
+	if d, ok := e.(decision); ok {
+		e = d.decide()
+	}
 	switch e.(type) {
 	case update.Activated, update.ActivateFailed, update.Stopped:
 		r.busy = false

@@ -14,17 +14,18 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A ProgramRequest stops or starts a component's program. A program that is a systemd unit can also
-// be stopped and started with systemctl.
+// A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit
+// can also be stopped and started with systemctl.
 type ProgramRequest struct {
 	Component string `json:"component"` // may be empty if there is only one component
-	Action    string `json:"action"`    // "stop" or "start"
+	Action    string `json:"action"`    // "stop", "start" or "restart"
 }
 
 // SetProgram stops or starts a component's program. A stop returns when all of the program's
 // processes have exited. A start returns as soon as the program is starting. A stopped program
 // stays stopped until it is started or the machine reboots, even if this process restarts. A stop
-// also ends the program of a former component with that name.
+// also ends the program of a former component with that name. The action "restart" returns when the
+// program runs again and passes its probes. No action waits for the update lock.
 func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
 	if q.Action == "stop" {
 		if found, err := ps.stopFormer(ctx, q.Component); err != nil {
@@ -53,13 +54,25 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 		err = r.Stop(ctx, len(ps.Components) == 1)
 	case "start":
 		err = r.Start(ctx)
+	case "restart":
+		err = restart(ctx, r)
 	default:
-		err = fmt.Errorf(`%w: unknown action %q: expected "stop" or "start"`, model.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "stop", "start" or "restart"`, model.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return ps.viewOf(r)
+}
+
+func restart(ctx context.Context, r *component.Runner) error {
+	if s := r.Status(); s.Program == member.ProgramStopped { // another person may be working on the robot
+		return fmt.Errorf("%w: %s cannot be restarted, because it is %s", model.ErrRequest, r.Name(), s.ProgramCause)
+	}
+	if err := r.Restart(ctx); err != nil {
+		return err
+	}
+	return r.AwaitRunning(ctx)
 }
 
 // Gate returns the state of a component's update lock. The name may be empty if there is only one

@@ -46,11 +46,12 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// An event is a view, a health report or a decision, with its arrival time.
+// An event is a view, a health report, a receipt or a decision, with its arrival time.
 type event struct {
 	at       time.Time
 	view     *verified.View
 	health   *member.Health
+	receipt  *receipt
 	decision order.Pointer
 	data     []byte
 }
@@ -189,6 +190,8 @@ func (r *Recorder) process(e event) {
 	switch {
 	case e.health != nil:
 		r.report(e)
+	case e.receipt != nil:
+		r.recordReceipt(e)
 	case e.data != nil:
 		r.recordDecision(e)
 	default: // only Run queues views, so they arrive in order

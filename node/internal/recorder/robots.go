@@ -17,12 +17,18 @@ const reportBurst, reportEvery = 128, 5 * time.Minute
 
 // A robot is the recorded state of one robot.
 type robot struct {
-	boot       uint64 // boot number of its latest report
-	key        envelope.Key
-	reports    []member.Health // the latest recorded report for each component
-	lastSeen   time.Time       // time of its last report; zero while it is silent
-	refilledAt time.Time       // when its rate limit allows a full burst again
-	thinned    bool
+	boot     uint64 // boot number of its latest report
+	key      envelope.Key
+	reports  []member.Health // the latest recorded report for each component
+	lastSeen time.Time       // time of its last report; zero while it is silent
+	limiter                  // for its reports and its presence
+	thinned  bool
+	receipts receiptLog
+}
+
+// A limiter applies the rate limit to one kind of records of one robot.
+type limiter struct {
+	refilledAt time.Time // when a full burst is allowed again
 }
 
 func reportName(h *member.Health) string { return strconv.Itoa(int(h.Robot)) + "/" + h.Component }
@@ -99,7 +105,7 @@ func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {
 }
 
 // allow reports whether the rate limit permits another record, and counts the record if so.
-func (b *robot) allow(now time.Time) bool {
+func (b *limiter) allow(now time.Time) bool {
 	switch owed := b.refilledAt.Sub(now); {
 	case owed < 0 || owed > 2*reportBurst*reportEvery: // the second case means that the clock was set back
 		b.refilledAt = now

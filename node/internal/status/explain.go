@@ -243,7 +243,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
 		explainAs(x, "failed", logsHint(w.ID), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
-	case strings.HasPrefix(rep.Reason, install.ByHand):
+	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
 		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, rep.Release, because)

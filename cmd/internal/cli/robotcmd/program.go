@@ -2,59 +2,141 @@ package robotcmd
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/control"
+	"github.com/starling-swarm/starling/node/operator"
 )
+
+// programArguments explains the argument of the subcommands.
+const programArguments = `
+
+On an operator's laptop, name the robot. The robot refuses while its update lock
+is locked, and if a person at the robot has stopped the program. On the robot
+itself, name the component if there are several. The update lock does not apply
+there.`
 
 // NewProgram returns "starling program".
 func NewProgram(c *cli.Env) *cobra.Command {
-	return cli.Group("program", "Stop or start this robot's program, such as for maintenance",
-		programAction(c, "stop", "Stop the program until you start it or the robot reboots",
-			`Stop this robot's program, and wait until all its processes have exited. The
+	return cli.Group("program", "Restart, stop or start a robot's program",
+		programAction(c, control.Restart, "Restart the program, for example if it hangs",
+			`Restart a robot's program, and wait until it runs and passes its probes. The
+restart does not count as a crash. It is refused during an update's trial, and
+if the program is stopped.`),
+		programAction(c, control.Stop, "Stop the program until you start it or the robot reboots",
+			`Stop a robot's program, and wait until all its processes have exited. The
 program stays stopped until you run "starling program start" or the robot
 reboots. Neither an update nor a restart of the node starts it. The robot
-reports to the swarm that the program was stopped manually.
+reports to the swarm that the program was stopped.
 
-If a systemd unit runs the program, "systemctl stop" and "systemctl start" have
-the same effect.`),
-		programAction(c, "start", "Start the program after it was stopped",
-			`Start this robot's program after "starling program stop". A different release
-may start, because the robot may have rolled back while the program was stopped.`))
+If a systemd unit runs the program, "systemctl stop" and "systemctl start" on
+the robot have the same effect.`),
+		programAction(c, control.Start, "Start the program after it was stopped",
+			`Start a robot's program after "starling program stop". A different release may
+start, because the robot may have rolled back while the program was stopped.`))
 }
 
-func programAction(c *cli.Env, action, short, long string) *cobra.Command {
-	return &cobra.Command{
-		Use:   action + " [COMPONENT]",
-		Short: short,
-		Long:  long,
-		Example: "  starling program " + action + "\n  starling program " + action + " arm\n" +
-			"  starling program " + action + " --addr unix:/var/lib/starling/api.sock",
-		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			q := node.ProgramRequest{Action: action}
-			if len(args) == 1 {
-				q.Component = args[0]
+func programAction(c *cli.Env, action control.Action, short, long string) *cobra.Command {
+	var component string
+	cmd := &cobra.Command{
+		Use:         string(action) + " [ROBOT|COMPONENT]",
+		Short:       short,
+		Long:        long + programArguments,
+		Example:     fmt.Sprintf("  starling program %[1]s r07\n  starling program %[1]s r07 --component arm\n  sudo starling program %[1]s", action),
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: cli.Endless, // the robot limits its hooks and its wait for the probes
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
+			ctx := cmd.Context()
+			// A local stop must work even if the status fails. It reports an unreachable node itself.
+			s, err := cl.Status(ctx)
+			if err != nil {
+				s = &node.Status{}
 			}
-			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*node.ComponentView, error) {
-				return cl.SetProgram(ctx, q)
-			}, func(out *node.ComponentView) {
-				switch {
-				case action == "stop":
-					c.Print("%s is stopped: all its processes have exited", out.Name)
-					if out.Phase != "" { // a former component has no phase and cannot be started
-						c.Hint("starling program start %s", out.Name)
-					}
-				case out.Running == nil:
-					c.Print("%s is allowed to run, but no release is installed yet", out.Name)
-				default:
-					c.Print("starting %s %s", out.Name, out.Running)
-					c.Hint("starling status")
-				}
-			})
-		},
+			robot, component, err := programTarget(s, args, component)
+			if err != nil {
+				return err
+			}
+			if robot != "" {
+				return controlRemotely(ctx, c, cl, operator.ProgramRequest{Robot: robot, Component: component, Action: action})
+			}
+			out, err := cl.SetProgram(ctx, node.ProgramRequest{Action: string(action), Component: component})
+			if p := api.ProblemOf(err); p != nil && p.Next == "" && strings.Contains(p.Reason, "no component") {
+				p.Next = otherRobotHint
+				return p
+			} else if err != nil {
+				return err
+			}
+			return c.Result(out, func() { printProgram(c, action, out) })
+		}),
+	}
+	cmd.Flags().StringVar(&component, "component", "", "the component, if the robot has several")
+	return cmd
+}
+
+// programTarget interprets the argument and the flag --component. The robot is empty for this machine.
+// Only the kind of node determines the argument's meaning, so that a mistyped name never selects
+// another machine: a laptop has no components, and a robot cannot control other robots.
+func programTarget(s *node.Status, args []string, component string) (member.ID, string, error) {
+	laptop := s.Self.Role == member.Operator.String() && len(s.Here) == 0
+	switch {
+	case laptop && (len(args) == 0 || args[0] == ""):
+		return "", "", problem.New(api.Usage, "name a robot; to list the robots, run: starling node ls", "no robot is specified, and this machine runs no program")
+	case laptop:
+		return member.ID(args[0]), component, nil
+	case len(args) == 0:
+		return "", component, nil
+	}
+	isComponent := slices.ContainsFunc(s.Here, func(v node.ComponentView) bool { return v.Name == args[0] })
+	switch {
+	case args[0] == string(s.Self.ID) && (component != "" || !isComponent): // the status of a remote stop suggests this form
+		return "", component, nil
+	case component != "":
+		return "", "", problem.New(api.Usage, otherRobotHint, "%q is not the name of this machine", args[0])
+	}
+	return "", args[0], nil
+}
+
+const otherRobotHint = "to control another robot, run the command on an operator's laptop"
+
+func controlRemotely(ctx context.Context, c *cli.Env, cl *api.Client, q operator.ProgramRequest) error {
+	v := c.NewOperator(cl)
+	if err := v.Refresh(ctx); err != nil {
+		return err
+	}
+	result, err := v.ControlProgram(ctx, q)
+	if err != nil {
+		return problem.OlderAgent(err, "/v1/nodes/"+string(q.Robot)+"/program/ticket")
+	}
+	return c.Result(result, func() {
+		c.Print("%s", result.Text)
+		if result.Next != "" {
+			c.Hint("%s", result.Next)
+		}
+	})
+}
+
+func printProgram(c *cli.Env, action control.Action, out *node.ComponentView) {
+	switch {
+	case action == control.Stop:
+		c.Print("%s is stopped: all its processes have exited", out.Name)
+		if out.Phase != "" { // a former component has no phase and cannot be started
+			c.Hint("starling program start %s", out.Name)
+		}
+	case action == control.Restart:
+		c.Print("restarted %s %s, and it is running", out.Name, out.Running)
+	case out.Running == nil:
+		c.Print("%s is allowed to run, but no release is installed yet", out.Name)
+	default:
+		c.Print("starting %s %s", out.Name, out.Running)
+		c.Hint("starling status")
 	}
 }

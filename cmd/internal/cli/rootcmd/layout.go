@@ -37,7 +37,7 @@ var subcommandOrder = map[string]string{
 	"node":      "ls show label retry reach replace revoke",
 	"alerts":    "test prometheus-rules",
 	"audit":     "export verify",
-	"program":   "stop start",
+	"program":   "restart stop start",
 	"lock":      "show hold permit release",
 	"condition": "show set",
 	"store":     "ls verify gc",

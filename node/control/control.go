@@ -1,0 +1,129 @@
+// Package control defines the signed documents with which an operator restarts, stops or starts the
+// program of one robot.
+//
+// A Command names a ticket that the robot has just issued. The ticket is valid once, for a few
+// seconds on the robot's monotonic clock, so a command that is replayed or delayed has no effect. The
+// robot responds with Receipts, which go into the audit log.
+package control
+
+import (
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+const (
+	format = 1
+	// maxText bounds the texts of a Receipt, in bytes.
+	maxText = 512
+)
+
+// An Action is what a Command does to a program.
+type Action string
+
+// The actions.
+const (
+	Restart Action = "restart"
+	Stop    Action = "stop"
+	Start   Action = "start"
+)
+
+// A Command is an operator's request to one robot. A key of the role plan signs it.
+type Command struct {
+	Action    Action       `cbor:"0,keyasint"`
+	Robot     envelope.Key `cbor:"1,keyasint"` // the robot's node key
+	Component string       `cbor:"2,keyasint"`
+	Ticket    string       `cbor:"3,keyasint"`
+	// Created is the operator's time in Unix seconds. It is only for the audit; robots ignore it.
+	Created int64 `cbor:"4,keyasint"`
+}
+
+func (c *Command) check() error {
+	if c.Action != Restart && c.Action != Stop && c.Action != Start {
+		return fmt.Errorf(`unknown action %q: expected "restart", "stop" or "start"`, c.Action)
+	}
+	if !manifest.ValidName(c.Component) {
+		return fmt.Errorf("%q is not a valid component name", c.Component)
+	}
+	return envelope.Fits(envelope.Command, c)
+}
+
+// Seal returns c in an unsigned envelope that is valid only in the given swarm.
+func (c *Command) Seal(swarm string) (*envelope.Envelope, error) {
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	return envelope.New(envelope.Command, format, envelope.SwarmScope(swarm), c), nil
+}
+
+// OpenCommand verifies a command against the keys of the role plan. The caller must check its robot
+// and its ticket.
+func OpenCommand(data []byte, swarm string, plan envelope.Keys) (*Command, *envelope.Envelope, error) {
+	var c Command
+	e, err := open(data, envelope.Command, swarm, plan, &c)
+	if err == nil {
+		err = c.check()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return &c, e, nil
+}
+
+// An Outcome is the result of a Command.
+type Outcome string
+
+// The outcomes. Each but Pending is final.
+const (
+	Pending Outcome = "pending" // the robot has received the command and is processing it
+	Done    Outcome = "done"    // the program is in the requested state
+	Refused Outcome = "refused" // the robot has left the program alone
+	Failed  Outcome = "failed"  // the program has not reached the requested state
+)
+
+// A Receipt is a robot's statement about a Command. The robot signs one when it receives the command,
+// and one with the result.
+type Receipt struct {
+	Command []byte  `cbor:"0,keyasint"` // the signed command
+	Outcome Outcome `cbor:"1,keyasint"`
+	Text    string  `cbor:"2,keyasint"` // a sentence that describes the outcome
+	Next    string  `cbor:"3,keyasint"` // suggested next step; may be empty
+}
+
+// Seal returns r in an unsigned envelope. It shortens long texts. r.Command must have passed
+// OpenCommand.
+func (r Receipt) Seal(swarm string) *envelope.Envelope {
+	r.sanitize()
+	return envelope.New(envelope.Receipt, format, envelope.SwarmScope(swarm), r)
+}
+
+func (r *Receipt) sanitize() {
+	r.Text, r.Next = human.OneLine(r.Text, maxText), human.OneLine(r.Next, maxText)
+}
+
+// OpenReceipt verifies the receipt of a robot, and makes its texts safe to print. The caller must
+// verify the command in it.
+func OpenReceipt(data []byte, swarm string, robot envelope.Key) (*Receipt, error) {
+	var r Receipt
+	if _, err := open(data, envelope.Receipt, swarm, envelope.Only(robot), &r); err != nil {
+		return nil, err
+	}
+	if r.Outcome != Pending && r.Outcome != Done && r.Outcome != Refused && r.Outcome != Failed {
+		return nil, fmt.Errorf("unknown outcome %.32q", r.Outcome)
+	}
+	r.sanitize()
+	return &r, nil
+}
+
+func open(data []byte, kind envelope.Kind, swarm string, keys envelope.Keys, body any) (*envelope.Envelope, error) {
+	e, err := envelope.Decode(data, kind)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.Verify(envelope.SwarmScope(swarm), keys); err != nil {
+		return nil, err
+	}
+	return e, e.Open(format, body)
+}

@@ -1,0 +1,62 @@
+package control
+
+import (
+	"crypto/ed25519"
+	"encoding/hex"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+)
+
+var (
+	key    = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	public = envelope.KeyOf(key)
+)
+
+func TestFormat1(t *testing.T) {
+	e, err := (&Command{Action: Stop, Component: "app", Ticket: "T", Created: 7}).Seal("orchard")
+	require.NoError(t, err)
+	require.Equal(t, "a5006473746f70015820"+strings.Repeat("00", 32)+"02636170700361540407", hex.EncodeToString(e.Body))
+	e = Receipt{Command: []byte{9}, Outcome: Done, Text: "a", Next: "b"}.Seal("orchard")
+	require.Equal(t, "a40041090164646f6e65026161036162", hex.EncodeToString(e.Body))
+}
+
+func TestInvalidCommandsAreNotSealed(t *testing.T) {
+	for _, c := range []Command{{Action: "reboot", Component: "app"}, {Action: Stop}, {Action: Stop, Component: "app", Ticket: strings.Repeat("T", 256)}} {
+		_, err := c.Seal("orchard")
+		require.Error(t, err)
+	}
+}
+
+func TestTheLargestReceiptFits(t *testing.T) {
+	long := strings.Repeat("\x1b", 4<<10)
+	e := Receipt{Command: make([]byte, envelope.MaxBytes(envelope.Command)), Outcome: Refused, Text: long, Next: long}.Seal("orchard")
+	r, err := OpenReceipt(e.Sign(key).Encode(), "orchard", public)
+	require.NoError(t, err)
+	require.NotContains(t, r.Text+r.Next, "\x1b")
+}
+
+// The fuzzer supplies bodies, because it cannot produce signatures.
+func FuzzOpen(f *testing.F) {
+	e, err := (&Command{Action: Restart, Component: "app", Created: math.MaxInt64}).Seal("orchard")
+	require.NoError(f, err)
+	f.Add(e.Body)
+	f.Add(Receipt{Outcome: Done}.Seal("orchard").Body)
+	f.Fuzz(func(t *testing.T, body []byte) {
+		sign := func(k envelope.Kind) []byte {
+			return (&envelope.Envelope{Envelope: envelope.Format, Kind: k, Format: format, Scope: envelope.SwarmScope("orchard"), Body: body}).Sign(key).Encode()
+		}
+		if c, _, err := OpenCommand(sign(envelope.Command), "orchard", envelope.Only(public)); err == nil {
+			again, err := c.Seal("orchard")
+			require.NoError(t, err)
+			require.Equal(t, body, again.Body)
+		}
+		if r, err := OpenReceipt(sign(envelope.Receipt), "orchard", public); err == nil {
+			require.LessOrEqual(t, len(r.Text), maxText)
+		}
+	})
+}

@@ -1,0 +1,41 @@
+// Package remote restarts, stops and starts a robot's program on an operator's signed command. Client
+// is the operator's side, Server is the robot's side, and Auditor records the robots' receipts.
+//
+// A command takes three kinds of requests: one for a ticket, one with the signed command, and
+// repeated ones for the result, because hooks and a stop can outlast the timeout of a request.
+package remote
+
+const (
+	protocol        = "/starling/program/1"
+	receiptProtocol = "/starling/program-receipt/1"
+	format          = 1
+	maxMessageBytes = 8 << 10
+	maxRefusalBytes = 1 << 10
+
+	operatorsOnly = "only an operator's node may control the program of another machine"
+)
+
+// A step is the kind of a request.
+type step uint8
+
+const (
+	stepTicket  step = iota + 1 // with Component
+	stepCommand                 // with Command
+	stepResult                  // with Ticket
+)
+
+type request struct {
+	Format    uint   `cbor:"0,keyasint"`
+	Step      step   `cbor:"1,keyasint"`
+	Component string `cbor:"2,keyasint"` // empty selects the only component
+	Command   []byte `cbor:"3,keyasint"` // a signed control.Command
+	Ticket    string `cbor:"4,keyasint"`
+}
+
+type response struct {
+	Format    uint   `cbor:"0,keyasint"`
+	Refusal   string `cbor:"1,keyasint"` // why the request was ignored
+	Component string `cbor:"2,keyasint"`
+	Ticket    string `cbor:"3,keyasint"`
+	Receipt   []byte `cbor:"4,keyasint"` // the newest signed control.Receipt
+}

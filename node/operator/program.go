@@ -1,0 +1,73 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/control"
+)
+
+// A ProgramRequest describes a remote restart, stop or start.
+type ProgramRequest struct {
+	Robot     member.ID
+	Component string // may be empty if the robot has only one component
+	Action    control.Action
+}
+
+// ControlProgram restarts, stops or starts the program of one robot. It needs no quorum. It returns
+// when the program has exited, or when it runs and passes its probes. If the robot refuses or the
+// program fails, the error is an *api.Problem with the reason.
+func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.ProgramResult, error) {
+	robot := v.Roster.ByID(q.Robot)
+	if robot == nil {
+		return nil, v.unknownRobot(q.Robot)
+	}
+	key, err := v.signer() // first, because a ticket expires during a passphrase prompt
+	if err != nil {
+		return nil, err
+	}
+	ticket, err := v.Client.ProgramTicket(ctx, q.Robot, q.Component)
+	if err != nil {
+		return nil, err
+	}
+	command := control.Command{Action: q.Action, Robot: robot.Key, Component: ticket.Component, Ticket: ticket.Ticket, Created: time.Now().Unix()}
+	sealed, err := command.Seal(v.Status.Swarm)
+	if err != nil {
+		return nil, problem(api.Usage, "", "nothing was changed: %v", err)
+	}
+	signed, err := signEnvelope(sealed, key)
+	if err != nil {
+		return nil, err
+	}
+	result, err := v.Client.ControlProgram(ctx, q.Robot, signed)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, ended(ctx, "stopped waiting; %s may still carry out the %s of %s", q.Robot, q.Action, command.Component)
+	case err != nil:
+		return nil, err
+	case result.Outcome == control.Refused:
+		return nil, problem(api.Refused, result.Next, "%s", result.Text)
+	case result.Outcome != control.Done:
+		return nil, problem(api.Failed, result.Next, "%s", result.Text)
+	}
+	return result, nil
+}
+
+func (v *Operator) unknownRobot(id member.ID) error {
+	var names []string
+	for _, m := range v.Roster.Members {
+		if !m.Revoked && m.Role == member.Robot {
+			names = append(names, string(m.ID))
+		}
+	}
+	text := fmt.Sprintf("swarm %s has no robot %q", v.Status.Swarm, id)
+	if near := human.Nearest(string(id), names); near != "" {
+		text += "; did you mean " + near + "?"
+	}
+	return problem(api.Usage, "starling node ls", "%s", text)
+}
