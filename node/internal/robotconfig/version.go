@@ -25,6 +25,8 @@ type values struct {
 	plain   map[string]string
 	secrets []string // the names in plain that are secrets, sorted
 	digest  string   // see digestOf
+
+	explained []fleetconfig.Variable // for display
 }
 
 // of returns the values of a component. It never returns nil.
@@ -44,7 +46,7 @@ func resolve(doc *fleetconfig.Document, robot fleetconfig.Robot, key ed25519.Pri
 		if err != nil {
 			return nil, err
 		}
-		x := &values{entries: entries, plain: map[string]string{}}
+		x := &values{entries: entries, plain: map[string]string{}, explained: doc.Explain(robot, component)}
 		for _, name := range slices.Sorted(maps.Keys(entries)) {
 			e := entries[name]
 			if e.Secret == nil {
