@@ -221,6 +221,30 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
           next: "Run the starling rollback command that starling status suggests, or ship a newer release."
+      - alert: StarlingSecretsExposed
+        expr: max by (swarm, member, name) (starling_condition{code="secrets_exposed"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot that was revoked or replaced has received secrets that are still in use."
+          next: "Change each secret at the service that accepts it. Then run starling secret set NAME and starling config apply."
+      - alert: StarlingSecretsUnsealed
+        expr: max by (swarm, member, name) (starling_condition{code="secrets_unsealed"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot lacks secrets, because it joined or got other labels after they were sealed."
+          next: "Run starling config apply on the operator's laptop."
+      - alert: StarlingSettingsOutdated
+        expr: max by (swarm, member, name) (starling_condition{code="settings_outdated"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: info}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot's name or labels have changed, and it still has the settings for the earlier ones."
+          next: "Run starling config apply on the operator's laptop."
+      - alert: StarlingSettingsUnchecked
+        expr: max by (swarm, member, name) (starling_condition{code="settings_unchecked"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The operator's node cannot read the active settings, so it cannot tell which secrets need attention."
+          next: "Switch on a robot or the laptop that applied the settings."
       - alert: StarlingFormerComponent
         expr: max by (swarm, member, name) (starling_condition{code="former_component"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -233,6 +257,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot still runs the program of a component that was removed or reconfigured."
           next: "On that robot, restore the component, or run starling program stop NAME."
+      - alert: StarlingWindowUnusable
+        expr: max by (swarm, member, name) (starling_condition{code="window_unusable"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot does not activate a release, because it cannot trust its clock, or because its update window and the plan's never overlap."
+          next: "starling rollout explain ROBOT shows the cause. Correct the robot's clock, or one of the windows."
       - alert: StarlingNoInodes
         expr: max by (swarm, member, name) (starling_condition{code="no_inodes"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

@@ -269,6 +269,30 @@ var Conditions = []Condition{
 		find:   findAbandonedRelease,
 	},
 	{
+		Code: "secrets_exposed", Rule: "trust", Severity: Warning, scope: wholeSwarm,
+		Cause:  "A robot that was revoked or replaced has received secrets that are still in use.",
+		Remedy: "Change each secret at the service that accepts it. Then run `starling secret set NAME` and `starling config apply`.",
+		warn:   warnExposedSecrets,
+	},
+	{
+		Code: "secrets_unsealed", Rule: "trust", Severity: Warning, For: linger, scope: wholeSwarm,
+		Cause:  "A robot lacks secrets, because it joined or got other labels after they were sealed.",
+		Remedy: "Run `starling config apply` on the operator's laptop.",
+		warn:   warnUnsealedSecrets,
+	},
+	{
+		Code: "settings_outdated", Rule: "node", Severity: Info, For: linger, scope: wholeSwarm,
+		Cause:  "A robot's name or labels have changed, and it still has the settings for the earlier ones.",
+		Remedy: "Run `starling config apply` on the operator's laptop.",
+		warn:   warnOutdatedSettings,
+	},
+	{
+		Code: "settings_unchecked", Rule: "node", Severity: Warning, For: linger,
+		Cause:  "The operator's node cannot read the active settings, so it cannot tell which secrets need attention.",
+		Remedy: "Switch on a robot or the laptop that applied the settings.",
+		warn:   warnUnreadSettings,
+	},
+	{
 		Code: "former_component", Rule: "node", Severity: Warning, For: settle,
 		Cause:  "A program is still running although its component was removed from `robot.yaml`, or its driver or directory was changed.",
 		Remedy: "Restore the component, or run `starling program stop NAME`.",

@@ -53,6 +53,8 @@ type Snapshot struct {
 	// Concurrent has one view for each other open rollout, as if the order named that rollout.
 	Concurrent []*verified.View
 	PlanLimits *model.PlanTransfer
+	// Config is nil without an active fleet configuration, and on other nodes than operators'.
+	Config *model.ConfigReview
 
 	HasComponents bool
 	Gates         map[string]install.GateState // by component

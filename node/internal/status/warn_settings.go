@@ -1,0 +1,84 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// applyHint returns the next step for a warning that a new version of the settings ends.
+func (c *localCheck) applyHint(hint string) string {
+	for _, r := range c.status.Open() {
+		if r.Component == fleetconfig.Component && r.Status != order.RollingOff.String() {
+			return fmt.Sprintf("wait for rollout %d (settings version %s); if this warning remains, %s", r.ID, &r.Release, hint)
+		}
+	}
+	return hint
+}
+
+// staleSecrets returns the secrets for which the function returns robots, and the names of both.
+func (c *localCheck) staleSecrets(robotsOf func(*fleetconfig.StaleSecret) []string) (entries []*fleetconfig.Entry, names, robots []string) {
+	for i := 0; c.Config != nil && i < len(c.Config.Stale); i++ {
+		s := &c.Config.Stale[i]
+		if len(robotsOf(s)) > 0 {
+			entries, names, robots = append(entries, s.Entry), append(names, fmt.Sprintf("%s (%s)", s.Entry.Name, s.Entry.Scope)), append(robots, robotsOf(s)...)
+		}
+	}
+	slices.Sort(robots)
+	return entries, names, slices.Compact(robots)
+}
+
+func missingRobots(s *fleetconfig.StaleSecret) []string { return s.Missing }
+
+func warnExposedSecrets(c *localCheck) {
+	entries, names, robots := c.staleSecrets(func(s *fleetconfig.StaleSecret) []string { return s.Exposed })
+	if len(entries) > 0 {
+		c.warn(true, "secrets_exposed", c.applyHint("change each secret at the service that accepts it, then run: "+rotateCommand(c, entries[0])+" && starling config apply"),
+			"rotate the secrets that a revoked or replaced computer (%s) can still decrypt: %s", robotList(robots), robotList(names))
+	}
+}
+
+// rotateCommand returns the command that replaces a secret, or removes it if its robot is gone.
+func rotateCommand(c *localCheck, e *fleetconfig.Entry) string {
+	command := "starling secret set " + e.Name
+	switch {
+	case e.Robot != "" && c.View.Roster.ByID(member.ID(e.Robot)) == nil:
+		command = "starling secret rm " + e.Name + " --only " + e.Robot
+	case e.Robot != "":
+		command += " --only " + e.Robot
+	case len(e.Labels) > 0:
+		command += " --only " + human.ShellQuote(human.FormatLabels(e.Labels))
+	}
+	if e.Component != "" {
+		command += " --component " + e.Component
+	}
+	return command
+}
+
+func warnUnsealedSecrets(c *localCheck) {
+	if _, names, robots := c.staleSecrets(missingRobots); len(names) > 0 {
+		c.warn(true, "secrets_unsealed", c.applyHint("seal them again: starling config apply"),
+			"these secrets are not sealed for %s, so the programs there lack them: %s", robotList(robots), robotList(names))
+	}
+}
+
+func warnOutdatedSettings(c *localCheck) {
+	if c.Config == nil {
+		return
+	}
+	_, _, named := c.staleSecrets(missingRobots) // that warning has the same remedy
+	robots := slices.DeleteFunc(slices.Clone(c.Config.Outdated), func(name string) bool { return slices.Contains(named, name) })
+	c.warn(len(robots) > 0, "settings_outdated", c.applyHint("run: starling config apply"),
+		"the settings on %s are those for an earlier name or earlier labels", robotList(robots))
+}
+
+func warnUnreadSettings(c *localCheck) {
+	if r := c.Config; r != nil && r.Err != nil {
+		c.warn(true, "settings_unchecked", "switch on a robot or the laptop that applied the settings; this node retries every minute",
+			"cannot check whether the secrets in settings version %s match the current robots: %v", r.Version, r.Err)
+	}
+}
