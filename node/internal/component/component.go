@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
@@ -56,6 +57,8 @@ type Env struct {
 	// Window returns why the update windows forbid a switch now, or "", and for how long that result is
 	// valid; 0 means until the view changes. It may be nil.
 	Window func(v *verified.View, component string) (reason string, valid time.Duration)
+	// Secrets are removed from all causes. It may be nil.
+	Secrets *redact.Known
 	// Config configures the program. It may be nil.
 	Config Configurer
 	// Lock, if not nil, replaces the component's own update lock. It is evaluated before each event;

@@ -35,7 +35,7 @@ func (r *Runner) Details(rolling manifest.Ref, version func(manifest.Ref) string
 			probe.Result = own.Fails
 		}
 		if why {
-			probe.Text = a.Failure
+			probe.Text = r.env.Secrets.String(a.Failure)
 		}
 		p.Probes = append(p.Probes, probe)
 	}
