@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -207,6 +208,9 @@ func checkValue(value string) error {
 		return fmt.Errorf("the value has %d bytes, the limit is %d; ship large data as a release", len(value), MaxValueBytes)
 	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
 		return errors.New("the value is not UTF-8 text; encode binary data, for example with base64")
+	case strings.ContainsFunc(value, func(r rune) bool { return unicode.Is(unicode.Noncharacter_Code_Point, r) }):
+		// systemd would log the value, and ignore the program's whole environment file.
+		return errors.New("the value contains a Unicode noncharacter such as U+FFFF; encode it, for example with base64")
 	}
 	return nil
 }

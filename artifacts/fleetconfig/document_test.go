@@ -82,6 +82,7 @@ func TestInvalidEntries(t *testing.T) {
 		"are reserved":                   {set("STARLING_DATA", "", Scope{})},
 		"the value has 16385 bytes":      {set("X", strings.Repeat("x", MaxValueBytes+1), Scope{})},
 		"not UTF-8 text":                 {set("X", "a\x00b", Scope{})},
+		"Unicode noncharacter":           {set("X", "a\uffff", Scope{})},
 		`no robot named "r9"`:            {set("X", "", Scope{Robot: "r9"})},
 		"but not both":                   {set("X", "", Scope{Robot: "r1", Labels: north.Labels})},
 		"not a valid component":          {set("X", "", Scope{Component: "A B"})},
