@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -307,11 +308,22 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	need(manifest.SettingsRequirement, settled)
 	settings, _ := manifest.ParseSettings(v.Settings) // either empty or validated by addSettings
 	need(manifest.StopSignalRequirement, settings.StopSignal != "")
+	need(manifest.IdentityRequirement, refersToIdentity(settings))
 	measure, _ := manifest.ParseMeasure(v.Measure) // likewise
 	need(manifest.ThresholdsRequirement, measure.Fails())
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)
 	return out
+}
+
+var identityReference = regexp.MustCompile(`\$\{?STARLING_(ROBOT|SWARM|LABELS|LABEL_\w+|SETTINGS)\b`)
+
+func refersToIdentity(s manifest.Settings) bool {
+	texts := slices.Collect(maps.Values(s.Env))
+	for _, p := range s.Probes {
+		texts = append(texts, p.File)
+	}
+	return slices.ContainsFunc(texts, identityReference.MatchString)
 }
 
 // writeImage writes the chunks of an image and returns its manifest.

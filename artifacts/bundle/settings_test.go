@@ -18,3 +18,14 @@ func TestStopSignalNeedsANewerRobot(t *testing.T) {
 	require.Equal(t, []string{manifest.SettingsRequirement}, r.Variants[0].Requires)
 	require.Equal(t, []string{manifest.SettingsRequirement, manifest.StopSignalRequirement}, r.Variants[1].Requires)
 }
+
+// An older robot would pass such a reference to the program unexpanded.
+func TestReferenceToTheIdentityNeedsANewerRobot(t *testing.T) {
+	dir := app(t)
+	s := spec(dir, dir)
+	s.Variants[0].Settings, s.Variants[1].Settings = []byte(`{"env":{"NS":"$STARLING_SLOT"}}`), []byte(`{"env":{"NS":"/${STARLING_ROBOT}"}}`)
+	s.Variants[0].Requires, s.Variants[1].Requires = nil, nil
+	_, r := build(t, s)
+	require.NotContains(t, r.Variants[0].Requires, manifest.IdentityRequirement)
+	require.Contains(t, r.Variants[1].Requires, manifest.IdentityRequirement)
+}

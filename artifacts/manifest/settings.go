@@ -24,6 +24,9 @@ const (
 	SettingsRequirement = "newer-starling.settings"
 	// StopSignalRequirement is required by a variant whose Settings have a StopSignal.
 	StopSignalRequirement = "newer-starling.stop-signal"
+	// IdentityRequirement is required by a variant whose variables or file probes refer to the robot's
+	// identity, as in $STARLING_ROBOT. Older robots would leave the reference unexpanded.
+	IdentityRequirement = "newer-starling.identity"
 	// MaxSettingsBytes bounds encoded Settings.
 	MaxSettingsBytes = 64 << 10
 	// LeastMemoryBytes is the lowest memory limit that container engines accept.

@@ -111,3 +111,16 @@ func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
 	}
 	require.EqualError(t, err, "config: STARLING_PROFILE: profile \"moon\": expected lan, mesh, narrow or local\nconfig: STARLING_STORE_LOW: store: \"low\" must be below \"high\"")
 }
+
+// A program may run the starling command, which loads the node's configuration.
+func TestAProgramsVariablesDoNotChangeTheConfiguration(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "robot.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("dir: /x\nswarm: yard\n"), 0o600))
+	env := []string{"STARLING_ROBOT=r07", "STARLING_SWARM=yard", "STARLING_LABELS=site=north", "STARLING_LABEL_SITE=north", "STARLING_SETTINGS=/x/s.json"}
+	want, err := Load(file, nil)
+	require.NoError(t, err)
+	got, err := Load(file, env)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.Empty(t, unusedVariables(env))
+}

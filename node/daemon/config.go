@@ -169,7 +169,7 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 		// The script tracks the current slot itself, so there is no link "current".
 		p = place{root: cc.Dir, current: cc.Dir, data: filepath.Join(cc.Dir, "data"), cache: filepath.Join(cc.Dir, "cache")}
 		can := install.Capabilities{Atomic: slices.Contains(cc.Can, "atomic"), AB: slices.Contains(cc.Can, "ab"), Reboot: slices.Contains(cc.Can, "reboot")}
-		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by, Settings: new(cc.Settings())})
+		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by, Settings: new(cc.Settings()), Logger: log})
 	case cc.Driver == "data":
 		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // there is no program to observe for longer
 		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Env: cc.Env, Launcher: by, Logger: log})

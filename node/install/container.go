@@ -29,7 +29,7 @@ func (d *DirSlot) containerSpec(l *launch) container.Spec {
 	}
 	return container.Spec{
 		Slot: l.Slot, Dir: l.dir, Argv: l.argv, Env: env, Account: l.as, Limits: l.settings.Limits, Devices: devicesOf(l.settings),
-		LogBytes: cmp.Or(l.settings.Limits.LogBytes, d.cfg.LogBytes), StopSignal: l.settings.StopSignal, Defaults: unbufferedOutput,
+		LogBytes: cmp.Or(l.settings.Limits.LogBytes, d.cfg.LogBytes), StopSignal: l.settings.StopSignal, Defaults: unbufferedOutput, Config: l.config,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 )
 
 // DataConfig configures a Data driver.
@@ -31,8 +32,9 @@ type DataConfig struct {
 // slots. Other programs read the files through the link "current" and are notified when it changes.
 type Data struct {
 	slots
-	cfg DataConfig
-	log *slog.Logger
+	cfg    DataConfig
+	log    *slog.Logger
+	config configStore
 }
 
 // NewData validates cfg and creates the component's directories.
@@ -42,7 +44,8 @@ func NewData(cfg DataConfig) (*Data, error) {
 		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Data{s, cfg, cfg.Logger.With("component", cfg.Component)}, nil
+	log := cfg.Logger.With("component", cfg.Component)
+	return &Data{s, cfg, log, openConfigStore(s.component, s.dir, cfg.Env, cfg.Launcher, log)}, nil
 }
 
 // Find reads the links. It reports the current slot as running.
@@ -76,19 +79,22 @@ func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 func (d *Data) Start(ctx context.Context, p Payload) error { return d.reload(ctx, p) }
 
 func (d *Data) reload(ctx context.Context, p Payload) error {
-	if len(d.cfg.Reload) == 0 {
-		return nil
-	}
+	ctx = d.config.redacting(ctx, p)
 	s, err := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env})
+	facts := []string{
+		"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
+		"STARLING_VERB=reload", // so that the process is not mistaken for a payload
+	}
+	config := d.config.publish(p, robotenv.Reader{}, s, facts) // the probes need it even without a reload command
+	if len(d.cfg.Reload) == 0 {
+		return nil // a probe reports unreadable settings
+	}
 	if err != nil {
 		return err
 	}
 	c := command.Script{
 		Name: "reload " + filepath.Base(d.cfg.Reload[0]), Argv: d.cfg.Reload, Dir: d.dir, Launcher: d.cfg.Launcher,
-		Env: variables(s, []string{
-			"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
-			"STARLING_VERB=reload", // so that the process is not mistaken for a payload
-		}),
+		Env: variables(s, config, facts),
 	}
 	_, err = c.Run(ctx)
 	return err

@@ -82,6 +82,7 @@ type DirSlot struct {
 	turns   chan Turn     // also unbuffered
 	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
+	config     configStore
 	began      startTime
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
@@ -112,6 +113,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
 		exited: make(chan Exit), turns: make(chan Turn), toWatch: make(chan *process, 1),
 	}
+	d.config = openConfigStore(s.component, s.dir, cfg.Settings.Env, cfg.Launcher, d.log)
 	name := "starling-" + command.InstanceName(s.component, s.dir)
 	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher)}
 	d.containers = &container.Runtime{
@@ -246,6 +248,7 @@ func sendLatest[T any](c chan T, v T) {
 // Install checks that this robot can apply the release's settings, loads container images and
 // prepares Python's bytecode cache. The files in the slot need no further installation.
 func (d *DirSlot) Install(ctx context.Context, p Payload) error {
+	ctx = d.config.redacting(ctx, p)
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
 	}
@@ -260,6 +263,7 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.recordInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
+	l.config = d.config.Plan(l.config, d.settingsReader(l))
 	err = d.containers.Install(ctx, d.containerSpec(l), p.Rollback)
 	d.containers.PruneImages(ctx, p.Slot) // also here, because a series of failing releases never reaches Commit
 	if err != nil {
@@ -298,7 +302,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		return nil
 	}
 	if p.container != "" {
-		return d.reportExit(ctx, p, d.containers.Exit(ctx, p.Slot, p.container))
+		return d.reportExit(ctx, p, d.containers.Exit(d.config.redacting(ctx, Payload{}), p.Slot, p.container))
 	}
 	e := p.exit()
 	if p.unit != "" {
@@ -320,7 +324,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	}
 	e.Why = cmp.Or(e.Why, outcome.Diagnose(e, p.program))
 	var err error
-	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot)); err != nil {
+	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot), d.config.Redactor(d.config.running())); err != nil {
 		d.log.Warn("payload log not read", "err", err)
 	}
 	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // the tool exits with 0 even if services have failed

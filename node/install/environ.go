@@ -46,7 +46,11 @@ func (d *DirSlot) environ(l *launch) []string {
 
 // variables returns the variables configured for the payload, followed by Starling's own.
 func (d *DirSlot) variables(l *launch) []string {
-	return slices.Concat(d.cfg.Env, variables(l.settings, d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version)))
+	return slices.Concat(d.cfg.Env, variables(l.settings, l.config, d.facts(l)))
+}
+
+func (d *DirSlot) facts(l *launch) []string {
+	return d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version)
 }
 
 // ownVariables returns the variables that give a payload its directories, component and version.

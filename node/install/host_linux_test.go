@@ -1,6 +1,8 @@
 package install
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -123,4 +125,26 @@ func TestOutputIsUnbufferedAndStartsOnANewLine(t *testing.T) {
 	log, err := os.ReadFile(d.cfg.Log)
 	require.NoError(t, err)
 	require.Equal(t, "torn li\n[1] []\n", string(log))
+}
+
+func TestSystemdUnitGetsValuesOnAReadOnlyDisk(t *testing.T) {
+	needSystemd(t)
+	disk, remount := mounted(t, "")
+	data, _ := mounted(t, "")
+	require.NoError(t, errors.Join(os.Mkdir(disk+"/app", 0o755), os.Symlink(data, disk+"/app/data")))
+	r := robot{t: t, root: disk, service: map[string]string{}}
+	d, err := unitDriver(r)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, d.Stop(context.Background())) })
+	p := r.write(update.A, `grep -q "\"RATE\": \"$RATE\"" "$STARLING_SETTINGS" && echo "$RATE" >"$STARLING_DATA/rate"; `+ready)
+	require.NoError(t, d.(*Unit).Switch(update.A))
+	for _, rate := range []string{"1", "2"} {
+		p.Config = r07(map[string]string{"RATE": rate})
+		require.NoError(t, d.Start(bounded(t), p))
+		r.up()
+		seen, err := os.ReadFile(filepath.Join(r.root, "app", "data", "rate"))
+		require.NoError(t, err)
+		require.Equal(t, rate+"\n", string(seen))
+		remount(syscall.MS_RDONLY)
+	}
 }

@@ -86,7 +86,7 @@ func (c Capabilities) Missing(names []string) string {
 		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
 		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.AgentDriver: c.Agent,
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings, manifest.ThresholdsRequirement: c.Settings,
-		manifest.StopSignalRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
+		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
 	}
 	for _, n := range names {
 		if !can[n] {

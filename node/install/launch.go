@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
@@ -33,6 +34,7 @@ type launch struct {
 	argv     []string           // may be empty for a container
 	settings manifest.Settings
 	as       command.Account
+	config   robotenv.Config
 }
 
 // name returns the payload's name for error messages.
@@ -58,6 +60,7 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.config = d.config.Plan(l.config, d.settingsReader(l))
 	if l.argv, err = d.command(l); err != nil {
 		return nil, err
 	}
@@ -67,13 +70,19 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if l.engine, err = d.containers.ReadyEngine(ctx, l.dir); err != nil || l.image != nil {
 		return l, err
 	}
+	return l, d.loadCompose(ctx, l)
+}
+
+// loadCompose resolves the compose file of l with l's variables, and selects the tool that runs it.
+func (d *DirSlot) loadCompose(ctx context.Context, l *launch) error {
+	l.compose = nil // otherwise environ returns the variables of the previous load
 	l.compose = d.containers.Compose(d.containerSpec(l))
-	return l, l.compose.SelectTool(ctx, l.engine)
+	return l.compose.SelectTool(ctx, l.engine)
 }
 
 // resolve returns a launch with its directory, settings and account, but without a command.
 func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
-	l = &launch{Payload: p}
+	l = &launch{Payload: p, config: d.config.of(p)}
 	if l.dir, err = filepath.EvalSymlinks(d.SlotDir(p.Slot)); err != nil {
 		return nil, fmt.Errorf("slot %s: %w", p.Slot, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -23,8 +24,11 @@ type ProbePlace struct {
 }
 
 // Watches returns the probes defined in s. Probe commands run with the environment variables of s.
-func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
-	env := variables(s, []string{
+func (at ProbePlace) Watches(s manifest.Settings) []Watch { return at.watches(s, robotenv.Config{}) }
+
+// watches is like Watches, and adds the variables of c.
+func (at ProbePlace) watches(s manifest.Settings, c robotenv.Config) (out []Watch) {
+	env := variables(s, c, []string{
 		"STARLING_COMPONENT=" + at.Component, "STARLING_SLOT=" + at.Slot, "STARLING_DATA=" + at.Data, "STARLING_CACHE=" + at.Cache,
 	})
 	for _, p := range s.Probes {
@@ -45,13 +49,13 @@ func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 	return out
 }
 
-// releaseWatches returns the probes of the release in Slot. env holds the robot's variables.
-func (at ProbePlace) releaseWatches(env map[string]string) []Watch {
-	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
+// releaseWatches returns the probes of the release in Slot.
+func (at ProbePlace) releaseWatches(config configStore) []Watch {
+	s, err := settingsIn(at.Slot, manifest.Settings{Env: config.robot})
 	if err != nil {
 		return probe.Failing(err)
 	}
-	return at.Watches(s)
+	return at.watches(s, config.running())
 }
 
 // Watches returns the release's probes, which run as the payload's user or in its container. It
@@ -81,7 +85,7 @@ func (d *DirSlot) Watches() []Watch {
 
 // payloadWatches returns the probes of s, with commands that run as p's user or in its container.
 func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []Watch {
-	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(s)
+	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.watches(s, l.config)
 	if p.container != "" {
 		return d.containers.Watches(p.Slot, p.container, all)
 	}
@@ -98,7 +102,7 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 }
 
 // Watches returns the release's probes.
-func (d *Unit) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
+func (d *Unit) Watches() []Watch { return d.probePlace().releaseWatches(d.config) }
 
 func (d *Unit) probePlace() ProbePlace {
 	data, cache := d.Folders()
@@ -106,7 +110,7 @@ func (d *Unit) probePlace() ProbePlace {
 }
 
 // Watches returns the release's probes.
-func (d *Data) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
+func (d *Data) Watches() []Watch { return d.probePlace().releaseWatches(d.config) }
 
 func (d *Data) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.dir, name) }
@@ -114,7 +118,7 @@ func (d *Data) probePlace() ProbePlace {
 }
 
 // Watches returns the release's probes.
-func (d *Script) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Settings.Env) }
+func (d *Script) Watches() []Watch { return d.probePlace().releaseWatches(d.config) }
 
 func (d *Script) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.cfg.Root, name) }

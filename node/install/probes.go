@@ -34,9 +34,10 @@ type (
 // payload is healthy when the latest check of every watch passed, and failed when a watch has
 // failed FailAfter times in a row. If neither is the case, no result is sent.
 type Probes struct {
-	monitor *probe.Monitor
-	more    Watching // may be nil
-	starter starter  // may be nil
+	monitor    *probe.Monitor
+	more       Watching   // may be nil
+	starter    starter    // may be nil
+	configured configured // may be nil
 }
 
 // NewProbes validates the watches. Without watches, a payload is healthy as long as it runs.
@@ -57,6 +58,7 @@ type Watching interface {
 func (p *Probes) Also(d Driver) {
 	p.more, _ = d.(Watching)
 	p.starter, _ = d.(starter)
+	p.configured, _ = d.(configured)
 }
 
 // Run runs the probes until ctx is cancelled. Call it again each time the payload starts, because
@@ -67,6 +69,9 @@ func (p *Probes) Run(ctx context.Context) error { return p.RunWith(ctx, nil) }
 func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
 	if p.more != nil {
 		further = slices.Concat(further, p.more.Watches())
+	}
+	if p.configured != nil {
+		ctx = p.configured.configs().redacting(ctx, Payload{})
 	}
 	return p.monitor.Run(ctx, further, startOf(ctx, p.starter))
 }

@@ -24,7 +24,7 @@ const maxPidFile = 4 << 10
 
 // gateScript waits for a line on stdin and then executes the payload. This lets the supervisor
 // write the pid file before the payload runs. If the supervisor dies in between, no payload starts.
-const gateScript = `read -r go && export ` + proc.PayloadPIDVar + `=$$ && exec "$@" </dev/null`
+const gateScript = `read -r STARLING_GO && export ` + proc.PayloadPIDVar + `=$$ && exec "$@" </dev/null`
 
 // A process is the main process of a payload, which this driver has started or adopted.
 type process struct {

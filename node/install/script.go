@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -82,6 +84,8 @@ type ScriptConfig struct {
 	// Settings are the robot's settings, of which only the variables and the stop signal are used.
 	// It may be nil.
 	Settings *manifest.Settings
+	// Logger receives the driver's log; nil discards it.
+	Logger *slog.Logger
 }
 
 // Script is the driver "exec". It delegates everything to the user's script, which gets a Verb as
@@ -96,6 +100,7 @@ type Script struct {
 	allowed atomic.Bool   // set by Allow: the next start skips the check for a manual stop
 	slot    atomic.Uint32 // the update.Slot that was last seen running
 	began   startTime
+	config  configStore
 }
 
 // NewScript validates cfg and creates the slot directories.
@@ -115,6 +120,12 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	cfg.Can.Revert, cfg.Can.Settings = true, true
 	cfg.Settings = cmp.Or(cfg.Settings, &manifest.Settings{})
 	d := &Script{cfg: cfg, turns: make(chan Turn), exited: make(chan Exit), watch: make(chan bool, 1)}
+	root, err := filepath.Abs(cfg.Root)
+	if err != nil {
+		return nil, fmt.Errorf("install: %w", err)
+	}
+	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", cfg.Component)
+	d.config = openConfigStore(cfg.Component, root, cfg.Settings.Env, cfg.Launcher, log)
 	for _, s := range []update.Slot{update.A, update.B} {
 		if err := localfs.MkdirAll(d.SlotDir(s)); err != nil {
 			return nil, fmt.Errorf("install: %w", err)
@@ -131,7 +142,7 @@ func (d *Script) SlotDir(s update.Slot) string { return filepath.Join(d.cfg.Root
 
 // Find runs the script's "status" subcommand.
 func (d *Script) Find(ctx context.Context) (Found, error) {
-	// There is no logger here. Install reports the error for a new release.
+	// Install reports the error for a new release.
 	_, _ = hideSettings(d.SlotDir(update.A)), hideSettings(d.SlotDir(update.B))
 	st, err := d.status(ctx)
 	if err != nil {
@@ -320,7 +331,17 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 		in.Slot, in.SlotDir = p.Slot.String(), d.SlotDir(p.Slot)
 		in.Version, in.Release, in.Run = p.Release.Version, p.Release.Digest, p.Run
 	}
-	env := variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot})
+	ctx = d.config.redacting(ctx, p)
+	facts := []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}
+	config := d.config.running()
+	switch {
+	case v == VerbInstall:
+		config = d.config.of(p)
+		config.File = "" // it describes the running release
+	case (v == VerbActivate || v == VerbRevert) && p.Slot != noSlot:
+		config = d.config.publish(p, robotenv.Reader{AtBoot: d.cfg.Can.Reboot}, s, facts)
+	}
+	env := variables(s, config, facts)
 	env = append(env, command.Unset(unbufferedOutput, append(os.Environ(), env...))...)
 	if sig := d.stopSignal(); sig != "" {
 		env = append(env, "STARLING_STOP_SIGNAL="+sig)

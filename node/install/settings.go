@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 )
 
 // settingsIn returns the settings of the release in dir, restricted by the robot's settings.
@@ -36,7 +37,7 @@ func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) 
 // ownVariable matches references to Starling's own variables, such as $STARLING_DATA, which are
 // expanded in the values of a release's settings. A release needs these references because it
 // cannot know its slot's path.
-var ownVariable = regexp.MustCompile(`\$(STARLING_[A-Z]+\b|\{STARLING_[A-Z]+\})`)
+var ownVariable = regexp.MustCompile(`\$(STARLING_([A-Z]+|LABEL_[A-Z0-9_]+)\b|\{STARLING_([A-Z]+|LABEL_[A-Z0-9_]+)\})`)
 
 // anyVariable matches text that looks like a variable reference.
 var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
@@ -44,32 +45,50 @@ var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
 // Unexpanded finds the variable references in value that drivers do not expand, such as "$PATH". It
 // returns the first such reference, or "" if there is none.
 func Unexpanded(value string) string {
+	expanded := []string{
+		"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION", robotenv.SwarmVar,
+	}
 	for _, m := range anyVariable.FindAllStringSubmatch(value, -1) {
-		if !slices.Contains([]string{"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION"}, m[1]) {
+		if !slices.Contains(expanded, m[1]) && !robotenv.Reserved(m[1]) {
 			return m[0]
 		}
 	}
 	return ""
 }
 
-// variables returns the environment variables of s, followed by Starling's own variables, which the
-// parameter facts holds as NAME=value pairs. References to Starling's variables in the values of s
-// are expanded.
-func variables(s manifest.Settings, facts []string) (env []string) {
-	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
-		env = append(env, name+"="+expand(s.Env[name], facts))
+// effective returns the variables of s, overridden by the values of c. The parameter facts holds
+// Starling's other variables as NAME=value pairs. References to Starling's variables are expanded only
+// in the values of s.
+func effective(s manifest.Settings, c robotenv.Config, facts []string) map[string]string {
+	env, facts := map[string]string{}, slices.Concat(facts, c.Own())
+	for name, value := range s.Env {
+		env[name] = expand(value, facts)
 	}
-	return append(env, facts...)
+	maps.Copy(env, c.Values)
+	return env
+}
+
+// variables returns the result of effective as NAME=value pairs, followed by Starling's own variables.
+func variables(s manifest.Settings, c robotenv.Config, facts []string) (env []string) {
+	all := effective(s, c, facts)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		env = append(env, name+"="+all[name])
+	}
+	return slices.Concat(env, facts, c.Own())
 }
 
 // expand replaces the references to Starling's variables in value. The parameter facts holds the
-// variables as NAME=value pairs.
+// variables as NAME=value pairs. A label that the robot lacks is empty.
 func expand(value string, facts []string) string {
 	return ownVariable.ReplaceAllStringFunc(value, func(ref string) string {
+		name := strings.Trim(ref, "${}")
 		for _, kv := range facts {
-			if value, ok := strings.CutPrefix(kv, strings.Trim(ref, "${}")+"="); ok {
+			if value, ok := strings.CutPrefix(kv, name+"="); ok {
 				return value
 			}
+		}
+		if strings.HasPrefix(name, robotenv.LabelPrefix) {
+			return ""
 		}
 		return ref
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 // ErrNotYet is wrapped by a Prober when the payload is not healthy yet but has not failed.
@@ -46,7 +47,7 @@ func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 			all[i].Prober = check
 		}
 	}
-	out, _ := measuresOf(m, all, nil) // cannot fail: all of these probes are readable
+	out, _ := measuresOf(m, all, nil, nil) // cannot fail: all of these probes are readable
 	return out
 }
 
@@ -61,8 +62,9 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 }
 
 // measuresOf pairs each metric source of m with the function that reads the source. For each source
-// i, all[i] must hold the probe that asProbes returned for that source. d may be nil.
-func measuresOf(m manifest.Measure, all []Watch, d starter) (Measures, error) {
+// i, all[i] must hold the probe that asProbes returned for that source. d and secrets may be
+// nil.
+func measuresOf(m manifest.Measure, all []Watch, d starter, secrets *redact.Redactor) (Measures, error) {
 	probe.Guard(all, startOf(context.Background(), d)) // an engine query has its own timeout
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {
@@ -70,7 +72,9 @@ func measuresOf(m manifest.Measure, all []Watch, d starter) (Measures, error) {
 		if read == nil {
 			return Measures{}, all[i].Prober.Probe(context.Background()) // a probe.Failing watch, which only returns its error
 		}
-		out.Sources = append(out.Sources, Source{s, read})
+		out.Sources = append(out.Sources, Source{s, func(ctx context.Context) ([]byte, time.Time, error) {
+			return read(redact.NewContext(ctx, secrets))
+		}})
 	}
 	return out, nil
 }
@@ -88,18 +92,17 @@ func measureIn(dir string) (manifest.Measure, error) {
 	return manifest.ParseMeasure(data)
 }
 
-// releaseMeasures returns the metric sources of the release in Slot. env holds the robot's
-// variables.
-func (at ProbePlace) releaseMeasures(env map[string]string, d starter) (Measures, error) {
+// releaseMeasures returns the metric sources of the release in Slot.
+func (at ProbePlace) releaseMeasures(config configStore, d starter) (Measures, error) {
 	m, err := measureIn(at.Slot)
 	if err != nil {
 		return Measures{}, err
 	}
-	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
+	s, err := settingsIn(at.Slot, manifest.Settings{Env: config.robot})
 	if err != nil {
 		return Measures{}, err
 	}
-	return measuresOf(m, at.Watches(asProbes(m, s.Env)), d)
+	return measuresOf(m, at.watches(asProbes(m, s.Env), config.running()), d, config.Redactor(config.running()))
 }
 
 // Measures returns the release's metric sources. Commands run as the payload's user or in its
@@ -117,16 +120,16 @@ func (d *DirSlot) Measures() (Measures, error) {
 	if err != nil {
 		return Measures{}, err
 	}
-	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)), d)
+	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)), d, d.config.Redactor(l.config))
 }
 
 // Measures returns the release's metric sources.
-func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env, d) }
+func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.config, d) }
 
 // Measures returns the release's metric sources.
-func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env, nil) }
+func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.config, nil) }
 
 // Measures returns the release's metric sources.
 func (d *Script) Measures() (Measures, error) {
-	return d.probePlace().releaseMeasures(d.cfg.Settings.Env, nil)
+	return d.probePlace().releaseMeasures(d.config, nil)
 }

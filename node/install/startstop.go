@@ -14,6 +14,7 @@ import (
 
 // Activate stops the payload, moves the link and starts the new slot.
 func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
+	ctx = d.config.redacting(ctx, p)
 	l, err := d.prepare(ctx, p)
 	if err != nil {
 		return err
@@ -46,6 +47,7 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 // Start stops any running payload and starts p. It uses the slot's real path, so that moving the
 // link later does not affect the process.
 func (d *DirSlot) Start(ctx context.Context, p Payload) error {
+	ctx = d.config.redacting(ctx, p)
 	l, err := d.prepare(ctx, p)
 	if err != nil {
 		return err
@@ -63,6 +65,9 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	}
 	if err := d.restoreData(l.Slot); err != nil {
 		return fmt.Errorf("restore the data of %s: %w", l.name(), err)
+	}
+	if err := d.publishConfig(ctx, l); err != nil {
+		return err
 	}
 	if l.compose != nil {
 		if l.argv, err = d.containers.PrepareCompose(ctx, l.Slot, l.compose); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -55,6 +56,7 @@ type Unit struct {
 	log        *slog.Logger
 	supervisor *unit.Supervisor
 	began      startTime
+	config     configStore
 }
 
 // NewUnit validates cfg and creates the component's directories.
@@ -68,8 +70,10 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &Unit{slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit)}
+	d.config = openConfigStore(s.component, s.dir, cfg.Env, cfg.Launcher, d.log)
 	d.supervisor = unit.NewSupervisor(unit.Config{
 		Name: cfg.Unit, Component: cfg.Component, Dir: s.dir, UnitDirs: cfg.UnitDirs, Every: cfg.Every, Systemctl: cfg.Systemctl, Log: d.log,
+		SpareDir:    spareDir(s.component, s.dir, cfg.Launcher),
 		RunningSlot: func() (update.Slot, bool) { return d.read(linkRunning) },
 	})
 	return d, nil
@@ -165,8 +169,10 @@ func (d *Unit) start(ctx context.Context, p Payload) error {
 		if at, ok := d.read(linkCurrent); !ok || at != p.Slot {
 			return fmt.Errorf("cannot start slot %s with unit %s: the link \"current\" does not point to it", p.Slot, d.cfg.Unit)
 		}
-		if err := d.point(linkRunning, p.Slot); err != nil {
-			return err
+		if at, ok := d.read(linkRunning); !ok || at != p.Slot { // a restart must work on a read-only disk
+			if err := d.point(linkRunning, p.Slot); err != nil {
+				return err
+			}
 		}
 		d.configure(ctx, &p)
 		d.began.mark()
@@ -232,23 +238,20 @@ func (d *Unit) Folders() (data, cache string) {
 // and limits.
 func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	data, cache := d.Folders()
-	for _, dir := range []string{data, cache} {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return err
-		}
-	}
+	uncreated := errors.Join(os.MkdirAll(data, 0o755), os.MkdirAll(cache, 0o755))
 	if p == nil {
-		return nil
+		return uncreated
 	}
 	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env, StopSignal: d.cfg.StopSignal}) // a probe also reports this error
-	env := variables(s, d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version))
 	own, err := d.supervisor.Own(ctx)
+	facts := d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version)
+	env := variables(s, d.config.publish(*p, robotenv.Reader{UID: uidOf(own.User), AtBoot: true}, s, facts), facts)
 	if err == nil { // the file overrides the unit's variables, so it gets only the defaults that the unit lacks
 		home := "HOME=" + cmp.Or(command.HomeOf(cmp.Or(own.User, "root")), data)
 		env = append(env, command.Unset(append([]string{home}, unbufferedOutput...), append(own.Env, env...))...)
 	}
 	fallback := cmp.Or(killSignal(s, []string{"run"}, d.SlotDir(p.Slot)), killSignal(s, []string{"sh", "-c", own.ExecStart}, d.SlotDir(p.Slot)))
-	return errors.Join(unread, err, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
+	return errors.Join(uncreated, unread, err, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
 }
 
 // chownIfRoot makes the named user the owner of each of the given folders that root still owns.

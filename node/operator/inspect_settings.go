@@ -28,7 +28,7 @@ func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.W
 	s, err := manifest.ParseSettings(v.Settings)
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		if ref := install.Unexpanded(s.Env[name]); ref != "" {
-			odd = append(odd, bundle.Warning{Name: "env " + name, What: "contains " + ref + ", which is passed to the program unexpanded", Advice: "use the literal value; only $STARLING_SLOT, $STARLING_DATA, $STARLING_CACHE, $STARLING_COMPONENT and $STARLING_VERSION are expanded"})
+			odd = append(odd, bundle.Warning{Name: "env " + name, What: "contains " + ref + ", which is passed to the program unexpanded", Advice: "use the literal value; only Starling's own variables, such as $STARLING_DATA and $STARLING_ROBOT, are expanded"})
 		}
 	}
 	for _, p := range ProbeCommands(v) {

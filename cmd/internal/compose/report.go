@@ -52,7 +52,7 @@ func (r *report) needPath(path string) {
 // reportVariables reports the variables that robots must set, and the variables whose values were
 // fixed at build time.
 func (p *project) reportVariables() {
-	const advice = "set values under \"env\" in robot.yaml or starling-release.yaml, or in .env"
+	const advice = "set values with \"starling config set\", under \"env\" in robot.yaml or starling-release.yaml, or in .env"
 	unset := map[string]bool{} // true if it is required
 	var scan func(text string) string
 	scan = func(text string) string {

@@ -85,11 +85,12 @@ func references(text string) (all []reference) {
 var robotVariables = []string{
 	"HOME", "PWD", "PATH", "COMPOSE_PROJECT_NAME",
 	"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION",
+	"STARLING_ROBOT", "STARLING_SWARM", "STARLING_LABELS", "STARLING_SETTINGS",
 }
 
 // starlingVariable matches the start of a STARLING_ reference, the only kind that robots expand in
 // a release's env.
-var starlingVariable = regexp.MustCompile(`\$(\{?STARLING_[A-Z]+\b)`)
+var starlingVariable = regexp.MustCompile(`\$(\{?STARLING_(?:[A-Z]+|LABEL_[A-Z0-9_]+)\b)`)
 
 // variables holds the values known at build time. The shell's environment is never among them.
 type variables struct {

@@ -191,7 +191,7 @@ func (m *manager) result(unit string) (over bool, err error) {
 
 // Remove kills a Command if it is still running, and unloads its service.
 func Remove(ctx context.Context, unit string) error {
-	if err := filesOf(unit).remove(); err != nil {
+	if err := FilesOf(unit).remove(); err != nil {
 		return err
 	}
 	m, err := dial(ctx)

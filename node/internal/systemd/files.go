@@ -43,7 +43,8 @@ type Files struct {
 	Environment string // readable only by root
 }
 
-func filesOf(unit string) Files {
+// FilesOf returns the paths of the files of a service.
+func FilesOf(unit string) Files {
 	return Files{filepath.Join(RunDir, unit+".sh"), filepath.Join(RunDir, unit+".env")}
 }
 
@@ -54,7 +55,7 @@ func WriteFiles(unit, first string, argv, env []string) (Files, error) {
 	for _, word := range argv {
 		script += " " + human.ShellQuote(word)
 	}
-	f := filesOf(unit)
+	f := FilesOf(unit)
 	return f, cmp.Or(
 		os.MkdirAll(RunDir, 0o711), os.WriteFile(f.Environment, []byte(Environment(env)), 0o600), os.WriteFile(f.Script, []byte(script+"\n"), 0o644),
 		os.Chmod(RunDir, 0o711), os.Chmod(f.Script, 0o644), // the service's user needs access, regardless of the umask

@@ -20,7 +20,9 @@ import (
 	"syscall"
 
 	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/procgroup"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
@@ -83,7 +85,17 @@ type Job struct {
 // Run runs j and waits for its process group, which is killed when the command exits or ctx is
 // cancelled. If the command failed, the error has an ExitCode method. If systemd failed, the error
 // wraps systemd.ErrManager.
+//
+// If ctx carries a redact.Redactor, it is applied to Stderr, and to Stdout if that is the same writer.
 func Run(ctx context.Context, l Launcher, j Job) error {
+	if secrets := redact.FromContext(ctx); secrets != nil && j.Stderr != nil {
+		redacted := secrets.Writer(j.Stderr)
+		defer redacted.Close() //nolint:errcheck // callers collect the output in memory
+		if j.Stdout == j.Stderr {
+			j.Stdout = redacted
+		}
+		j.Stderr = redacted
+	}
 	j.Env = slices.Concat(Environ(SystemdVariables...), j.home(), j.Env)
 	if UsesSystemd(l) {
 		return l.runService(ctx, j)
@@ -164,12 +176,12 @@ func exitCode(err error) int {
 	return -1
 }
 
-// Environ returns this process's environment without the named variables and without the operator's
-// passphrase.
+// Environ returns this process's environment without the named variables, the operator's
+// passphrase, and variables that would pass for a robot's identity.
 func Environ(without ...string) []string {
 	return slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
-		return name == "STARLING_PASSPHRASE" || slices.Contains(without, name)
+		return name == "STARLING_PASSPHRASE" || robotenv.Reserved(name) || slices.Contains(without, name)
 	})
 }
 

@@ -64,7 +64,7 @@ func TestVariablesMeanTheSameToEveryTool(t *testing.T) {
 	require.Equal(t, []string{"DOMAIN"}, p.Overruled())
 
 	_, err := Load(write(t, `services: {nav: {devices: ["${PORT:?}"]}}`), nil)
-	require.EqualError(t, err, "the compose file needs PORT: set it under env in robot.yaml")
+	require.EqualError(t, err, "the compose file needs PORT: set it with starling config set, or in robot.yaml")
 	_, err = Load(write(t, `services: {nav: {tty: $TOPIC}}`), nil)
 	require.EqualError(t, err, `nav.tty: expected true or false, not "/d0"`)
 	_, err = load(t, `services: {nav: {env_file: [/no/such]}}`).Render(Options{})
@@ -198,4 +198,21 @@ func TestUnsupportedKeys(t *testing.T) {
 	}
 	require.NoError(t, load(t, "volumes: {a: {driver: local}}").Unsupported(debianPodman))
 	require.ErrorContains(t, load(t, "volumes: {a: {driver_opts: {o: bind}}}").Unsupported(debianPodman), "volumes.driver_opts")
+}
+
+func TestInjectedVariablesOverrideThoseOfAService(t *testing.T) {
+	p, err := Load(write(t, `services: {nav: {environment: [RATE=1, "MAP=/maps/${MAP}", "SAME=$SAME", "URL=x:${PW}@base"]},
+  cam: {volumes: ["/state:/state"]}}`), []string{"RATE=2", "MAP=hall2", "SAME=s", "PW=hunter2"})
+	require.NoError(t, err)
+	o := Options{Tool: docker, Inject: []string{"RATE", "MAP", "SAME", "PW"}, Secrets: []string{"hunter2"}, SettingsFile: "/state/s.json"}
+	renders(t, p, o, "services.nav.environment", `{RATE: null, MAP: /maps/hall2, SAME: null, PW: null, URL: "x:hunter2@base"}`)
+	renders(t, p, o, "services.cam.environment", `{RATE: null, MAP: null, SAME: null, PW: null}`)
+	renders(t, p, o, "services.nav.volumes", `["/state/s.json:/state/s.json:ro"]`)
+	renders(t, p, o, "services.cam.volumes", `["/state:/state"]`)
+	require.Empty(t, InjectOptions(docker, o.Inject))
+
+	o.Tool = debianPodman
+	files := renders(t, p, o, "services.nav.environment", `{MAP: /maps/hall2}`)
+	require.Equal(t, "URL=x:hunter2@base\n", string(files["nav-values.env"]))
+	renders(t, p, o, "services.nav.env_file", `[nav-values.env]`)
 }

@@ -43,7 +43,7 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	}
 	// Old podman-compose passes the files to podman, which keeps quotes and comments in the values.
 	// It also logs its command lines, so the values must stay in a file.
-	viaFile, file := t.PodmanCompose && t.Version.Before(Version{1, 2, 0}), service+"-values.env"
+	viaFile, file := t.passesEnvFiles(), valuesFile(service)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if _, set := env[name]; set {
 			continue
@@ -56,6 +56,12 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	}
 	return err
 }
+
+// passesEnvFiles reports whether the tool passes env files to podman without reading them.
+func (t Tool) passesEnvFiles() bool { return t.PodmanCompose && t.Version.Before(Version{1, 2, 0}) }
+
+// valuesFile returns the name of the env file that Render generates for a service.
+func valuesFile(service string) string { return service + "-values.env" }
 
 // envFiles returns the env_file entries of the service s, omitting entries whose files do not
 // exist. If a missing file is required, envFiles returns an error. An entry that sets "format" is

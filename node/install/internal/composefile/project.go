@@ -56,9 +56,10 @@ type Project struct {
 	// it, and must be run as it is.
 	Resolved bool
 
-	dir   string
-	model object
-	env   map[string]string
+	dir     string
+	model   object
+	written object // the model before its variables were resolved
+	env     map[string]string
 }
 
 // Load reads a compose file. env holds NAME=VALUE pairs, which override the .env file in the
@@ -83,6 +84,7 @@ func Load(path string, env []string) (*Project, error) {
 	if err := yaml.Unmarshal(data, &p.model); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
+	p.written = p.model
 	p.Resolved = at(p.model, "x-starling", "format") == 1
 	p.model, err = interpolation.Interpolate(p.model, interpolation.Options{LookupValue: p.lookup, TypeCastMapping: casts()})
 	if unset := unsetVariable(err); unset != nil {
@@ -95,7 +97,7 @@ func Load(path string, env []string) (*Project, error) {
 	return p, nil
 }
 
-var errUnset = errors.New("set it under env in robot.yaml")
+var errUnset = errors.New("set it with starling config set, or in robot.yaml")
 
 // unsetVariable checks whether err reports a required variable that is not set. If so, it returns
 // an error that wraps errUnset. Otherwise it returns nil.

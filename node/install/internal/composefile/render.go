@@ -25,12 +25,18 @@ type Options struct {
 	// StopSignal and the variables in Defaults apply to each service that does not set its own.
 	StopSignal string
 	Defaults   []string
+	// Inject names the variables that each service gets from the tool's environment.
+	Inject []string
+	// Secrets are values that should not appear on a command line.
+	Secrets []string
+	// SettingsFile is mounted into each service, unless it is empty.
+	SettingsFile string
 }
 
 // Render returns the files to pass to the compose tool, by file name. All variables in them are
 // already resolved.
 func (p *Project) Render(o Options) (map[string][]byte, error) {
-	out := &Project{dir: p.dir, env: p.env, model: as[object](mapStrings(p.model, strings.Clone))}
+	out := &Project{dir: p.dir, env: p.env, written: p.written, model: as[object](mapStrings(p.model, strings.Clone))}
 	delete(out.model, "x-starling")
 	out.removeDuplicates()
 	out.nameVolumes(o.Volumes)
@@ -50,6 +56,8 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 			return nil, err
 		}
 		applyDefaults(s, unset, o)
+		out.inject(name, o)
+		out.hideSecrets(name, o, files)
 		if o.Tool.PodmanCompose {
 			adaptToPodmanCompose(s)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -63,12 +64,21 @@ type Compose struct {
 // result report the error.
 func (r *Runtime) Compose(spec Spec) *Compose {
 	c := &Compose{
-		name: r.Project(), dir: spec.Dir, rendered: filepath.Join(r.Dir, "compose-"+spec.Slot.String()),
+		name: r.Project(), dir: spec.Dir, rendered: r.RenderedDir(spec.Slot),
 		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), log: r.Log,
 		options: composefile.Options{LogBytes: spec.LogBytes, StopSignal: spec.StopSignal, Defaults: spec.Defaults},
 	}
+	c.options.Inject, c.options.Secrets, c.options.SettingsFile = spec.Config.Names(), spec.Config.SecretValues(), spec.Config.File
 	c.project, c.loadErr = composefile.Load(c.source(), c.env)
+	if c.loadErr != nil { // it may quote a variable's value
+		c.loadErr = outcome.Refuse(redact.New(c.options.Secrets...).String(c.loadErr.Error()), c.loadErr)
+	}
 	return c
+}
+
+// RenderedDir returns the directory for the rendered compose files of a slot.
+func (r *Runtime) RenderedDir(s update.Slot) string {
+	return filepath.Join(r.Dir, "compose-"+s.String())
 }
 
 // Env returns the environment of the compose tool.
@@ -186,7 +196,11 @@ func (c *Compose) upCommand() ([]string, error) {
 	} else if err := c.project.Unsupported(c.tool.Tool); err != nil {
 		c.log.Warn("starting a compose file with unsupported keys", "err", err)
 	}
-	argv := append(c.command(file), "up")
+	argv := c.command(file)
+	if c.resolved() {
+		argv = append(argv, composefile.InjectOptions(c.tool.Tool, c.options.Inject)...)
+	}
+	argv = append(argv, "up")
 	if !c.tool.PodmanCompose && !c.tool.Version.Before(composefile.Version{2, 8}) {
 		argv = append(argv, "--pull", "never") // older releases have no pull_policy
 	}

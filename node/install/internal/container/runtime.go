@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -52,6 +53,8 @@ type Spec struct {
 	Defaults []string
 	// StopSignal overrides the image's STOPSIGNAL. It may be empty.
 	StopSignal string
+	// Config names the settings file to mount. Its variables are also in Env.
+	Config robotenv.Config
 
 	// These fields apply to a single container only.
 	Argv    []string // empty runs the image's command
@@ -110,6 +113,9 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 	}
 	for _, folder := range r.Mounts {
 		args = append(args, "--volume", folder+":"+folder)
+	}
+	if file := spec.Config.File; file != "" {
+		args = append(args, "--volume", file+":"+file+":ro")
 	}
 	config := configIn(spec.Dir)
 	if sig := config.StopSignalFor(spec.StopSignal, nil, spec.Argv); sig != "" {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 const (
@@ -30,8 +31,8 @@ const (
 
 // SummarizeLog returns the most significant line at the end of a log, or "". The parameter from is
 // a byte offset. Output before that offset is ignored, unless the log has been rotated in the
-// meantime. Paths inside the slot are made relative.
-func SummarizeLog(log string, from int64, slot string) (string, error) {
+// meantime. Paths inside the slot are made relative, and secrets are replaced.
+func SummarizeLog(log string, from int64, slot string, secrets *redact.Redactor) (string, error) {
 	in, err := os.Open(log)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -48,11 +49,13 @@ func SummarizeLog(log string, from int64, slot string) (string, error) {
 		from = 0
 	}
 	from = max(from, st.Size()-logTailBytes)
-	data, err := io.ReadAll(io.NewSectionReader(in, from, logTailBytes))
+	margin := min(from, int64(secrets.Margin())) // a secret may begin before the tail
+	data, err := io.ReadAll(io.NewSectionReader(in, from-margin, margin+logTailBytes))
 	if err != nil {
 		return "", err
 	}
-	line := strings.ReplaceAll(significantLine(string(data)), slot+"/", "")
+	tail := secrets.Part(string(data), min(int(margin), len(data)), len(data))
+	line := strings.ReplaceAll(significantLine(tail), slot+"/", "")
 	return Printable(Shorten(line)), nil
 }
 

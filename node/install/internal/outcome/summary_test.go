@@ -36,16 +36,16 @@ func TestLastWords(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, []byte(c.log), 0o600))
-			got, err := SummarizeLog(path, int64(len(old)), "/s/a")
+			got, err := SummarizeLog(path, int64(len(old)), "/s/a", nil)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 			require.True(t, utf8.ValidString(got) && len(got) <= MaxLine)
 		})
 	}
-	got, err := SummarizeLog(filepath.Join(t.TempDir(), "none"), 0, "/s/a")
+	got, err := SummarizeLog(filepath.Join(t.TempDir(), "none"), 0, "/s/a", nil)
 	require.NoError(t, err)
 	require.Empty(t, got)
-	_, err = SummarizeLog(t.TempDir(), 0, "/s/a")
+	_, err = SummarizeLog(t.TempDir(), 0, "/s/a", nil)
 	require.Error(t, err)
 }
 

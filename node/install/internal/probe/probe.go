@@ -19,6 +19,7 @@ import (
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 const (
@@ -116,7 +117,7 @@ func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return nil, fmt.Errorf("%s: %s", resp.Status, outcome.FirstLine(body))
+		return nil, fmt.Errorf("%s: %s", resp.Status, outcome.FirstLine([]byte(redact.FromContext(ctx).String(string(body)))))
 	}
 	return body, nil
 }
@@ -129,7 +130,7 @@ type FileProbe struct {
 }
 
 // Probe checks the file's age and contents.
-func (p FileProbe) Probe(context.Context) error {
+func (p FileProbe) Probe(ctx context.Context) error {
 	in, err := os.Open(p.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s does not exist", filepath.Base(p.Path))
@@ -159,7 +160,7 @@ func (p FileProbe) Probe(context.Context) error {
 		if p.leadsToPrivate(st) {
 			return fmt.Errorf("%s does not contain %q", filepath.Base(p.Path), p.Contains)
 		}
-		line, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
+		line, _, _ := strings.Cut(strings.TrimSpace(redact.FromContext(ctx).String(string(data))), "\n")
 		return fmt.Errorf("%s contains %q, not %q", filepath.Base(p.Path), line[:min(len(line), 60)], p.Contains)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
@@ -49,10 +50,14 @@ func allowedOf(unit string) string {
 // postrm script recognizes these files by the words "# Kept by starlingd".
 func (u *Supervisor) WriteFiles(ctx context.Context) error {
 	target := "starling-" + u.Component + ".target"
+	environment := environmentLine(u.Dir)
+	if u.SpareDir != "" {
+		environment += environmentLine(u.SpareDir)
+	}
 	files := [][2]string{
 		{filepath.Join(unitName(u.Name)+".d", dropInFile),
 			"# Kept by starlingd. Sets the program's environment and tracks manual stops.\n[Unit]\nWants=" + u.allowed() +
-				"\n[Service]\n" + environmentLine(u.Dir)},
+				"\n[Service]\n" + environment},
 		{u.allowed(),
 			"# Kept by starlingd.\n[Unit]\nDescription=Active unless " + u.Name + " was stopped manually\nPartOf=" + unitName(u.Name) + "\n"},
 		{target,
@@ -104,7 +109,7 @@ func writeAll(dir string, files [][2]string, mode fs.FileMode) (changed bool, er
 		if err == nil && string(was) == f[1] {
 			continue
 		}
-		if err := durable.WriteFile(path, []byte(f[1]), mode); err != nil {
+		if err := durable.WriteVital(path, []byte(f[1]), mode); err != nil {
 			return changed, err
 		}
 		changed = true
@@ -157,8 +162,18 @@ func Files(component, unit string) []string {
 	return []string{filepath.Join(dropIns, dropInFile), allowedOf(unit), "starling-" + component + ".target", filepath.Join(dropIns, limitsFile)}
 }
 
-// WriteEnvironment writes the unit's environment file. Only systemd needs to read it.
+// WriteEnvironment writes the unit's environment file. Only systemd needs to read it. If the disk is
+// full or read-only, it writes a second file to SpareDir, which overrides the first.
 func (u *Supervisor) WriteEnvironment(env []string) error {
-	_, err := writeAll(u.Dir, [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), systemd.Environment(env)}}, 0o600)
+	files := [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), systemd.Environment(env)}}
+	_, err := writeAll(u.Dir, files, 0o600)
+	switch {
+	case u.SpareDir == "":
+		return err
+	case err == nil:
+		return fsutil.Remove(EnvironmentFile(u.SpareDir))
+	}
+	u.Log.Warn("cannot write the unit's environment file; its new variables last only until a reboot", "err", err)
+	_, err = writeAll(u.SpareDir, files, 0o600)
 	return err
 }

@@ -31,7 +31,7 @@ func (u *Supervisor) Own(ctx context.Context) (own Own, err error) {
 			own.ExecStart, _, _ = strings.Cut(argv, " ; ignore_errors=")
 		case "EnvironmentFiles":
 			file, _, _ := strings.Cut(value, " (ignore_errors=")
-			if file == EnvironmentFile(u.Dir) {
+			if file == EnvironmentFile(u.Dir) || file == EnvironmentFile(u.SpareDir) {
 				continue
 			}
 			text, _ := os.ReadFile(file) // it may be optional

@@ -164,6 +164,9 @@ func (u Service) Stop(ctx context.Context) error {
 	return err
 }
 
+// EnvironmentFile returns the path of the file with the variables of the service's last start.
+func (u Service) EnvironmentFile() string { return systemd.FilesOf(u.Name).Environment }
+
 // Contains reports whether a process is in the service's cgroup.
 func (u Service) Contains(pid int) bool {
 	if !u.Enabled {

@@ -27,6 +27,7 @@ type Config struct {
 	Name      string // such as "nav.service" or "nav"
 	Component string
 	Dir       string        // the component's directory
+	SpareDir  string        // on a tmpfs, for the environment file while Dir is not writable; may be empty
 	UnitDirs  []string      // where to write files for systemd; nil means the system's directories
 	Every     time.Duration // polling interval; zero means 2 s
 	Log       *slog.Logger

@@ -1,0 +1,144 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/container"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
+	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A configStore turns Payload.Config into the configuration of a driver's payload.
+type configStore struct {
+	*robotenv.Store
+	robot map[string]string // the robot's own variables
+}
+
+func openConfigStore(component, dir string, robot map[string]string, by Launcher, log *slog.Logger) configStore {
+	return configStore{robotenv.Open(dir, spareDir(component, dir, by), log), robot}
+}
+
+// spareDir returns a directory that stays writable if the disk is full or read-only, or "" if there is
+// none.
+func spareDir(component, dir string, by Launcher) string {
+	if !command.UsesSystemd(by) {
+		return ""
+	}
+	return filepath.Join(systemd.RunDir, "starling-"+command.InstanceName(component, dir)+".config")
+}
+
+// of returns the configuration for p. The last start supplies whatever p lacks.
+func (s configStore) of(p Payload) robotenv.Config {
+	c := s.Last()
+	if p.Config != nil {
+		c.Values, c.Secrets, c.Overridden = p.Config.Values, p.Config.Secrets, nil
+	}
+	if p.Config != nil && p.Config.Robot != "" {
+		c.Robot, c.Swarm, c.Labels = p.Config.Robot, p.Config.Swarm, p.Config.Labels
+	}
+	return c.Without(s.robot)
+}
+
+// running returns the configuration of the payload that was started last.
+func (s configStore) running() robotenv.Config { return s.of(Payload{}) }
+
+// publish writes the settings file for a start of p, and returns p's configuration. The other
+// parameters are those of the function variables.
+func (s configStore) publish(p Payload, r robotenv.Reader, settings manifest.Settings, facts []string) robotenv.Config {
+	c := s.Plan(s.of(p), r)
+	return s.Save(c, effective(settings, c, facts), r)
+}
+
+// redacting returns a context in which the output of commands and probes lacks the secrets of p and of
+// the running payload.
+func (s configStore) redacting(ctx context.Context, p Payload) context.Context {
+	return redact.NewContext(ctx, s.Redactor(s.of(p)))
+}
+
+// variablesIn implements Configurable for the release in dir.
+func (s configStore) variablesIn(dir string) (release, robot map[string]string, err error) {
+	settings, err := settingsIn(dir, manifest.Settings{})
+	return settings.Env, maps.Clone(s.robot), err
+}
+
+// A configured driver has a configStore.
+type configured interface{ configs() configStore }
+
+func (d *DirSlot) configs() configStore { return d.config }
+func (d *Unit) configs() configStore    { return d.config }
+func (d *Data) configs() configStore    { return d.config }
+func (d *Script) configs() configStore  { return d.config }
+
+// Variables implements Configurable.
+func (d *DirSlot) Variables(s update.Slot) (release, robot map[string]string, err error) {
+	return d.config.variablesIn(d.SlotDir(s))
+}
+
+// Variables implements Configurable.
+func (d *Unit) Variables(s update.Slot) (release, robot map[string]string, err error) {
+	return d.config.variablesIn(d.SlotDir(s))
+}
+
+// Variables implements Configurable.
+func (d *Data) Variables(s update.Slot) (release, robot map[string]string, err error) {
+	return d.config.variablesIn(d.SlotDir(s))
+}
+
+// Variables implements Configurable.
+func (d *Script) Variables(s update.Slot) (release, robot map[string]string, err error) {
+	return d.config.variablesIn(d.SlotDir(s))
+}
+
+// settingsReader describes the reader of the settings file of l.
+func (d *DirSlot) settingsReader(l *launch) robotenv.Reader {
+	r := robotenv.Reader{UID: l.as.UID, Container: container.NeedsEngine(l.dir)}
+	if l.as.User == "" && d.service.Enabled {
+		r.UID = uidOf(d.cfg.Service["User"])
+	}
+	return r
+}
+
+// uidOf returns the ID of a systemd service's user. It returns 0, root's ID, for an unknown name such as
+// that of a DynamicUser.
+func uidOf(user string) uint32 {
+	as, _ := command.LookupAccount(manifest.Settings{User: user})
+	return as.UID
+}
+
+// publishConfig writes the settings file of l, and updates l if the file is not at the planned path.
+func (d *DirSlot) publishConfig(ctx context.Context, l *launch) error {
+	if d.config.DropsSecret(l.config) {
+		d.removeOutdatedCopies(l)
+	}
+	planned := l.config.File
+	l.config = d.config.publish(l.Payload, d.settingsReader(l), l.settings, d.facts(l))
+	if l.compose == nil || l.config.File == planned {
+		return nil
+	}
+	return d.loadCompose(ctx, l)
+}
+
+// removeOutdatedCopies removes the files with variables that the start of l does not replace.
+func (d *DirSlot) removeOutdatedCopies(l *launch) {
+	err := errors.Join(os.RemoveAll(d.containers.RenderedDir(l.Slot.Other())), fsutil.Remove(unit.EnvironmentFile(d.dir)))
+	if l.compose == nil {
+		err = errors.Join(err, os.RemoveAll(d.containers.RenderedDir(l.Slot)))
+	}
+	if d.service.Enabled {
+		err = errors.Join(err, fsutil.Remove(d.service.EnvironmentFile()))
+	}
+	if err != nil {
+		d.log.Warn("cannot remove a file with an outdated secret", "err", err)
+	}
+}

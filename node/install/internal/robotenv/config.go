@@ -1,0 +1,108 @@
+// Package robotenv holds what the swarm gives to one program: the robot's identity, and the values
+// from the fleet configuration. It turns them into variables and into the program's settings file,
+// and remembers those of the last start.
+package robotenv
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+)
+
+// The variables that Config.Own returns.
+const (
+	RobotVar    = "STARLING_ROBOT"
+	SwarmVar    = "STARLING_SWARM"
+	LabelsVar   = "STARLING_LABELS"
+	LabelPrefix = "STARLING_LABEL_"
+	FileVar     = "STARLING_SETTINGS"
+)
+
+// A Config is the configuration of one start of a program. Its maps are never modified. The zero
+// value adds nothing to the program's environment.
+type Config struct {
+	Robot  string            `json:"robot,omitempty"`
+	Swarm  string            `json:"swarm,omitempty"`
+	Labels map[string]string `json:"labels,omitempty"`
+	Values map[string]string `json:"values,omitempty"`
+	// Secrets lists the names of the secrets in Values.
+	Secrets []string `json:"secrets,omitempty"`
+	// Overridden lists the names that were removed from Values because the robot sets them itself.
+	Overridden []string `json:"overridden,omitempty"`
+	// File is the path of the settings file. It is empty if there is no such file.
+	File string `json:"file,omitempty"`
+}
+
+func (c Config) isEmpty() bool { return c.Robot == "" && len(c.Values) == 0 }
+
+// Without returns c without the values that the robot's own variables override.
+func (c Config) Without(robot map[string]string) Config {
+	values, overridden := maps.Clone(c.Values), []string(nil)
+	for _, name := range slices.Sorted(maps.Keys(robot)) {
+		if _, ok := values[name]; ok || slices.Contains(c.Overridden, name) {
+			overridden = append(overridden, name)
+			delete(values, name)
+		}
+	}
+	c.Values, c.Overridden = values, overridden
+	c.Secrets = slices.DeleteFunc(slices.Clone(c.Secrets), func(name string) bool { return slices.Contains(overridden, name) })
+	return c
+}
+
+// Names returns the names of all variables that the swarm sets, including the overridden ones.
+func (c Config) Names() []string {
+	names := append(slices.Sorted(maps.Keys(c.Values)), c.Overridden...)
+	for _, kv := range c.Own() {
+		name, _, _ := strings.Cut(kv, "=")
+		names = append(names, name)
+	}
+	return names
+}
+
+var labelSeparators = strings.NewReplacer(".", "_", "-", "_")
+
+// Own returns the variables that name the robot and the settings file, as NAME=value pairs.
+func (c Config) Own() (env []string) {
+	if c.Robot != "" {
+		var pairs []string
+		byName := map[string]string{} // the labels a-b and a.b share a variable
+		for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+			pairs = append(pairs, human.FormatLabels(map[string]string{key: c.Labels[key]}))
+			byName[LabelPrefix+strings.ToUpper(labelSeparators.Replace(key))] = c.Labels[key]
+		}
+		env = []string{RobotVar + "=" + c.Robot, SwarmVar + "=" + c.Swarm, LabelsVar + "=" + strings.Join(pairs, ",")}
+		for _, name := range slices.Sorted(maps.Keys(byName)) {
+			env = append(env, name+"="+byName[name])
+		}
+	}
+	if c.File != "" {
+		env = append(env, FileVar+"="+c.File)
+	}
+	return env
+}
+
+// SecretValues returns the values of the secrets.
+func (c Config) SecretValues() (all []string) {
+	for _, name := range c.Secrets {
+		all = append(all, c.Values[name])
+	}
+	return all
+}
+
+// Reserved reports whether a variable describes a program's robot, so that the program must not
+// inherit it from the node. It is false for SwarmVar, with which users may configure the node, and
+// which then has the same value.
+func Reserved(name string) bool {
+	return name == RobotVar || name == LabelsVar || name == FileVar || strings.HasPrefix(name, LabelPrefix)
+}
+
+// Settings is the content of the settings file. Programs rely on its keys.
+type Settings struct {
+	Robot  string            `json:"robot"`
+	Swarm  string            `json:"swarm"`
+	Labels map[string]string `json:"labels"`
+	// Variables are those of the release, the fleet configuration and the robot, after precedence.
+	Variables map[string]string `json:"variables"`
+}
