@@ -125,7 +125,7 @@ func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
 // hook runs the hooks of the hook point p for the given release. The parameter to is the slot in
 // which the release is installed.
 func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref manifest.Ref) error {
-	return r.cfg.Hooks.Run(ctx, r.hookInput(p, to, ref))
+	return r.runHooks(ctx, r.hookInput(p, to, ref))
 }
 
 func (r *Runner) hookInput(p install.Point, to update.Slot, ref manifest.Ref) install.HookInput {

@@ -1,11 +1,13 @@
 package component
 
 import (
+	"context"
 	"errors"
 	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/redact"
 )
 
 // A Configurer gives programs their configuration, and follows their state. Its methods must not wait
@@ -35,6 +37,20 @@ func (r *Runner) configured(p install.Payload, err error) error {
 		r.env.Config.OnStarted(r.cfg.Name, p.Config)
 	}
 	return err
+}
+
+// runHooks runs hooks, and replaces the program's secrets in their errors. Hooks do not get the
+// program's values, but they may quote its output.
+func (r *Runner) runHooks(ctx context.Context, in install.HookInput) error {
+	var secrets []string
+	if r.env.Config != nil && r.cfg.Hooks.Dir != "" {
+		if c := r.env.Config.ConfigFor(r.cfg.Name); c != nil {
+			for _, name := range c.Secrets {
+				secrets = append(secrets, c.Values[name])
+			}
+		}
+	}
+	return r.cfg.Hooks.Run(redact.NewContext(ctx, redact.New(secrets...)), in)
 }
 
 // Lock returns the state of the update lock that governs the component.

@@ -40,7 +40,7 @@ func (r *Runner) restartHook(ctx context.Context, p install.Point) error {
 	s := r.current.Load()
 	in := r.hookInput(p, s.record.Committed, s.Committed)
 	in.From = ""
-	return r.cfg.Hooks.Run(ctx, in)
+	return r.runHooks(ctx, in)
 }
 
 // Restart restarts the committed program with its current configuration, and returns when the driver
