@@ -16,9 +16,10 @@ const (
 	Pause    Kind = "pause"
 	Resume   Kind = "resume"
 	Rollback Kind = "rollback"
-	Plan     Kind = "plan"  // shows and signs a plan
-	Start    Kind = "start" // starts a signed plan
-	Retry    Kind = "retry" // retries a failed update on one robot
+	Plan     Kind = "plan"    // shows and signs a plan
+	Start    Kind = "start"   // starts a signed plan
+	Restart  Kind = "restart" // restarts a program on one robot
+	Retry    Kind = "retry"   // retries a failed update on one robot
 	Pin      Kind = "pin"
 	Unpin    Kind = "unpin"
 )
@@ -32,7 +33,7 @@ type Request struct {
 	Preset  string // for Plan: "bench", "careful" or empty
 	Plan    []byte // for Start: the Plan of an earlier Result
 
-	Robot     string // for Retry, Pin and Unpin
+	Robot     string // for Restart, Retry, Pin and Unpin
 	Component string // for the same kinds; only Retry accepts "", which means all components
 }
 
@@ -47,6 +48,8 @@ func (r Request) String() string {
 		return fmt.Sprint("starling rollback ", r.Rollout)
 	case Pause, Resume:
 		return fmt.Sprintf("starling rollout %s %d", r.Kind, r.Rollout)
+	case Restart:
+		return "starling program restart " + r.Robot
 	case Retry:
 		return "starling node retry " + r.Robot
 	case Pin:

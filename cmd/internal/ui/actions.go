@@ -29,8 +29,8 @@ type ActionHandler struct {
 	Unlocked func() bool
 
 	// Each mutex serialises one class of actions. They are separate so that a freeze never waits
-	// for another action.
-	freezeMu, rolloutMu sync.Mutex
+	// for another action, and a slow restart does not block a rollback.
+	freezeMu, restartMu, rolloutMu sync.Mutex
 	// plan is the last signed plan that was shown, and planID identifies it to the page. Both are
 	// guarded by rolloutMu.
 	plan   []byte
@@ -88,11 +88,15 @@ func (p *Page) act(life context.Context, d *Listener, r *http.Request) (*Done, e
 	if w.Passphrase == "" && (kind != action.Freeze || d.remote || !h.Unlocked()) {
 		return nil, problem(api.Usage, "enter the passphrase", "this action requires the passphrase of the operator key")
 	}
+	mu := &h.rolloutMu
+	if kind == action.Restart {
+		mu = &h.restartMu
+	}
 	if kind == action.Freeze {
 		h.freezeMu.Lock()
 		defer h.freezeMu.Unlock()
-	} else if h.rolloutMu.TryLock() {
-		defer h.rolloutMu.Unlock()
+	} else if mu.TryLock() {
+		defer mu.Unlock()
 	} else {
 		return nil, problem(api.Locked, "try again when that action has finished; you can freeze updates at any time", "another action is in progress")
 	}
@@ -118,7 +122,7 @@ func (h *ActionHandler) do(ctx context.Context, kind action.Kind, w *Wish) (*Don
 		q.Reason = w.Reason
 	case action.Pause, action.Resume, action.Rollback:
 		q.Rollout, q.Reason = w.Rollout, w.Reason
-	case action.Retry, action.Pin, action.Unpin:
+	case action.Restart, action.Retry, action.Pin, action.Unpin:
 		// The node's API would read an empty name as this machine.
 		if w.Robot == "" || w.Component == "" && kind != action.Retry {
 			return nil, problem(api.Usage, "reload the page", "invalid request: the robot or its component is missing")

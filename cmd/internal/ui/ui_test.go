@@ -27,7 +27,7 @@ import (
 var (
 	noon     = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
 	loopback = netip.MustParseAddr("127.0.0.1")
-	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "retry", "pin", "unpin", "plan", "start"}
+	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "plan", "start"}
 )
 
 // A visit is a page on a listener, with an action handler that only records its calls.
@@ -133,6 +133,7 @@ func TestActionsAreCommands(t *testing.T) {
 		{Kind: action.Pause, Reason: "--clear", Rollout: 3},
 		{Kind: action.Resume, Reason: "--clear", Rollout: 3},
 		{Kind: action.Rollback, Reason: "--clear", Rollout: 3},
+		{Kind: action.Restart, Robot: "r7", Component: "maps"},
 		{Kind: action.Retry, Robot: "r7", Component: "maps"},
 		{Kind: action.Pin, Robot: "r7", Component: "maps", Reason: "--clear"},
 		{Kind: action.Unpin, Robot: "r7", Component: "maps"},
@@ -161,6 +162,13 @@ func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
 	v.page.Actions.rolloutMu.Lock()
 	require.Contains(t, v.ask("/api/actions/pause", signed).Body.String(), "another action")
 	require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
+}
+
+func TestARestartDoesNotBlockARollback(t *testing.T) {
+	v := local(t)
+	v.page.Actions.restartMu.Lock()
+	require.Contains(t, v.ask("/api/actions/restart", signed).Body.String(), "another action")
+	require.Equal(t, 200, v.ask("/api/actions/rollback", signed).Code)
 }
 
 func TestAPhone(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -55,7 +56,7 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 	if q.Rollout == 0 && (q.Kind == action.Pause || q.Kind == action.Resume || q.Kind == action.Rollback) {
 		return nil, problem.Usage(`invalid rollout 0: expected an ID from "starling rollout ls"`)
 	}
-	if q.Kind != action.Rollback { // like the command, a rollback has no time limit
+	if q.Kind != action.Rollback && q.Kind != action.Restart { // these wait for robots, so only the caller limits them
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, cli.CallTimeout)
 		defer cancel()
@@ -72,6 +73,8 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 		return nil, rolloutcmd.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
 	case action.Rollback:
 		return nil, rolloutcmd.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
+	case action.Restart:
+		return nil, restart(ctx, c, q)
 	case action.Retry:
 		return nil, rolloutcmd.StartRetry(ctx, c, q.Robot, q.Component)
 	case action.Pin, action.Unpin:
@@ -88,6 +91,24 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 		})
 	}
 	return nil, problem.Usage(fmt.Sprintf("unknown action %q", q.Kind))
+}
+
+// restart restarts a program on one robot, and waits until it passes its probes.
+func restart(ctx context.Context, c *cli.Env, q action.Request) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.Client.Close()
+	result, err := v.ControlProgram(ctx, operator.ProgramRequest{Robot: member.ID(q.Robot), Component: q.Component, Action: control.Restart})
+	if err != nil {
+		return problem.OlderAgent(err, "/v1/nodes/"+q.Robot+"/program/ticket")
+	}
+	c.Print("%s", result.Text)
+	if result.Next != "" {
+		c.Hint("%s", result.Next)
+	}
+	return nil
 }
 
 // Actions returns the function that performs actions requested from the web page or from the tree

@@ -58,13 +58,13 @@ func NewUI(c *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui [FILE]",
 		Short: "Show the swarm or a recording in a web browser",
-		Long: `Serve a web page for the swarm and print its URL. The page shows which members
-are online, the progress of rollouts, and why a robot is waiting. It needs no
-internet connection and no account. Press Ctrl-C to stop.
+		Long: `Serve a web page for the swarm and print its URL. The page shows the health of
+each robot, the releases, and the progress of rollouts. It needs no internet
+connection and no account. Press Ctrl-C to stop.
 
 If the operator key is on this machine, you can also start, pause and roll back
-rollouts and freeze updates. Each action requires the passphrase, except a
-freeze while the key is cached.
+rollouts, freeze updates, and restart, retry or pin one robot. Each action
+requires the passphrase, except a freeze while the key is cached.
 
 With FILE, the page plays a recording from "starling record" or
 "netsim run --record".

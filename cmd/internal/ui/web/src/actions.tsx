@@ -21,6 +21,7 @@ const actions = {
   resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", reason: true },
   rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", reason: true },
   plan: { title: "Ship a release", about: "You can review the plan before the rollout starts.", reason: false },
+  restart: { title: "Restart", about: "The robot stops the program and starts it again. It refuses while its update lock is locked, and if a person at the robot has stopped the program.", reason: false },
   retry: { title: "Retry the update", about: "The robot installs the active release again where it failed, with a full trial. Repair the cause of the failure first.", reason: false },
   pin: { title: "Pin", about: "The robot keeps its current release, and rollouts skip it until you unpin it. It still rolls back if that release is rolled back.", reason: true },
   unpin: { title: "Unpin", about: "The robot catches up with the active release, and takes part in rollouts again.", reason: false },

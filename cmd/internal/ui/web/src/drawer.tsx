@@ -83,6 +83,7 @@ function RobotActions({ member: m, act }: { member: Member; act: Act }) {
     <p class="buttons">
       {programsOf(m).map(({ component, pin }) => (
         <>
+          <button onClick={() => act("restart", { robot: m.name, component })}>Restart {component}</button>
           <button onClick={() => act(pin ? "unpin" : "pin", { robot: m.name, component })}>
             {pin ? "Unpin" : "Pin"} {component}
           </button>

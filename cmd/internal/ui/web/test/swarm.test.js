@@ -119,7 +119,7 @@ test("another site's page can do nothing, even with the token and the passphrase
   for (const host of ["127.0.0.1", "localhost"]) {
     await page.goto(`http://${host}:${site.address().port}/`);
     answers.length = 0;
-    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "retry", "pin", "unpin", "plan", "start"]) {
+    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "plan", "start"]) {
       const outcomes = await page.evaluate(
         async ([to, token, body]) => {
           const tried = (init) => fetch(to, { method: "POST", body, ...init }).then((r) => r.type, () => "refused");
@@ -172,6 +172,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await sign("Unpin app", "Unpin app on r01", passphrase, "r01 is no longer pinned");
   await row.getByText("pinned").waitFor({ state: "detached" });
   assert.equal((await labels())["pin.app"], undefined);
+  await sign("Restart app", "Restart app on r01", passphrase, "r01 has restarted app 1.1");
   await sign("Retry update", "Retry the update on r01", passphrase, "nothing to retry: r01 already has the active release app 1.1");
   assert.deepEqual(page.faults, []);
   await page.close();
