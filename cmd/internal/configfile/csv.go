@@ -1,0 +1,235 @@
+package configfile
+
+import (
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// MaxCSVBytes bounds a CSV file. It leaves room for UTF-16 and for empty cells.
+const MaxCSVBytes = 4 << 20
+
+// robotHeaders are the accepted headers of the column that names the robots. Only the first may be
+// in any column, because the others are plausible names of variables.
+var robotHeaders = []string{"robot", "robots", "name", "node", "host", "hostname", "id", "robot name", "robot_name"}
+
+// Import returns the file with the values of a CSV file, which has a row for each robot and a column
+// for each variable. An empty cell removes the robot's own value. If component is not empty, the
+// values apply only to that component. Like [File.Edit], Import reports all problems at once.
+func (f *File) Import(path string, data []byte, component string, robots []member.Member) (next *File, warnings []string, err error) {
+	t := &table{path: path, component: component, robots: namesOf(robots), rows: map[string]int{}, warned: map[string]bool{}}
+	t.read(data)
+	secrets := f.secrets()
+	changes := slices.DeleteFunc(t.changes, func(c Change) bool { return c.Remove && secrets[idOf(&c.Entry.Entry)] })
+	if problems := append(t.problems, f.check(changes, robots)...); len(problems) > 0 {
+		return nil, nil, problems
+	}
+	next, err = f.rewrite(changes, f.BasedOn)
+	return next, t.warnings, err
+}
+
+// A table turns the rows of a CSV file into changes.
+type table struct {
+	path, component string
+	robots          []string // sorted
+
+	robotColumn int
+	headers     []string        // nil until the header row is found
+	skipped     map[int]bool    // the columns whose header has a problem
+	rows        map[string]int  // the line of each robot
+	warned      map[string]bool // by variable
+
+	changes  []Change
+	problems Problems
+	warnings []string
+}
+
+func (t *table) source(line int) string { return fmt.Sprintf("%s:%d", t.path, line) }
+
+func (t *table) bad(line int, format string, args ...any) {
+	t.problems = append(t.problems, Problem{Source: t.source(line), Text: fmt.Sprintf(format, args...)})
+}
+
+func (t *table) read(data []byte) {
+	text, ok := t.decode(data)
+	if !ok {
+		return
+	}
+	text, separator := findSeparator(text)
+	r, lines := newReader(text, separator), strings.Split(text, "\n")
+	for {
+		cells, err := r.Read()
+		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
+			t.bad(bad.StartLine, `a quote is misplaced or not closed: put the whole cell in quotes, and write "" for a quote inside it`)
+			return
+		} else if err != nil {
+			break // the end of the text
+		}
+		for i := range cells {
+			if line, column := r.FieldPos(i); !strings.HasPrefix(lines[line-1][min(column-1, len(lines[line-1])):], `"`) {
+				cells[i] = strings.TrimSpace(cells[i])
+			}
+		}
+		switch line, _ := r.FieldPos(0); {
+		case strings.Join(cells, "") == "":
+		case t.headers == nil:
+			t.header(line, cells)
+		case !strings.HasPrefix(cells[0], "#") || t.robotColumn > 0:
+			t.row(line, cells)
+		}
+	}
+	switch {
+	case t.headers == nil:
+		t.bad(1, `found no header row: expected the column "robot" and a column for each variable, as in: robot,MAV_SYS_ID`)
+	case len(t.rows) == 0 && len(t.problems) == 0:
+		t.bad(1, "the file has no row for any robot")
+	}
+}
+
+// decode returns the file's text in UTF-8.
+func (t *table) decode(data []byte) (text string, ok bool) {
+	if head := string(data[:min(len(data), 4)]); head == "PK\x03\x04" || head == "\xd0\xcf\x11\xe0" {
+		t.bad(1, "this is a workbook or an archive: save the sheet as CSV")
+		return "", false
+	}
+	if text = string(human.Text(data)); utf8.ValidString(text) {
+		return text, true
+	}
+	var out strings.Builder
+	for _, b := range []byte(text) {
+		out.WriteRune(charmap.Windows1252.DecodeByte(b))
+	}
+	t.warnings = append(t.warnings, t.path+" is not UTF-8, and was read as Windows-1252; check the values with special characters")
+	return out.String(), true
+}
+
+var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\r?\n`)
+
+// findSeparator returns the separator that Excel's line "sep=;" names, or else the one that yields
+// the earliest header row. It empties that line in the text.
+func findSeparator(text string) (string, rune) {
+	if m := separatorLine.FindStringSubmatch(text); m != nil {
+		return text[len(m[0])-1:], rune(m[1][0])
+	}
+	best, earliest := ',', int64(len(text))+1
+	for _, separator := range ",;\t|" {
+		for r := newReader(text, separator); r.InputOffset() < earliest; {
+			start := r.InputOffset()
+			cells, err := r.Read()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err == nil && robotColumn(cells) >= 0 {
+				best, earliest = separator, start
+			}
+		}
+	}
+	return text, best
+}
+
+func newReader(text string, separator rune) *csv.Reader {
+	r := csv.NewReader(strings.NewReader(text))
+	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = separator, -1, separator != '\t'
+	return r
+}
+
+// robotColumn returns the column of the robots' names, or -1 if cells is not a header row.
+func robotColumn(cells []string) int {
+	var filled []int
+	for i, cell := range cells {
+		if human.Trim(cell) != "" {
+			filled = append(filled, i)
+		}
+	}
+	if len(filled) < 2 { // such as a title
+		return -1
+	}
+	if i := slices.IndexFunc(cells, func(cell string) bool { return human.Word(cell) == robotHeaders[0] }); i >= 0 {
+		return i
+	}
+	if slices.Contains(robotHeaders, human.Word(strings.TrimPrefix(cells[filled[0]], "#"))) {
+		return filled[0]
+	}
+	return -1
+}
+
+// header reads the header row, and ignores titles above it.
+func (t *table) header(line int, cells []string) {
+	if t.robotColumn = robotColumn(cells); t.robotColumn < 0 {
+		if slices.Contains(t.robots, human.Word(cells[0])) && len(t.problems) == 0 {
+			t.bad(line, "expected the header row before the row of %s", human.Word(cells[0]))
+		}
+		return
+	}
+	t.skipped = map[int]bool{t.robotColumn: true}
+	seen := map[string]int{}
+	for i, cell := range cells {
+		name := human.Trim(cell)
+		if t.headers = append(t.headers, name); name == "" {
+			continue
+		}
+		if first := seen[name]; first > 0 {
+			t.skipped[i] = true
+			t.bad(line, "columns %d and %d are both named %.60q: remove one", first, i+1, name)
+		} else if err := (&fleetconfig.Entry{Name: name}).Check(); err != nil && i != t.robotColumn {
+			t.skipped[i] = true
+			t.bad(line, "column %d: %v", i+1, err)
+		}
+		seen[name] = cmp.Or(seen[name], i+1)
+	}
+}
+
+// textFormula matches ="007", with which exports make a spreadsheet keep leading zeros.
+var textFormula = regexp.MustCompile(`^="([^"]*)"$`)
+
+func (t *table) row(line int, cells []string) {
+	cells = append(cells, make([]string, max(len(t.headers)-len(cells), 0))...)
+	for i := range cells {
+		cells[i] = textFormula.ReplaceAllString(cells[i], "$1")
+		if cells[i] != "" && (i >= len(t.headers) || t.headers[i] == "") {
+			t.bad(line, "column %d has a value but no header: name the column, or put a value that contains the separator in quotes", i+1)
+			return
+		}
+	}
+	robot := human.Word(cells[t.robotColumn])
+	switch _, known := slices.BinarySearch(t.robots, robot); {
+	case robot == "":
+		t.bad(line, "the row names no robot")
+	case !known:
+		p := unknownRobot(t.source(line), robot, t.robots)
+		p.UnknownRobot = "" // the source file has nothing to clean up
+		t.problems = append(t.problems, p)
+	case t.rows[robot] > 0:
+		t.bad(line, "%s appears twice, first on line %d: remove one row", robot, t.rows[robot])
+	default:
+		t.rows[robot] = line
+		for i, name := range t.headers {
+			if name != "" && !t.skipped[i] {
+				t.cell(line, fleetconfig.Entry{Name: name, Value: cells[i], Scope: fleetconfig.Scope{Robot: robot, Component: t.component}})
+			}
+		}
+	}
+}
+
+// formatted matches what spreadsheets make of numbers: 1,5 and 1,200.5 and 3.56938E+14 and #REF!.
+var formatted = regexp.MustCompile(`^([-+]?[\d.]+,\d+(\.\d+)?|\d[.,]\d+E\+\d\d|#[A-Z/0]+[!?]|#N/A)$`)
+
+func (t *table) cell(line int, e fleetconfig.Entry) {
+	t.changes = append(t.changes, Change{Entry: Entry{Entry: e, Source: t.source(line)}, Remove: e.Value == ""})
+	if !t.warned[e.Name] && formatted.MatchString(e.Value) {
+		t.warned[e.Name] = true
+		t.warnings = append(t.warnings, fmt.Sprintf("%s: programs receive %s=%s exactly like this; if the spreadsheet has changed the value, format the column as text", t.source(line), e.Name, e.Value))
+	}
+}

@@ -1,0 +1,147 @@
+package configfile
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// A Change sets a variable within a scope, or removes it.
+type Change struct {
+	Entry
+	Remove bool
+}
+
+// Edit returns the file with the changes. It keeps comments, order and layout. It refuses changes
+// that add a problem, with an error of type [Problems]. Problems that the file already has do not
+// count, so that they can be fixed one at a time.
+func (f *File) Edit(changes []Change, robots []member.Member) (*File, error) {
+	if problems := f.check(changes, robots); len(problems) > 0 {
+		return nil, problems
+	}
+	return f.rewrite(changes, f.BasedOn)
+}
+
+// Rebase returns the file with another value of BasedOn.
+func (f *File) Rebase(version uint64) (*File, error) { return f.rewrite(nil, version) }
+
+// merge returns the entries that the changes leave alone, followed by the new entries, of which the
+// first has index firstNew.
+func (f *File) merge(changes []Change) (all []Entry, firstNew int) {
+	changed := map[id]bool{}
+	for _, c := range changes {
+		changed[idOf(&c.Entry.Entry)] = true
+	}
+	all = slices.DeleteFunc(slices.Clone(f.Entries), func(e Entry) bool { return changed[idOf(&e.Entry)] })
+	firstNew = len(all)
+	for _, c := range changes {
+		if !c.Remove {
+			all = append(all, c.Entry)
+		}
+	}
+	return all, firstNew
+}
+
+// check returns the problems that the changes would add.
+func (f *File) check(changes []Change, robots []member.Member) Problems {
+	known := map[string]bool{}
+	_, before := build(f.Entries, robots)
+	for _, p := range before {
+		known[p.Text] = true
+	}
+	all, firstNew := f.merge(changes)
+	_, problems := build(all, robots)
+	problems = slices.DeleteFunc(problems, func(p Problem) bool { return p.index < firstNew && known[p.Text] })
+	secrets := f.secrets()
+	for _, e := range all[firstNew:] {
+		if e.Secret == nil && secrets[idOf(&e.Entry)] { // its new value would be stored in clear
+			problems = append(problems, Problem{Source: e.Source, Text: fmt.Sprintf("%s is a secret for %s; change it with starling secret set, or first remove it with starling secret rm", e.Name, e.Scope)})
+		}
+	}
+	return problems.compact()
+}
+
+func (f *File) secrets() map[id]bool {
+	all := map[id]bool{}
+	for _, e := range f.Entries {
+		if e.Secret != nil {
+			all[idOf(&e.Entry)] = true
+		}
+	}
+	return all
+}
+
+// rewrite edits the text. It parses the result, and fails unless exactly the intended values changed.
+func (f *File) rewrite(changes []Change, basedOn uint64) (*File, error) {
+	o := parseOutline(f.Data)
+	old, sections := map[id][]Entry{}, map[string][]string{}
+	for _, e := range f.Entries {
+		old[idOf(&e.Entry)], sections[sectionOf(&e.Entry)] = append(old[idOf(&e.Entry)], e), e.keys[:len(e.keys)-1]
+	}
+	for _, c := range changes {
+		e := &c.Entry.Entry
+		was := old[idOf(e)]
+		if !c.Remove && len(was) == 1 && sameContent(&was[0].Entry, e) {
+			continue
+		}
+		keys := standardKeys(e)
+		if section, ok := sections[sectionOf(e)]; ok { // labels can be spelled in several ways
+			keys = child(section, e.Name)
+		}
+		if !c.Remove {
+			f.expand(o, keys)
+			o.set(keys, yamlfile.Quote(text(e)))
+		}
+		for _, w := range was {
+			if c.Remove || !slices.Equal(w.keys, keys) {
+				f.expand(o, w.keys)
+				o.remove(w.keys)
+			}
+		}
+	}
+	if basedOn != f.BasedOn {
+		o.set([]string{basedOnKey}, strconv.FormatUint(basedOn, 10))
+	}
+	data := o.bytes()
+	if lines := o.lines(); len(data) > yamlfile.MaxBytes || lines > yamlfile.MaxLines {
+		return nil, fmt.Errorf("%s would have %d bytes in %d lines, and the limits are %d bytes and %d lines; ship large data as a release", f.Path, len(data), lines, yamlfile.MaxBytes, yamlfile.MaxLines)
+	}
+	next, err := Parse(f.Path, data)
+	if want, _ := f.merge(changes); err != nil || next.BasedOn != basedOn || !sameEntries(next.Entries, want) {
+		return nil, fmt.Errorf("cannot edit %s without changing other values, for example because of a YAML anchor; edit the file by hand", f.Path)
+	}
+	return next, nil
+}
+
+// sectionOf identifies the mapping that holds an entry.
+func sectionOf(e *fleetconfig.Entry) string { return fmt.Sprint(e.Secret != nil, e.Scope) }
+
+// expand rewrites the mappings on a path that are aliases or in braces, with one key per line.
+func (f *File) expand(o *outline, keys []string) {
+	for n := 1; n < len(keys); n++ {
+		if !o.clearInline(keys[:n]) {
+			continue
+		}
+		for _, e := range f.Entries {
+			if len(e.keys) > n && slices.Equal(e.keys[:n], keys[:n]) {
+				o.set(e.keys, yamlfile.Quote(text(&e.Entry)))
+			}
+		}
+	}
+}
+
+// sameEntries compares two lists, ignoring their order.
+func sameEntries(a, b []Entry) bool {
+	sorted := func(entries []Entry) (all []string) {
+		for _, e := range entries {
+			all = append(all, fmt.Sprintf("%q %q %q", sectionOf(&e.Entry), e.Name, text(&e.Entry)))
+		}
+		slices.Sort(all)
+		return all
+	}
+	return slices.Equal(sorted(a), sorted(b))
+}
