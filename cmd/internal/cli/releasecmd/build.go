@@ -190,6 +190,9 @@ func buildSpec(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*
 	if err != nil {
 		return nil, err
 	}
+	if err := CheckComponentName(ctx, c, o.Component); err != nil {
+		return nil, err
+	}
 	return spec, lookUpHistory(ctx, c, o, spec)
 }
 

@@ -28,6 +28,9 @@ func (d *Demand) Define(cmd *cobra.Command) {
 	cli.AliasFlags(cmd, map[string]string{"demand": "require-provenance"})
 }
 
+// SkipLockfiles drops the demand for lockfiles, for a release that has no dependencies.
+func (d *Demand) SkipLockfiles() { d.locks = false }
+
 // String implements pflag.Value.
 func (d *Demand) String() string {
 	var out []string

@@ -199,6 +199,15 @@ func revisionOf(ctx context.Context, paths []string, said string) (string, error
 	return revision, nil
 }
 
+// Revision returns the commit of the git repository that contains a source file, or "" if there is
+// none. Unlike a build output, the file counts as an uncommitted change if git does not track it.
+func Revision(ctx context.Context, file string) (string, error) {
+	if top := repositoryOf(resolvePath(file)); top != "" {
+		return revisionOf(ctx, []string{top}, "")
+	}
+	return "", nil
+}
+
 // isOutput reports whether a line of "git status" names an untracked build output. Build outputs
 // are the paths being shipped, .star files and signed plans.
 func isOutput(top, change string, paths []string) bool {

@@ -11,46 +11,52 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// An output is the .star file that ship works on.
-type output struct {
+// An Output is the .star file that ship works on.
+type Output struct {
 	c      *cli.Env
 	home   swarmdir.Dir
-	path   string
+	Path   string
 	record func() error // nil if the user has named the file
 	quiet  bool         // removed files are not listed
 }
 
 // newOutput returns the file that the flags name, or the default file.
-func newOutput(c *cli.Env, h swarmdir.Dir, o *releasecmd.BuildFlags) output {
-	out := output{c: c, home: h, path: o.Out}
+func newOutput(c *cli.Env, h swarmdir.Dir, o *releasecmd.BuildFlags) Output {
 	if o.Out == "" {
-		out.path, out.record = h.DefaultReleaseFile(o.Component, o.Version)
+		return DefaultOutput(c, h, o.Component, o.Version)
 	}
+	return Output{c: c, home: h, Path: o.Out}
+}
+
+// DefaultOutput returns the file of a release in the swarm's directory. It is removed when it is obsolete.
+func DefaultOutput(c *cli.Env, h swarmdir.Dir, component, version string) Output {
+	out := Output{c: c, home: h}
+	out.Path, out.record = h.DefaultReleaseFile(component, version)
 	return out
 }
 
-// written records that ship has written the file.
-func (f output) written() {
+// Written records that ship has written the file.
+func (f Output) Written() {
 	if f.record == nil {
 		return
 	}
 	if err := f.record(); err != nil {
-		f.c.Note("warning: %s will not be removed automatically when it is obsolete: %v", f.path, err)
+		f.c.Note("warning: %s will not be removed automatically when it is obsolete: %v", f.Path, err)
 	}
 }
 
 // sign signs the release, which rewrites the file.
-func (f output) sign(ctx context.Context) (*releasecmd.SignResult, error) {
-	out, err := releasecmd.Sign(ctx, f.c, f.path)
+func (f Output) sign(ctx context.Context) (*releasecmd.SignResult, error) {
+	out, err := releasecmd.Sign(ctx, f.c, f.Path)
 	if err == nil {
-		f.written()
+		f.Written()
 	}
 	return out, err
 }
 
 // removeObsolete removes the default files of earlier releases that are not needed any more. A
 // failure is only a warning, because the rollout has started.
-func (f output) removeObsolete(ctx context.Context, cl *api.Client) {
+func (f Output) removeObsolete(ctx context.Context, cl *api.Client) {
 	var files []swarmdir.ReleaseFile
 	signed, err := cl.Releases(ctx)
 	if err == nil {

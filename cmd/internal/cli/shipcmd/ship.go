@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -16,10 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -95,7 +91,7 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	}
 	planflags.NotePreset(c, k)
 	file := newOutput(c, h, o)
-	o.Out = file.path
+	o.Out = file.Path
 	v, err := c.Connect(ctx)
 	if err != nil {
 		return err
@@ -104,8 +100,13 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(requested)); err != nil {
 		return err
 	}
+	if o.Built != nil && !releasecmd.IsConfig(o.Built) { // a build makes this check itself
+		if err := releasecmd.CheckComponentName(ctx, c, o.Component); err != nil {
+			return err
+		}
+	}
 	o.Robots = v.Roster.Robots()
-	before, now, err := awaitReady(ctx, c, v, o, k.Replace)
+	before, err := awaitReady(ctx, c, v, o, k.Replace)
 	if err != nil {
 		return err
 	}
@@ -118,73 +119,31 @@ func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.Build
 		if rel, err = releasecmd.BuildOrResume(ctx, c, args, o, before); err != nil {
 			return err
 		}
-		file.written()
+		file.Written()
 		c.Note("Built %s", rel.Describe())
 	}
-	built, err := releasecmd.VerifyBuild(ctx, c, v, rel, o.Out, v.Swarm().Active(rel.Component), &k.Demand)
-	if err != nil {
-		return err
-	}
-	rolloutcmd.NoteFrozen(c, v)
-	if v.Status.Order == nil {
-		return shipFirst(ctx, c, o, file)
-	}
-	plan, err := k.Plan(now)
-	if err != nil {
-		return err
-	}
-	p, err := rolloutcmd.Draft(ctx, k, v, operator.PlanRequest{Plan: plan, File: o.Out})
-	if err != nil {
-		return err
-	}
-	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
-		return problem.New(api.Refused, "run the command again with a different --out file", "%s was overwritten while it was being shipped", o.Out)
-	}
-	if p.Built = built; !c.JSON {
-		rolloutcmd.PrintPlan(c, v, p)
-	}
-	r, err := rolloutcmd.Start(ctx, c, v, p.Draft, operator.StartOptions{
-		Confirm: func() error {
-			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
-		},
-		Publish: func(ctx context.Context) error { return signAndImport(ctx, c, v, o, file, now) },
-	})
-	if err != nil {
-		return err
-	}
-	file.removeObsolete(ctx, v.Client)
-	if detach {
-		return c.Result(watchcmd.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
-	}
-	r, err = watchcmd.Follow(ctx, c, v.Client, r.ID, []string{order.Held.String()})
-	if err != nil {
-		return err
-	}
-	file.quiet = !c.Verbose            // the rollout's result stays the last line
-	file.removeObsolete(ctx, v.Client) // the rollback target has changed
-	watchcmd.HintNext(c, r)
-	return watchcmd.OutcomeOf(r)
+	return (&Shipment{Release: rel, File: file, Plan: k, Detach: detach, prebuilt: o.Built != nil}).Send(ctx, c, v)
 }
 
 // awaitReady waits until the swarm is ready to roll out the release that o describes. It returns
-// the result of checkCanShip and the timestamp to use in signatures.
-func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, now time.Time, err error) {
+// the result of checkCanShip.
+func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
 	if before, err = checkCanShip(ctx, v, o, replace); err != nil {
-		return before, now, err
+		return before, err
 	}
 	if v.Status.Order == nil {
 		if err := awaitBootstrap(ctx, c, v.Status, v.Client.Watch); err != nil {
-			return before, now, err
+			return before, err
 		}
 		if err := v.Refresh(ctx); err != nil {
-			return before, now, err
+			return before, err
 		}
 	}
 	if err := v.AwaitQuorum(ctx); err != nil {
-		return before, now, err
+		return before, err
 	}
-	now, err = cli.PlanTime(v, c)
-	return before, now, err
+	_, err = cli.PlanTime(v, c) // reject a wrong clock before the build
+	return before, err
 }
 
 // checkCanShip checks for problems that would prevent the rollout, so that they are reported before
@@ -220,58 +179,6 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.Build
 		return before, releasecmd.AlreadySigned(o, l.Ref)
 	}
 	return l.Ref, nil
-}
-
-// shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
-func shipFirst(ctx context.Context, c *cli.Env, o *releasecmd.BuildFlags, file output) error {
-	if err := c.Confirm(fmt.Sprintf("Sign %s %s as the swarm's initial release?", o.Component, o.Version)); err != nil {
-		return err
-	}
-	out, err := file.sign(ctx)
-	if err != nil {
-		return err
-	}
-	if err := importFile(ctx, c, o.Out); err != nil {
-		return err
-	}
-	return c.Result(out, func() {
-		c.Print("%s %s is signed and ready. Robots that join will install it once the swarm is bootstrapped.", o.Component, o.Version)
-		c.Hint("add robots with starling invite; for a swarm of fewer than four robots, then run: starling bootstrap")
-	})
-}
-
-func signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, file output, now time.Time) error {
-	if o.Built != nil {
-		if published, err := releasecmd.IsPublished(ctx, v, o.Built, now); err != nil {
-			return err
-		} else if published {
-			return importFile(ctx, c, file.path)
-		}
-	}
-	out, err := file.sign(ctx)
-	if err != nil {
-		return err
-	}
-	if !out.Published {
-		return problem.New(api.NoQuorum, "when the swarm has quorum, run: starling release import "+human.ShellQuote(file.path)+", then starling rollout start "+out.Release.Version,
-			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
-	}
-	c.Note("Signed and published %s %s", o.Component, o.Version)
-	return importFile(ctx, c, file.path)
-}
-
-func importFile(ctx context.Context, c *cli.Env, file string) error {
-	cl, err := c.Client()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	out, err := c.Import(ctx, cl, file)
-	if err != nil {
-		return err
-	}
-	c.Note("%s", out.Text)
-	return nil
 }
 
 // bootstrapTimeout is how long ship waits for the swarm to bootstrap. The operator's node
