@@ -40,6 +40,11 @@ func FinishRotation(h swarmdir.Dir, role string, set *trust.Set) (replaced bool,
 		return false, err
 	}
 	path := safefile.Resolve(h.KeyFile(role))
+	if role == trust.RoleOwner && MayHaveSecrets(h, set) {
+		if err := retire(path); err != nil {
+			return false, fmt.Errorf("keep the replaced owner key for decrypting secrets: %w", err)
+		}
+	}
 	if err := os.Rename(h.NextKeyFile(role), path); err != nil {
 		return false, err
 	}

@@ -1,6 +1,7 @@
 package swarmdir
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/user"
@@ -33,6 +34,19 @@ const (
 	// RobotFile configures a robot's node.
 	RobotFile = "robot.yaml"
 )
+
+// The source file of the fleet configuration.
+const (
+	// FleetConfigFile is its default name in an operator's directory.
+	FleetConfigFile = "fleet-config.yaml"
+	// FleetConfigVariable is the environment variable that selects another file.
+	FleetConfigVariable = "STARLING_FLEET_CONFIG"
+)
+
+// FleetConfig returns the path of the fleet configuration's source file, unless a flag names another.
+func (h Dir) FleetConfig() string {
+	return cmp.Or(os.Getenv(FleetConfigVariable), h.Path(FleetConfigFile))
+}
 
 // ConfigFile returns the path of the node's configuration.
 func (h Dir) ConfigFile() (string, error) {

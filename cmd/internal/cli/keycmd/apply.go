@@ -334,6 +334,9 @@ func (a *Change) finish(ctx context.Context, out *ChangeResult) error {
 		if operator {
 			a.c.Print("Freeze files signed with the old key no longer work. To create a new file, run: starling freeze --prepare FILE")
 		}
+		if (owner || slices.ContainsFunc(out.Changes, keystore.ChangesOwners)) && keystore.MayHaveSecrets(a.Home, a.Operator.Trust) {
+			a.c.Print("Secrets are still encrypted for the previous owner keys. Run: starling secret seal, then starling config apply\nA stolen or removed key can decrypt the current values, so change them too.")
+		}
 		if owner || operator {
 			a.c.Hint("your backup contains the old key. To create a new backup, run: starling key backup FILE")
 		}
