@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
@@ -108,6 +109,9 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	}
 	q.Confirm = c.Confirm
 	back, err := v.Rollback(ctx, q)
+	if err == nil && (back.Component == fleetconfig.Component || back.Rollout != nil && back.Rollout.Component == fleetconfig.Component) {
+		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
+	}
 	switch {
 	case err != nil:
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/configcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/democmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/drillcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
@@ -56,6 +57,7 @@ Getting started:
 		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
 		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
 		releasecmd.NewRelease(c), shipcmd.NewShip(c), reportcmd.NewReport(c), benchcmd.NewBench(c),
+		configcmd.NewConfig(c), configcmd.NewSecret(c),
 		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
 		inspectcmd.NewStatus(c), inspectcmd.NewMetrics(c), inspectcmd.NewLogs(c), inspectcmd.NewAlerts(c),
 		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c),
@@ -80,7 +82,7 @@ Getting started:
 
 // onceFlags lists the flags that must not be repeated. A user who repeats one of them expects both
 // values to apply, but only the last would.
-var onceFlags = []string{"adopt", "check", "group", "model", "replaces", "role", "settings", "site"}
+var onceFlags = []string{"adopt", "check", "file", "group", "model", "replaces", "role", "settings", "site"}
 
 // eachCommand calls visit for cmd and for all its subcommands that appear in help.
 func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {

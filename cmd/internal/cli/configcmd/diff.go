@@ -1,0 +1,205 @@
+package configcmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+func configDiff(c *cli.Env) *cobra.Command {
+	return withSession(c, &cobra.Command{
+		Use:   "diff",
+		Short: "Check the source file, and compare it with the active configuration",
+		Long: `Check the source file of the fleet configuration, and show what "starling config
+apply" would change. The command needs no key and changes nothing. It never
+shows the value of a secret.
+
+The values of one variable for many robots share a row. To see them all, add -v.`,
+		Example: `  starling config diff
+  starling config diff -v
+  starling config diff -f deploy/fleet-config.yaml --json`,
+		Args: cobra.NoArgs,
+	}, func(ctx context.Context, s *session, _ []string) error {
+		p, err := s.propose(ctx)
+		if err != nil {
+			return err
+		}
+		return c.Result(&p.DiffResult, func() {
+			p.print(c)
+			if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
+				c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
+			} else if p.Pending {
+				c.Hint("to roll out the changes, run: %s", s.command("config apply"))
+			}
+		})
+	})
+}
+
+// DiffSchema identifies a DiffResult in JSON.
+const DiffSchema = "starling.config-diff/v1"
+
+// DiffResult is the difference between the source file and the active configuration.
+type DiffResult struct {
+	Schema string `json:"schema"`
+	File   string `json:"file"`
+	Active string `json:"active"` // the active version; empty if there is none
+	// Pending is true if "config apply" would create a version.
+	Pending bool     `json:"pending"`
+	Changes []Change `json:"changes"`
+	// Joined, Modified and Left name the robots that have joined, have another name or other labels, or
+	// have left since the active version was made.
+	Joined   []string `json:"joined"`
+	Modified []string `json:"modified"`
+	Left     []string `json:"left"`
+	Restarts []string `json:"restarts"` // the robots on which a program gets other values
+	Warnings []string `json:"warnings"`
+}
+
+// A proposal is the next version of the configuration, before it is sealed.
+type proposal struct {
+	DiffResult
+	file         *configfile.File
+	active, next *fleetconfig.Document
+	differences  []configfile.Difference
+	components   robotComponents
+}
+
+// propose checks the source file, and compares it with the active version.
+func (s *session) propose(ctx context.Context) (p *proposal, err error) {
+	if s.named && safefile.Missing(s.path) {
+		return nil, problem.New(api.Usage, "check the path; to create the file, run: "+s.command("config set NAME=VALUE"), "%s does not exist", s.path)
+	}
+	if taken, err := releasecmd.RobotsHaveConfigName(ctx, s.v); err != nil {
+		return nil, err
+	} else if taken {
+		return nil, problem.New(api.Refused, "give that component another name in robot.yaml", "the robots have a component of their own named %s, so they cannot receive settings", fleetconfig.Component)
+	}
+	active, robots := s.v.Swarm().Active(fleetconfig.Component), s.v.Roster.Robots()
+	p = &proposal{DiffResult: DiffResult{Schema: DiffSchema, File: s.path, Active: active.Version, Joined: []string{}, Modified: []string{}, Left: []string{}, Warnings: []string{}}}
+	if p.file, err = s.read(ctx); err != nil {
+		return nil, err
+	}
+	var problems configfile.Problems
+	if p.next, problems = p.file.Document(robots); len(problems) > 0 {
+		if safefile.Missing(s.path) { // the problems name its lines
+			if _, _, err := s.update(ctx, func(f *configfile.File) (*configfile.File, error) { return f, nil }); err != nil {
+				return nil, err
+			}
+		}
+		return nil, s.refusal(problems)
+	}
+	if p.active, err = s.fetch(ctx, active); err != nil {
+		return nil, err
+	}
+	if p.components, err = s.components(ctx); err != nil {
+		return nil, err
+	}
+	p.differences = configfile.Compare(entriesOf(p.active), p.next.Entries)
+	p.Changes, p.Restarts = changesOf(p.differences), append([]string{}, s.v.Roster.Names(p.affected(p.active, robots))...)
+	if p.active != nil {
+		p.compareRobots()
+	}
+	if p.Pending = len(p.Changes)+len(p.Joined)+len(p.Modified)+len(p.Left) > 0; len(p.Changes) > 0 {
+		p.Warnings = append(p.Warnings, s.outdated(p.file)...)
+	}
+	p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries), s.exposed(p.active, p.next))...)
+	return p, nil
+}
+
+func entriesOf(doc *fleetconfig.Document) []fleetconfig.Entry {
+	if doc == nil {
+		return nil
+	}
+	return doc.Entries
+}
+
+// affected returns the robots on which a program gets other values than from an earlier document.
+func (p *proposal) affected(from *fleetconfig.Document, robots []member.Member) (set member.Set) {
+	for _, c := range fleetconfig.Changes(from, p.next, robots) {
+		if p.components.mayHave(c.Robot, c.Component) {
+			set = set.With(int(c.Robot))
+		}
+	}
+	return set
+}
+
+// compareRobots fills in Joined, Modified and Left.
+func (p *proposal) compareRobots() {
+	find := func(doc *fleetconfig.Document, r fleetconfig.Robot) int {
+		return slices.IndexFunc(doc.Robots, func(o fleetconfig.Robot) bool { return o.Key == r.Key })
+	}
+	for _, r := range p.next.Robots {
+		if i := find(p.active, r); i < 0 {
+			p.Joined = append(p.Joined, r.Name)
+		} else if !sameRobot(p.active.Robots[i], r) {
+			p.Modified = append(p.Modified, r.Name)
+		}
+	}
+	for _, r := range p.active.Robots {
+		if find(p.next, r) < 0 {
+			p.Left = append(p.Left, r.Name)
+		}
+	}
+}
+
+func sameRobot(a, b fleetconfig.Robot) bool {
+	return a.Name == b.Name && a.Key == b.Key && maps.Equal(a.Labels, b.Labels)
+}
+
+// removals warns about removed values, which are easy to overlook in a long table.
+func (p *proposal) removals() []string {
+	var names []string
+	for _, c := range p.Changes {
+		if c.Action == Removed {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("this REMOVES %s that the swarm has: %s", cli.Plural(len(names), "value"),
+		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), maxNames, ", "))}
+}
+
+func (d *DiffResult) print(c *cli.Env) {
+	switch {
+	case !d.Pending && d.Active == "":
+		c.Print("Nothing to change: %s has no values, and the swarm has no configuration", d.File)
+	case !d.Pending:
+		c.Print("Nothing to change: %s equals the active version %s", d.File, d.Active)
+	case d.Active == "":
+		c.Print("Changes in %s:", d.File)
+	default:
+		c.Print("Changes in %s since the active version %s:", d.File, d.Active)
+	}
+	if len(d.Changes) > 0 {
+		printChanges(c, d.Changes)
+	}
+	list := func(label string, robots []string) {
+		if len(robots) > 0 {
+			c.Print("%s %s: %s", label, cli.Plural(len(robots), "robot"), human.JoinFirst(robots, maxNames, " "))
+		}
+	}
+	list("Adds", d.Joined)
+	list("Updates the name or labels of", d.Modified)
+	list("Drops", d.Left)
+	if list("Restarts programs on", d.Restarts); d.Pending && len(d.Restarts) == 0 {
+		c.Print("No program restarts")
+	}
+	for _, w := range d.Warnings {
+		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), w)
+	}
+}
