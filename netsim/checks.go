@@ -115,9 +115,16 @@ type checkedProgram struct{ p *payload }
 func (c checkedProgram) State() invariant.PayloadState     { return c.p.w.truth.stateOf(c.p) }
 func (c checkedProgram) Verify(slot install.Payload) error { return c.p.w.truth.verifySlot(c.p, slot) }
 func (c checkedProgram) Armed() bool                       { return c.p.w.observer.phaseOf(c.p) == member.Armed.String() }
-func (c checkedProgram) StoppedByHand() bool               { return c.p.stoppedByHand() }
+
+// StoppedByHand is also true for the settings of a stopped program, because their update waits for it.
+func (c checkedProgram) StoppedByHand() bool {
+	return c.p.stoppedByHand() || c.p.isSettings() && slices.ContainsFunc(c.p.r.payloads, (*payload).stoppedByHand)
+}
 
 func (c checkedProgram) Unhealthy() bool {
+	if c.p.isSettings() {
+		return false // the programs' health is checked
+	}
 	var err error
 	exact.As(c.p.r.number, func() { err = c.p.Probe(context.Background()) })
 	return err != nil

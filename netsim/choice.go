@@ -61,7 +61,7 @@ func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario
 	}
 	planner := planning.Planner{
 		Swarm: planning.Swarm{Status: n.Status(), Roster: v.Roster}, Nodes: n.Nodes().Nodes, Release: r.Release,
-		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace},
+		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace, Affected: o.w.affectedBy(r, v)},
 		PlanOf:    o.planOf, Random: rand.NewChaCha8(o.w.random("plan", r.spec.Ref())),
 	}
 	for _, id := range full {

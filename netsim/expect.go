@@ -81,6 +81,8 @@ func (w *World) notActive(ref scenario.Ref) []string {
 			return "runs " + s.Running.String()
 		case s.Committed.Digest != want.Digest():
 			return "has not committed the release (still on trial)"
+		case p.isSettings():
+			return p.r.settings.staleValues()
 		}
 		return ""
 	}))
@@ -98,9 +100,12 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 			ran++
 		}
 	}
-	on := w.notConverged(func(_ *payload, s invariant.PayloadState) string {
+	on := w.notConverged(func(p *payload, s invariant.PayloadState) string {
 		if s.Running.Digest == bad.Digest() || s.Committed.Digest == bad.Digest() {
 			return "still runs the release"
+		}
+		if p.isSettings() && bad.settings != nil {
+			return p.r.settings.staleValues()
 		}
 		return ""
 	})
@@ -115,7 +120,7 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 }
 
 // unmetUntouched checks the scenario's "untouched" expectation, which requires robots to stay on
-// their initial releases. It lists those robots that ran an update anyway.
+// their initial releases and values. It lists those robots that ran an update anyway.
 func (w *World) unmetUntouched() (list []string) {
 	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
@@ -133,7 +138,10 @@ func (w *World) unmetUntouched() (list []string) {
 			continue
 		}
 		for _, p := range r.payloads {
-			if slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
+			if r.settings.given(p).changed {
+				list = append(list, "untouched: "+name+" ran "+p.component+" with other values than its initial values")
+			}
+			if !p.isSettings() && slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
 				list = append(list, "untouched: "+name+" ran another release of "+p.component+" than its initial release")
 			}
 		}

@@ -22,7 +22,7 @@ var injectors = map[string]injector{
 	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
 	"crash": (*World).crash, "power_cut": (*World).powerCut, "restart": (*World).restart, "pause": (*World).pause, "slow_cpu": (*World).slowCPU,
-	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
+	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "hold_lock": (*World).holdLock, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
 	"clock": (*World).skewClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
 	"new_address": (*World).newAddress, "move_voters": (*World).moveVoters, "move": (*World).move, "race": (*World).race,
 }

@@ -129,7 +129,7 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 
 // needsPayload reports whether a fault applies only to machines that have payloads.
 func needsPayload(f *scenario.Fault) bool {
-	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || crashStep(f) != ""
+	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || f.HoldLock != nil || crashStep(f) != ""
 }
 
 // crashStep returns the update step at which a crash or power cut should happen, or "".

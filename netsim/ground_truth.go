@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // groundTruth records what really happened to the payloads, regardless of what the nodes report. It
@@ -171,6 +172,9 @@ func fileEquals(path string, want []byte) (bool, error) {
 
 // verifySlot compares the files in a slot with the release that was built, byte for byte.
 func (t *groundTruth) verifySlot(p *payload, what install.Payload) error {
+	if p.isSettings() && what.Release == update.Packaged {
+		return nil // the placeholder has no files
+	}
 	rel := t.w.release(what.Release.Digest)
 	if rel == nil {
 		return fmt.Errorf("%w: %s was never built", invariant.ErrNotAgreed, what.Release)

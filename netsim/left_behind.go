@@ -23,7 +23,7 @@ func (w *World) leftBehind() []Left {
 		for _, p := range r.payloads {
 			c := o.Component(p.component)
 			s := w.truth.stateOf(p)
-			if c == nil || s.Running == c.Active && s.Committed == c.Active {
+			if c == nil || p.isSettings() && c.Active.IsZero() || s.Running == c.Active && s.Committed == c.Active {
 				continue
 			}
 			if s.Running == s.Committed && w.checks.IsAhead(o, p.checked, s.Committed) {

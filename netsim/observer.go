@@ -133,6 +133,9 @@ func (x *observer) reachedAt(c scenario.Condition) (time.Duration, bool) {
 // observe polls every node and runs the periodic checks.
 func (w *World) observe() {
 	w.readNodes()
+	for _, r := range w.allRobots() {
+		r.settings.refresh()
+	}
 	w.checks.Step()
 	w.outcomes.observe(w, time.Since(Start))
 }

@@ -40,7 +40,8 @@ type release struct {
 	star string // path of the bundle
 	// files holds the expected contents of each variant, by model and path. The model "" matches
 	// any robot.
-	files map[string]map[string][]byte
+	files    map[string]map[string][]byte
+	settings *settingsVersion // nil for a program
 
 	named  sync.Once
 	digest manifest.Digest
@@ -72,10 +73,6 @@ func (o *operator) signers() trust.Signers {
 
 // build builds a release with pseudorandom contents that depend on the seed and the release's name.
 func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error) {
-	w.mu.Lock()
-	w.counters[s.Component]++
-	counter := w.counters[s.Component]
-	w.mu.Unlock()
 	out := &release{spec: s, files: map[string]map[string][]byte{}}
 	dir := filepath.Join(w.dir, "src", s.Component+"-"+s.Version)
 	models := []string{""}
@@ -85,7 +82,7 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 			models = append(models, v.Model)
 		}
 	}
-	spec := bundle.Spec{Component: s.Component, Version: s.Version, Counter: counter, Fallbacks: w.fallbacks(s.Component)}
+	spec := bundle.Spec{Component: s.Component, Version: s.Version, Counter: w.nextCounter(s.Component), Fallbacks: w.fallbacks(s.Component)}
 	for _, model := range models {
 		files := map[string][]byte{"run": fmt.Appendf(nil, "%s %s %s\n", s.Component, s.Version, model), "data": w.imageBytes(s, model)}
 		v := bundle.VariantSpec{Name: "all", Path: filepath.Join(dir, "v-"+model), Run: []string{"run"}}
@@ -110,6 +107,14 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 	w.checks.AddRelease(out.Release, s)
 	add(w, &w.releases, out)
 	return out, nil
+}
+
+// nextCounter returns the counter of a component's next release.
+func (w *World) nextCounter(component string) uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.counters[component]++
+	return w.counters[component]
 }
 
 // fallbacks returns the most recent releases of a component, which are the allowed rollback

@@ -56,6 +56,9 @@ var plantedRuns = []plantedRun{
 	{"draw-the-absent", "testdata/planted/most-are-off.yaml", 0},
 	{"plan-the-absent", "testdata/planted/most-are-off.yaml", 0},
 	{"far-behind", "testdata/planted/far-behind.yaml", 0},
+	{"start-without-settings", "settings-faults", 0},
+	{"restart-all", "settings-faults", 0},
+	{"settings-ignore-lock", "settings-faults", 0},
 }
 
 // TestPlantedBugsAreFound builds the simulator with planted bugs and enables one at a time. Each

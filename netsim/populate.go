@@ -21,6 +21,9 @@ func (w *World) populate(ctx context.Context) error {
 	var first []*release
 	have := map[string]bool{}
 	for i := range s.Releases {
+		if s.Releases[i].IsSettings() {
+			continue // see releaseToPublish
+		}
 		r, err := w.build(ctx, &s.Releases[i])
 		if err != nil {
 			return err
@@ -176,6 +179,7 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 	}
 	r.cfg.DownloadBytesPerSec = int64(min(g.Device.Flash, cmp.Or(g.Device.Receive, g.Device.Flash))) / int64(g.Device.Slow)
 	w.addToChecker(&r.machine, r)
+	r.settings.begin()
 	add(w, &w.robots, r)
 	labels := map[string]string{"model": g.Model}
 	maps.Copy(labels, g.Labels)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -42,6 +43,9 @@ const placeholderVersion = "before"
 // If there is none, the share is zero, which is the worst case. Rehearsal returns an error wrapping
 // ErrRehearsal if no robot of s could run r.
 func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*scenario.Scenario, error) {
+	if p.Component == fleetconfig.Component {
+		return nil, fmt.Errorf("%w: a plan for settings cannot be rehearsed, because its values are for real robots; describe the settings in a scenario, and use netsim run", ErrRehearsal)
+	}
 	c := s.Clone()
 	from := scenario.Release{Component: p.Component, Version: p.From.Version}
 	from.Version = cmp.Or(from.Version, placeholderVersion)

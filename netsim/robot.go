@@ -32,7 +32,8 @@ type robot struct {
 	machine
 	group    *scenario.Group // nil for a base machine
 	model    string
-	payloads []*payload
+	payloads []*payload     // the programs, followed by the settings if the scenario has any
+	settings *robotSettings // nil if the scenario has none
 
 	mu             sync.Mutex
 	plannedCrashes []plannedCrash                      // guarded by mu: scheduled by faults
@@ -48,6 +49,7 @@ type payload struct {
 	w         *World
 	component string
 	checked   *invariant.Payload // the same payload in the invariant checker
+	lock      *install.Gate      // nil unless a fault of the scenario holds locks
 	gauges    []*gauge           // only the first component has gauges; used by Probe
 }
 
@@ -67,13 +69,23 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 // if the robot's clock is wrong.
 func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) error {
 	p.r.exitIfDead()
+	p.checkLock()
+	p.r.settings.onLaunch(p, to)
 	exact.As(0, func() { p.w.truth.onActivate(p, to, back) })
 	return p.Driver.Activate(ctx, to, back)
 }
 
-// Start starts the payload after a restart of the node.
+// Move prepares the next start of a program that a person has stopped.
+func (p *payload) Move(ctx context.Context, to install.Payload) error {
+	p.r.settings.onLaunch(p, to)
+	return p.Driver.Move(ctx, to)
+}
+
+// Start starts the payload after a restart of the node, an exit, or a change of its settings.
 func (p *payload) Start(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
+	p.checkLock()
+	p.r.settings.onLaunch(p, what)
 	exact.As(0, func() { p.w.truth.onStart(p, what) })
 	return p.Driver.Start(ctx, what)
 }
@@ -96,7 +108,7 @@ func (p *payload) Stop(ctx context.Context) error {
 func (w *World) addPayloads(r *robot, dir string) error {
 	for _, c := range w.components() {
 		p := &payload{r: r, w: w, component: c}
-		if c == w.scenario.Releases[0].Component {
+		if len(r.payloads) == 0 {
 			p.gauges = w.gaugesOf(r.name)
 		}
 		root := filepath.Join(dir, "slots", c)
@@ -106,18 +118,24 @@ func (w *World) addPayloads(r *robot, dir string) error {
 			}
 		}
 		p.Driver = installtest.New(root, func(ref manifest.Ref) installtest.Behaviour { return w.behaviour(p, ref) })
+		var err error
+		if p.lock, err = w.newLock(p); err != nil {
+			return err
+		}
 		r.payloads = append(r.payloads, p)
 		r.cfg.Components = append(r.cfg.Components, node.Component{
-			Name: c, Installer: p, MinHealthy: minHealthy, HealthyDeadline: healthyDeadline,
+			Name: c, Installer: p, Gate: p.lock, MinHealthy: minHealthy, HealthyDeadline: healthyDeadline,
 			Watches: []install.Watch{{Name: "health", Prober: p, Every: probeEvery, Timeout: probeEvery, FailAfter: 2}},
 		})
 	}
+	w.addSettings(r)
 	r.cfg.FailPoint = r.failPoint
 	return nil
 }
 
 // failPoint crashes the machine if a fault has scheduled a crash at this step.
 func (r *robot) failPoint(step string) {
+	r.settings.refresh()
 	var die func()
 	r.mu.Lock()
 	if i := slices.IndexFunc(r.plannedCrashes, func(d plannedCrash) bool { return d.step == step }); i >= 0 {
@@ -185,6 +203,9 @@ func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 		return installtest.Behaviour{}
 	}
 	b := rel.spec.At(p.r.model)
+	if bad := p.r.settings.given(p).behaviour; bad.Kind != "" {
+		b = bad
+	}
 	p.r.mu.Lock()
 	for _, name := range []scenario.Ref{"", rel.spec.Ref()} {
 		if f, ok := p.r.forced[name]; ok {

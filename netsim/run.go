@@ -208,7 +208,7 @@ func (w *World) settled() bool {
 			continue
 		}
 		for _, p := range r.payloads {
-			if w.checks.Unsettled(p.checked, o) != "" || misbehaves(w.behaviour(p, w.truth.stateOf(p).Running)) {
+			if w.checks.Unsettled(p.checked, o) != "" || !p.isSettings() && misbehaves(w.behaviour(p, w.truth.stateOf(p).Running)) {
 				return false
 			}
 		}

@@ -19,13 +19,13 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	o := w.actor(s)
 	switch {
 	case s.Ship != nil:
-		r, err := w.releaseNamed(s.Ship.Version)
+		r, err := o.releaseToPublish(ctx, s.Ship.Version)
 		if err != nil {
 			return err
 		}
 		return o.ship(ctx, r, s.Ship, a)
 	case s.Publish != nil:
-		r, err := w.releaseNamed(*s.Publish)
+		r, err := o.releaseToPublish(ctx, *s.Publish)
 		if err != nil {
 			return err
 		}

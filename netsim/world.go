@@ -63,6 +63,7 @@ type World struct {
 	byName          map[string]*machine // all machines
 	counters        map[string]uint64   // last release counter, by component
 	halts           uint64              // last counter of a halt token
+	lockHolds       uint64              // number of faults that have held update locks
 	pending         int                 // see addPending
 	steps           []stepProgress      // by index in the story
 	lateSteps       []string            // see noteIfLate
@@ -127,11 +128,11 @@ func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
 	return nil, fmt.Errorf("release %s has not been built", name)
 }
 
-// components returns the components of the scenario's releases, in order of appearance.
+// components returns the components of the scenario's programs, in order of appearance.
 func (w *World) components() []string {
 	var names []string
 	for _, r := range w.scenario.Releases {
-		if !slices.Contains(names, r.Component) {
+		if !r.IsSettings() && !slices.Contains(names, r.Component) {
 			names = append(names, r.Component)
 		}
 	}

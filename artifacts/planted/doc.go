@@ -53,5 +53,8 @@ func Bugs() []Bug {
 		{"draw-the-absent", "robots that are off are drawn as canaries like others", "same-cohort"},
 		{"plan-the-absent", "the planner does not put offline robots last", "canaries-are-present"},
 		{"far-behind", "whoever missed more than eight orders is handed none", "newest-order-at-last"},
+		{"start-without-settings", "a new robot starts its programs before it has the settings", "own-settings"},
+		{"restart-all", "new settings restart programs whose values stay the same", "no-needless-restart"},
+		{"settings-ignore-lock", "new settings restart a program whose update lock is held", "lock-respected"},
 	}
 }

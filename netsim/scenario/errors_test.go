@@ -76,7 +76,8 @@ var wrong = []struct{ name, line, want string }{
 	{"only a laptop", `story: [{ship: {version: "1.1", only: ^operator}}]`, `operator is not of kind robot`},
 	{"no reason", `story: [{ship: {version: "1.1", despite_quarantine: ^true}}]`, `despite_quarantine needs a reason`},
 
-	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the fault has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, lie, move_voters, switch_off, move, race`},
+	{"endless lock", `faults: [{from: 1m, pick: cart-1, hold_lock: ^{}}]`, `"hold_lock" needs "for" with a duration of at most 24h`},
+	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the fault has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, hold_lock, lie, move_voters, switch_off, move, race`},
 	{"two faults in one", `faults: [{at: 1m, pick: leader, crash: {}, restart: ^{}}]`, `crash and restart: a fault can have only one action`},
 	{"when", `faults: [^{pick: leader, crash: {}}]`, `the fault has no start: set "at", "from", "every" or "when"`},
 	{"twice when", `faults: [{at: 1m, every: ^2m, pick: leader, crash: {}}]`, `at and every: a fault can have only one start`},

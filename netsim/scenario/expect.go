@@ -22,7 +22,7 @@ type Expect struct {
 	// MaxOutOfService is the maximum number of robots that may be switching releases at the same
 	// time.
 	MaxOutOfService *Amount `yaml:"max_out_of_service"`
-	// Untouched selects robots that must never run anything except the initial releases.
+	// Untouched selects robots that must never run anything except the initial releases and values.
 	Untouched *Pick `yaml:"untouched"`
 	// LeftBehind is the maximum number of robots that may end on a different release than the
 	// others.
@@ -52,10 +52,8 @@ type Invariant struct {
 
 // Invariants returns all invariants, in the order in which reports show them.
 //
-// Two properties are not checked. The simulator does not check that an interlock stays closed while
-// a robot switches, because simulated programs have no interlock. It also does not check the memory
-// and goroutine use per node, because all nodes of a run share one heap. A report contains the
-// total memory and goroutine use of the run instead.
+// The simulator does not check the memory and goroutine use per node, because all nodes of a run
+// share one heap. A report contains the total memory and goroutine use of the run instead.
 func Invariants() []Invariant {
 	return []Invariant{
 		{"one-leader", "there is at most one leader per Raft term, and one command per log index", false},
@@ -86,6 +84,9 @@ func Invariants() []Invariant {
 		{"nobody-waits-for-the-absent", "a rollout continues within its deadlines without robots that are revoked or were offline when the plan was created", true},
 		{"blamed-for-its-own", "no robot reports a release as failed because of a reboot, a manual stop, a clock or the network", false},
 		{"canaries-are-present", "a robot that has long been offline is not chosen as a canary while a similar robot is online", false},
+		{"own-settings", "a program starts only with the values that the robot's current settings have for it, even at its first start", false},
+		{"no-needless-restart", "new settings restart only the programs whose values change", false},
+		{"lock-respected", "no update or change of settings restarts a running program while its update lock is held", false},
 	}
 }
 

@@ -64,6 +64,7 @@ type Fault struct {
 	Behave      *Behave      `yaml:"behave" does:"either"`
 	OutOfMemory *OutOfMemory `yaml:"out_of_memory" does:"moment"`
 	StopProgram *StopProgram `yaml:"stop_program" does:"either"`
+	HoldLock    *HoldLock    `yaml:"hold_lock" does:"lasting"`
 	Lie         *Lie         `yaml:"lie" does:"lasting" pick:"optional"`
 	// Swarm faults.
 	MoveVoters *MoveVoters `yaml:"move_voters" does:"moment" pick:"none"`

@@ -36,6 +36,10 @@ type OutOfMemory struct{}
 // after the fault's duration (For).
 type StopProgram struct{}
 
+// HoldLock makes a robot's programs hold their update locks for the fault's duration (For), which
+// must be at most a day.
+type HoldLock struct{}
+
 // NewAddress gives a machine another IP address, as an expired DHCP lease or another access point
 // would. Peers are not notified, and existing streams stop working.
 type NewAddress struct{}

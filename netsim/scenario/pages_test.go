@@ -11,10 +11,12 @@ import (
 func TestThePagesScenarioIsGood(t *testing.T) {
 	page, err := os.ReadFile("../../cmd/docs/guides/simulator.md")
 	require.NoError(t, err)
-	m := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)
-	require.Len(t, m, 2)
-	_, err = Parse("simulator.md", m[1])
-	require.NoError(t, err)
+	m := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
+	require.NotEmpty(t, m)
+	for _, block := range m {
+		_, err = Parse("simulator.md", block[1])
+		require.NoError(t, err)
+	}
 }
 
 func TestThePageHasAllPromises(t *testing.T) {

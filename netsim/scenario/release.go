@@ -38,6 +38,8 @@ type Release struct {
 	Variants []Variant `yaml:"variants"`
 	// Changes are the release's effects on metrics.
 	Changes []Change `yaml:"changes"`
+	// Settings are the values in a release of the component fleet-config. Each release lists all values.
+	Settings []Setting `yaml:"settings"`
 }
 
 // Ref returns the reference that names r.

@@ -194,7 +194,9 @@ func (c *checker) faultNode(path string, f *Fault) {
 		c.fail(path, "\"move\" needs exactly one of \"to\" and \"by\"")
 	case f.Behave != nil && f.Behave.As.Model != "" && !c.hasModel(f.Behave.As.Model):
 		c.fail(path+".as", "no group has model %q", f.Behave.As.Model)
-	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil) && c.noRobot(f.Pick):
+	case f.HoldLock != nil && f.From != nil && f.For == 0, f.HoldLock != nil && f.For > 24*time.Hour:
+		c.fail(path, "\"hold_lock\" needs \"for\" with a duration of at most 24h")
+	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || f.HoldLock != nil) && c.noRobot(f.Pick):
 		c.fail(path, "this fault applies only to robots, but %q is not a robot", f.Pick.String())
 	case len(f.Race) > len(c.s.Operators):
 		c.fail(path, "%d commands for %d operator%s: a race has at most one command per operator", len(f.Race), len(c.s.Operators), strings.Repeat("s", len(c.s.Operators)-1))

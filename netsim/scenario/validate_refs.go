@@ -32,6 +32,7 @@ func (c *checker) releases() {
 		}
 		seen[r.Component] = true
 		c.variants(path, r)
+		c.settings(path, r)
 	}
 }
 

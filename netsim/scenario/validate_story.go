@@ -206,12 +206,12 @@ func (c *checker) planPicks(path string, p *Ship) {
 	}
 }
 
-// first reports whether ref is the first release of its component.
+// first reports whether robots start with ref, which is the first release of a program.
 func (c *checker) first(ref Ref) bool {
 	component, _ := ref.Split()
 	for i := range c.s.Releases {
 		if r := &c.s.Releases[i]; r.Component == component {
-			return r.Ref() == ref
+			return r.Ref() == ref && !r.IsSettings()
 		}
 	}
 	return false

@@ -6,9 +6,8 @@
 // happen, and calls Step once a second. The Checker reads the world only through the interfaces in
 // this file. Most rules are pure functions of plain values, and the Checker supplies their input.
 //
-// Three things are not checked. Simulated payloads have no interlock, so a robot cannot take off
-// during a switch. All nodes share one heap, so their memory and goroutines cannot be measured
-// separately. The Raft log is compared only through the state digest that voters sign.
+// Two things are not checked. All nodes share one heap, so their memory and goroutines cannot be
+// measured separately. The Raft log is compared only through the state digest that voters sign.
 package invariant
 
 import (

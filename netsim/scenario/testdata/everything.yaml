@@ -40,6 +40,7 @@ releases:
   - {version: "1.2", behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}, {metric: path_error_m, diverges: true}]}
   - {version: "9", component: nav}
   - {version: "10", component: nav, behaviour: fails-after-reboot}
+  - {version: "1", component: fleet-config, settings: [{name: ID, value: "{n}"}, {name: KEY, value: 007, labels: {site: hall}, component: nav, secret: true, behaviour: crash-after 3s}]}
 story:
   - at: 10s
     by: south
@@ -118,6 +119,7 @@ faults:
   - {at: 1m, pick: operator, restart: {down: 1m, program_first: 1s}}
   - {at: 1m, pick: roam, out_of_memory: {}}
   - {at: 1m, for: 1m, pick: guard, stop_program: {}}
+  - {at: 1m, for: 1m, pick: guard, hold_lock: {}}
   - {at: 1m, pick: robots, new_address: {}}
   - {at: 1m, for: 8192ms, pick: followers, pause: {}}
   - {at: 1m, for: 1m, pick: canaries, slow_cpu: {factor: 20}}

@@ -1,0 +1,178 @@
+package netsim
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/install/installtest"
+	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// robotSettings is the ground truth of the settings on one robot. The node has its own driver for
+// them, so the simulator reads their switches from the robot's disk. It records these for a payload
+// that never runs, so that the invariants and reports treat settings like any other release.
+//
+// A nil *robotSettings belongs to a scenario without settings. Its methods do nothing.
+type robotSettings struct {
+	p *payload
+
+	reading sync.Mutex  // serializes refresh
+	slot    update.Slot // guarded by reading: the slot that the link last pointed to
+
+	mu       sync.Mutex
+	programs map[*payload]givenValues // guarded by mu
+}
+
+// givenValues describes the values that a program has last received.
+type givenValues struct {
+	values    map[string]string
+	behaviour scenario.Behaviour // caused by a bad value; zero if there is none
+	changed   bool               // the program has had other values before
+}
+
+// addSettings gives the robot a payload for the settings, if the scenario has any.
+func (w *World) addSettings(r *robot) {
+	if !slices.ContainsFunc(w.scenario.Releases, func(s scenario.Release) bool { return s.IsSettings() }) {
+		return
+	}
+	p := &payload{Driver: installtest.New(filepath.Join(r.cfg.Dir, "slots", fleetconfig.Component), nil), r: r, w: w, component: fleetconfig.Component}
+	r.payloads, r.settings = append(r.payloads, p), &robotSettings{p: p, programs: map[*payload]givenValues{}}
+}
+
+func (p *payload) isSettings() bool { return p.component == fleetconfig.Component }
+
+// begin records the placeholder with which every robot starts, and which has no values.
+func (s *robotSettings) begin() {
+	if s == nil {
+		return
+	}
+	t := s.p.w.truth
+	t.mu.Lock()
+	*t.stateLocked(s.p) = invariant.PayloadState{Running: update.Packaged, Committed: update.Packaged, Ran: []manifest.Digest{update.Packaged.Digest}}
+	t.mu.Unlock()
+	s.p.w.checks.OnCommit(s.p.checked, invariant.PayloadState{}, install.Payload{Slot: update.A, Release: update.Packaged})
+}
+
+// refresh records any switch or commit since its last call. It is called at each step of an update,
+// at each start of a program, and once a second.
+func (s *robotSettings) refresh() {
+	if s == nil || s.p.r.running() == nil {
+		return
+	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	p, t := s.p, s.p.w.truth
+	now, committed, ok := s.read()
+	if !ok {
+		return
+	}
+	exact.As(0, func() {
+		if now.Slot != s.slot {
+			s.slot = now.Slot
+			t.onActivate(p, now, committed)
+		}
+		if committed && t.stateOf(p).Committed != now.Release {
+			t.onCommit(p, now)
+		}
+		if t.stateOf(p).Running != now.Release { // after a boot
+			t.onStart(p, now)
+		}
+	})
+}
+
+// read returns the linked slot, and whether it is committed. The result ok is false if a fault has
+// damaged the files.
+func (s *robotSettings) read() (now install.Payload, committed, ok bool) {
+	dir := s.p.r.cfg.Dir
+	link, err := os.Readlink(filepath.Join(dir, "slots", fleetconfig.Component, "current"))
+	if os.IsNotExist(err) {
+		return install.Payload{Slot: update.A, Release: update.Packaged}, true, true
+	}
+	slot, unknown := update.ParseSlot(link)
+	rec, unread := recordfile.New(filepath.Join(dir, "state", fleetconfig.Component, "record"), fleetconfig.Component).Load()
+	return install.Payload{Slot: slot, Release: rec.Slots[slot].Release}, slot == rec.Committed, unknown == nil && unread == nil && rec.HasCommitted
+}
+
+// appliedTo returns the settings that a release has for a program, and their values.
+func (w *World) appliedTo(p *payload, settings manifest.Ref) (map[string]scenario.Setting, map[string]string) {
+	rel := w.release(settings.Digest)
+	if rel == nil {
+		return nil, nil
+	}
+	applied, values := rel.settings.appliedTo(p), map[string]string{}
+	for name, s := range applied {
+		values[name] = s.Value
+	}
+	return applied, values
+}
+
+// onLaunch records and checks the values that a driver call passes to the program p. The program
+// starts with them now, or at its next manual start.
+func (s *robotSettings) onLaunch(p *payload, what install.Payload) {
+	if s == nil || what.Config == nil { // a driver keeps the last values if they are unreadable
+		return
+	}
+	s.refresh()
+	w, before := p.w, s.given(p)
+	state, program := w.truth.stateOf(s.p), w.truth.stateOf(p)
+	applied, want := w.appliedTo(p, state.Running)
+	running, runs := p.Running()
+	l := invariant.Launch{Values: what.Config.Values, Settings: state.Running, Want: want, Restart: runs && running.Release == what.Release, Before: before.values}
+	if v := p.r.lastView(); len(program.Ran) == 0 && state.Running == update.Packaged && v != nil && v.Order != nil {
+		c := v.Order.Component(fleetconfig.Component)
+		l.Skipped = c != nil && !c.Active.IsZero() && !v.Order.Quarantined(c.Active.Digest) && !slices.Contains(state.Ran, c.Active.Digest)
+	}
+	changes := invariant.DifferentValues(before.values, l.Values)
+	now := givenValues{values: l.Values, changed: before.changed || len(changes) > 0 && len(program.Ran) > 0}
+	for _, name := range invariant.DifferentValues(nil, l.Values) { // sorted
+		if x, ok := applied[name]; ok && isBadSetting(x) && x.Value == l.Values[name] {
+			now.behaviour = x.Behaviour
+		}
+	}
+	s.mu.Lock()
+	s.programs[p] = now
+	s.mu.Unlock()
+	exact.As(0, func() {
+		if len(changes) > 0 {
+			w.truth.note(p.r.name, "values", "%s gets new values of %v from settings %s", p.component, changes, state.Running.Version)
+		}
+		w.checks.OnLaunch(p.checked, l)
+	})
+}
+
+// given returns what the program p has last received.
+func (s *robotSettings) given(p *payload) givenValues {
+	if s == nil {
+		return givenValues{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.programs[p]
+}
+
+// staleValues describes a program whose values differ from the robot's current settings. It returns ""
+// if there is none.
+func (s *robotSettings) staleValues() string {
+	w := s.p.w
+	settings := w.truth.stateOf(s.p).Running
+	for _, p := range s.p.r.payloads {
+		if p.isSettings() || w.truth.stateOf(p).Running.IsZero() {
+			continue
+		}
+		_, want := w.appliedTo(p, settings)
+		if wrong := invariant.DifferentValues(s.given(p).values, want); len(wrong) > 0 {
+			return fmt.Sprintf("runs %s with other values of %v", p.component, wrong)
+		}
+	}
+	return ""
+}
