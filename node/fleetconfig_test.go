@@ -33,6 +33,7 @@ type configuredRobot struct {
 	app, maps *fakeProgram
 	lock      *install.Gate
 	hookLog   string
+	hooks     string // directory
 }
 
 type fakeProgram struct {
@@ -68,6 +69,7 @@ func newConfiguredRobot(t *testing.T) *configuredRobot {
 	r.lock, err = install.NewGate(install.GateHold, filepath.Join(t.TempDir(), "gate"))
 	require.NoError(t, err)
 	hooks := t.TempDir()
+	r.hooks = hooks
 	for _, point := range []string{"quiesce", "pre-activate", "commit"} {
 		require.NoError(t, os.Mkdir(filepath.Join(hooks, point), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(hooks, point, "10-log"), fmt.Appendf(nil, "#!/bin/sh\necho %s >> %s\n", point, r.hookLog), 0o755))
@@ -170,6 +172,21 @@ func TestSettingsRestartOnlyAffectedProgramsUnderTheirLock(t *testing.T) {
 	r.awaitMode("fast")
 	require.Equal(t, "1.0.0", r.robots[0].programs.Named("app").Status().Committed.Version)
 	require.Len(t, r.maps.Starts(), 1)
+}
+
+func TestSettingsWaitForALockThatClosesDuringTheHooks(t *testing.T) {
+	r := newConfiguredRobot(t)
+	running := filepath.Join(t.TempDir(), "running")
+	hook := filepath.Join(r.hooks, "pre-activate", "20-slow")
+	require.NoError(t, os.WriteFile(hook, fmt.Appendf(nil, "#!/bin/sh\ntouch %[1]s\nwhile [ -e %[1]s ]; do sleep 0.05; done\n", running), 0o755))
+	r.apply("fast")
+	r.wait("the hook runs", func() bool { _, err := os.Stat(running); return err == nil })
+	require.NoError(t, r.lock.Hold("mission", time.Hour, "airborne"))
+	require.NoError(t, errors.Join(os.Remove(hook), os.Remove(running)))
+	r.awaitConfig("the switch has ended", func(s component.Snapshot) bool { return s.Phase != member.Trial })
+	require.Len(t, r.app.Starts(), 1)
+	require.NoError(t, r.lock.Release("mission"))
+	r.awaitMode("fast")
 }
 
 func TestSettingsSurviveRestartsAndDamage(t *testing.T) {

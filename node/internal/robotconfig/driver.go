@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -63,6 +64,9 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 			return deferral(err.Error())
 		}
 		defer affected[i].EndRestart(ctx)
+		if g := lockOf(affected); !g.Open { // hooks may take minutes
+			return deferral(g.Reason)
+		}
 	}
 	for _, r := range d.sv.Programs.Components {
 		d.sv.started.update(r.Name(), func(s *start) {
@@ -118,15 +122,18 @@ func (d *driver) version(ctx context.Context, p install.Payload) (*version, erro
 func (d *driver) apply(ctx context.Context, p install.Payload, v *version, affected []*component.Runner, lenient bool) error {
 	sv := d.sv
 	sv.active.Store(uint32(p.Slot))
-	var errs []error
-	for _, r := range sv.restartable() {
+	var restarts sync.WaitGroup // concurrent, because a lock may close while another program restarts
+	programs := sv.restartable()
+	errs := make([]error, len(programs))
+	for i, r := range programs {
 		if !slices.Contains(affected, r) { // its effective values stay the same
 			sv.started.update(r.Name(), func(s *start) { s.Values = v.of(r.Name()).digest })
 			continue
 		}
 		sv.node.RecordEvent(r.Name(), "reconfigured", fmt.Sprintf("%s is restarted because its settings have changed", r.Name()))
-		errs = append(errs, r.Restart(ctx))
+		restarts.Go(func() { errs[i] = r.Restart(ctx) })
 	}
+	restarts.Wait()
 	err := errors.Join(errs...)
 	if ctx.Err() != nil {
 		return deferral("interrupted during the switch")
