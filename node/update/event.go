@@ -190,6 +190,9 @@ type PayloadExited struct {
 	Slot   Slot
 	Reason string // "exit status 3", "signal: killed"
 	Again  bool   // it has already been restarted externally
+	// Excused is true if something other than the release is suspected, such as new settings. The exit
+	// of a committed payload then does not count towards a crash loop.
+	Excused bool
 }
 
 // PayloadStopped signals a deliberate external stop, by a person or the system. The payload stays

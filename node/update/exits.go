@@ -36,7 +36,9 @@ func (u *Updater) processExit() {
 	e := *u.ended
 	u.ended = nil
 	u.crashes = bump(u.crashes)
-	u.markCrashed()
+	if !e.Excused {
+		u.markCrashed()
+	}
 	switch u.rec.Phase {
 	case member.Trial:
 		u.exitedOnTrial(e)
@@ -44,7 +46,9 @@ func (u *Updater) processExit() {
 	default:
 		u.actTries++
 		u.actAt = u.endedAt.Add(backoff(u.actTries))
-		u.countExit(e.Reason)
+		if !e.Excused {
+			u.countExit(e.Reason)
+		}
 	}
 }
 

@@ -188,7 +188,7 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 	case "exited":
 		slot, err := ParseSlot(rest[:1])
 		require.NoError(s.t, err)
-		return PayloadExited{Slot: slot, Reason: "exit status 1", Again: has("again")}
+		return PayloadExited{Slot: slot, Reason: "exit status 1", Again: has("again"), Excused: has("excused")}
 	case "off": // an external stop or start
 		return PayloadStopped{byHand}
 	case "on":

@@ -105,7 +105,7 @@ func (e Probe) String() string {
 
 // String is "payload exited in a: the reason".
 func (e PayloadExited) String() string {
-	return fmt.Sprintf("payload exited in %s: %s%s", e.Slot, e.Reason, when(e.Again, ", and runs again"))
+	return fmt.Sprintf("payload exited in %s: %s%s", e.Slot, e.Reason, when(e.Again, ", and runs again")+when(e.Excused, ", excused"))
 }
 
 // String is "payload stopped: the reason".

@@ -51,10 +51,12 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 		r.program.exited(time.Now(), x)
 	}
 	r.node.RecordExit(r.cfg.Name, x)
+	e := update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
 	if r.env.Config != nil {
+		e.Excused = r.env.Config.Testing(r.cfg.Name) // a hold may delay the rollback of bad values for hours
 		r.env.Config.OnExit(r.cfg.Name, x)
 	}
-	return update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
+	return e
 }
 
 // onProbe converts a probe result into an event. A program that is being stopped may close its port
