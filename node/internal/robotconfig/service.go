@@ -14,10 +14,13 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -138,7 +141,8 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 	return component.New(c, env, observer{sv.node, sv})
 }
 
-// An observer wakes the Service at each change of the built-in component's own status.
+// An observer is the node as the built-in component sees it. It wakes the Service at each change of
+// that component's own status.
 type observer struct {
 	component.Node
 	sv *Service
@@ -147,6 +151,16 @@ type observer struct {
 func (o observer) RecordStatus(name string, s update.Status) {
 	o.Node.RecordStatus(name, s)
 	o.sv.OnChange()
+}
+
+// Arm requests the switch as a first install if the robot has no program yet. Such a switch interrupts
+// nothing, so new robots need not take turns like robots that catch up.
+func (o observer) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
+	installed := slices.ContainsFunc(o.sv.Programs.Components, func(r *component.Runner) bool {
+		s := r.Status()
+		return s.Installed()
+	})
+	return o.Node.Arm(ctx, name, to, !installed)
 }
 
 func (sv *Service) activeSlot() update.Slot { return update.Slot(sv.active.Load()) }
@@ -188,7 +202,7 @@ func (sv *Service) ConfigFor(name string) *install.RobotConfig {
 // Awaited reports whether the swarm has a configuration that this robot has not tried yet, and the
 // robot has no earlier one.
 func (sv *Service) Awaited(v *verified.View) bool {
-	if sv.Programs.RunConfig == nil || v == nil || v.Order == nil {
+	if sv.Programs.RunConfig == nil || v == nil || v.Order == nil || planted.Is("start-without-settings") {
 		return false
 	}
 	c := v.Order.Component(fleetconfig.Component)
