@@ -231,6 +231,16 @@ func (s *State) startRollback(why string) {
 	r.Open, r.StageAt = nil, s.Clock
 }
 
+// fleetConfigComponent is fleetconfig.Component.
+const fleetConfigComponent = "fleet-config"
+
+// hasRollbackTarget reports whether robots that have committed the rollout's release can leave it. From
+// the first fleet configuration, they return to having no settings.
+func (s *State) hasRollbackTarget() bool {
+	p := &s.Rollout.Plan
+	return !p.From.IsZero() || s.Level >= WindowLevel && p.Component == fleetConfigComponent
+}
+
 // finishRollback ends the rollback once no reachable robot runs the release. The release stays
 // blocked, so offline robots roll back when they return.
 func (s *State) finishRollback(moved bool) error {
@@ -241,7 +251,7 @@ func (s *State) finishRollback(moved bool) error {
 		switching := rec.Phase == member.Armed || rec.Phase == member.Trial || rec.Phase == member.Reverting
 		switch {
 		case rec.Leaving:
-		case rec.Running && !switching && r.Plan.From.IsZero():
+		case rec.Running && !switching && !s.hasRollbackTarget():
 			stays = stays.With(int(rec.Robot))
 		case rec.Running || switching:
 			left = left.With(int(rec.Robot))
