@@ -48,12 +48,11 @@ start, because the robot may have rolled back while the program was stopped.`))
 func programAction(c *cli.Env, action control.Action, short, long string) *cobra.Command {
 	var component string
 	cmd := &cobra.Command{
-		Use:         string(action) + " [ROBOT|COMPONENT]",
-		Short:       short,
-		Long:        long + programArguments,
-		Example:     fmt.Sprintf("  starling program %[1]s r07\n  starling program %[1]s r07 --component arm\n  sudo starling program %[1]s", action),
-		Args:        cobra.MaximumNArgs(1),
-		Annotations: cli.Endless, // the robot limits its hooks and its wait for the probes
+		Use:     string(action) + " [ROBOT|COMPONENT]",
+		Short:   short,
+		Long:    long + programArguments,
+		Example: fmt.Sprintf("  starling program %[1]s r07\n  starling program %[1]s r07 --component arm\n  sudo starling program %[1]s", action),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
 			ctx := cmd.Context()
 			// A local stop must work even if the status fails. It reports an unreachable node itself.
@@ -77,6 +76,9 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 			}
 			return c.Result(out, func() { printProgram(c, action, out) })
 		}),
+	}
+	if action == control.Restart {
+		cmd.Annotations = cli.Endless // the robot limits its hooks and its wait for the probes
 	}
 	cmd.Flags().StringVar(&component, "component", "", "the component, if the robot has several")
 	return cmd

@@ -24,7 +24,7 @@ type nameSource func(context.Context, *api.Client) ([]string, error)
 var (
 	argumentNames = map[string]nameSource{
 		"NODE": cli.MemberNames, "ROBOT": cli.MemberNames, "RELEASE": releaseNames, "VERSION": releaseNames, "OLD": releaseNames, "NEW": releaseNames,
-		"COMPONENT": componentNames, "ID": rolloutNumbers,
+		"COMPONENT": componentNames, "ID": rolloutNumbers, "ROBOT|COMPONENT": robotsOrComponents,
 	}
 	flagNames = map[string]nameSource{"component": componentNames, "to": releaseNames, "fallback": releaseNames, "needs": releaseNames, "only": cli.MemberNames}
 )
@@ -35,7 +35,10 @@ func completeNames(c *cli.Env, cmd *cobra.Command) {
 	if places := strings.Fields(cmd.Use)[1:]; len(places) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 			place := places[min(len(args), len(places)-1)]
-			word, _, _ := strings.Cut(strings.Trim(place, "[]…"), "|")
+			word := strings.Trim(place, "[]…")
+			if argumentNames[word] == nil {
+				word, _, _ = strings.Cut(word, "|")
+			}
 			if len(args) >= len(places) && !strings.HasSuffix(place, "…") {
 				word = ""
 			}
@@ -95,6 +98,21 @@ func componentNames(ctx context.Context, cl *api.Client) (out []string, err erro
 		out = append(out, c.Name)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(append(out, manifest.AgentComponent)))), nil
+}
+
+// robotsOrComponents lists this machine's components, or the members if it has none.
+func robotsOrComponents(ctx context.Context, cl *api.Client) (out []string, err error) {
+	s, err := cl.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.Here) == 0 {
+		return cli.MemberNames(ctx, cl)
+	}
+	for _, c := range s.Here {
+		out = append(out, c.Name)
+	}
+	return out, nil
 }
 
 func rolloutNumbers(ctx context.Context, cl *api.Client) (out []string, err error) {

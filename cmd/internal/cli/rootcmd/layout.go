@@ -22,8 +22,8 @@ const otherCommands = "Other commands"
 var commandGroups = []section{
 	{"Set up a swarm", "init agent invite join adopt bootstrap swarm"},
 	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
-	{"Monitor and diagnose", "status node logs metrics alerts ui record audit preserve"},
-	{"On a robot", "program lock condition store"},
+	{"Monitor and diagnose", "status node program logs metrics alerts ui record audit preserve"},
+	{"On a robot", "lock condition store"},
 	{"Keys and recovery", "key operator restore recover"},
 	{"Try and test", "demo try bench report drill driver"},
 	{otherCommands, "version completion help"},
