@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
@@ -110,7 +111,7 @@ func (p *page) component(c *Component) {
 			p.row("settings", "%s (read from the image by %s)", settings, c.SettingsBy)
 		} else if c.HasSettings {
 			p.row("settings", "unknown: no recorder had the image that contains the settings")
-		} else {
+		} else if c.Name != fleetconfig.Component {
 			p.row("settings", "none in the release")
 		}
 	}

@@ -103,6 +103,9 @@ func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r == ps.Config.Load() {
+		return nil, fmt.Errorf("%w: component %s holds settings, and obeys the update locks of the programs", model.ErrRequest, r.Name())
+	}
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	switch q.Action {
 	case "permit":

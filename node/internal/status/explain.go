@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -138,6 +139,10 @@ func (sn *Snapshot) explainComponents(v *verified.View, w *model.NodeView, main 
 			one.Text = name + ": " + one.Text
 		}
 	}
+	if i := slices.Index(names, fleetconfig.Component); i >= 0 { // a robot is described by its programs first
+		settings := all[i]
+		all = append(slices.Delete(all, i, i+1), settings)
+	}
 	slices.SortStableFunc(all, func(a, b model.Explanation) int { return urgency(b.Code) - urgency(a.Code) })
 	x.Code, x.Text, x.Next, x.Until = all[0].Code, all[0].Text, all[0].Next, all[0].Until
 	for _, other := range all[1:] {
@@ -187,11 +192,14 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	if rep == nil && len(w.Reports) > 0 {
-		next := missingComponentHint
-		if r := v.Order.Rollout; r != nil && r.Component == name && !r.Status.Final() {
-			next = fmt.Sprintf("%s; or, to continue without this robot, run: starling rollout skip %s", missingComponentHint, w.ID)
+		next, lacks := missingComponentHint, "has no component "+name
+		if name == fleetconfig.Component {
+			next, lacks = "update Starling on "+string(w.ID), "reports no settings: its version of Starling probably does not support them"
 		}
-		explainAs(x, "no_component", next, "%s has no component %s", w.ID, name)
+		if r := v.Order.Rollout; r != nil && r.Component == name && !r.Status.Final() {
+			next = fmt.Sprintf("%s; or, to continue without this robot, run: starling rollout skip %s", next, w.ID)
+		}
+		explainAs(x, "no_component", next, "%s %s", w.ID, lacks)
 		return
 	}
 	if rep == nil {
@@ -236,13 +244,13 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		}
 		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
-		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s runs %s and is unhealthy%s", w.ID, rep.Running, because)
+		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s %s%s", w.ID, describeUnhealthy(rep), because)
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", logsHint(w.ID), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
@@ -299,6 +307,13 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 }
 
+func describeUnhealthy(r *model.ReportView) string {
+	if r.Component == fleetconfig.Component {
+		return r.Describe() + ", with which a program is unhealthy"
+	}
+	return fmt.Sprintf("runs %s and is unhealthy", r.Running)
+}
+
 // stayReason returns the end of a sentence that explains why a robot keeps its current release.
 func stayReason(o *order.Order, component string, runs manifest.Digest, reason string) string {
 	c, r := o.Component(component), o.Rollout
@@ -345,7 +360,9 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 // of the lock are known only if w is the local robot.
 func (sn *Snapshot) describeGate(w *model.NodeView, component string) string {
 	if !w.Self {
-		if w.Held {
+		if rep := model.ReportOf(w, component); component == fleetconfig.Component && rep != nil && rep.Held && !w.Held {
+			return "a program that must restart is stopped or is being updated"
+		} else if w.Held && (component != fleetconfig.Component || rep != nil && rep.Held) {
 			return "its update lock is locked"
 		}
 		return ""

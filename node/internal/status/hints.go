@@ -139,8 +139,8 @@ func unhealthyHint(o *order.Order, robot member.ID, component string, d manifest
 }
 
 // logsHint returns the next step for a release that has failed on a robot and is no longer its target.
-func logsHint(robot member.ID) string {
-	return "read the program's output (starling logs " + string(robot) + "), then ship a fix: starling ship PATH --version V"
+func logsHint(robot member.ID, component string) string {
+	return "read the program's output (starling logs " + string(robot) + "), then " + model.FixHint(component)
 }
 
 // repairHint returns the next step for a robot on which a release has failed for what may be a local
