@@ -71,6 +71,7 @@ type Node struct {
 	freezes   *metadata.Freezes
 	programs  *programs.Set
 	settings  *robotconfig.Service
+	reviewer  *robotconfig.Reviewer
 	images    *storage.Images
 	transfer  *transfer.Service
 	voter     *voter.Voter
@@ -208,7 +209,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.discovery.WatchClones, n.freezes.Forward, n.commands.Run,
 	)
 	if c.OperatorNode {
-		start(n.admin.Run, n.packer.Run)
+		start(n.admin.Run, n.packer.Run, n.reviewer.Run)
 	}
 	return nil
 }

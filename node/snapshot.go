@@ -39,6 +39,7 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 		return s
 	}
 	s.Events, s.Concurrent, s.PlanLimits = n.history.All(), n.transfer.Plans.ConcurrentViews(v), n.transfer.PlanLimits()
+	s.Config = n.reviewer.Result()
 	if r := n.voter.Replica(); r != nil {
 		s.State, s.Term = r.State(), r.Term()
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/enrol"
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/logs"
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
@@ -43,6 +44,9 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	log := cfg.Log
 	c := cluster.New(statedir.Dir(cfg.Dir), cfg.Profile, t)
 	c.OperatorNode = cfg.OperatorKey != nil
+	if h, ok := log.Handler().(logs.Handler); ok && h.Secrets != nil {
+		c.Secrets = h.Secrets
+	}
 	n := &Node{cfg: cfg, cluster: c, history: history.New(log), rpc: &rpc.Client{Cluster: c, Log: log}}
 	n.close = sync.OnceValue(n.closeServices)
 	faults, tracker, health := &rpc.Faults{Cluster: c, History: n.history}, &plans.Tracker{Cluster: c}, reports.NewTable()
@@ -96,6 +100,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
 	}
 	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
+	n.reviewer = &robotconfig.Reviewer{Cluster: c, Fetch: n.transfer.FleetConfig, Changed: n.history.NotifyChange}
 	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc}
 	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
 
@@ -132,7 +137,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
-		n.receipts.Protocols(), n.auditor.Protocols(), n.commands.Protocols(),
+		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(),
 	)...)
 	return n
 }

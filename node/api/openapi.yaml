@@ -856,6 +856,29 @@ paths:
                 $ref: '#/components/schemas/Collected'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/variables:
+    post:
+      operationId: readVariables
+      tags: [machine]
+      summary: The variables of a robot's programs, and their sources
+      description: An operator's node can name any robot; other nodes only themselves. The values of secrets are never included. Read-only, but uses POST because robot.yaml may contain passwords.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/VariablesRequest'
+            example:
+              node: r07
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Variables'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/logs:
     post:
       operationId: readLogs
@@ -2561,6 +2584,18 @@ components:
         roster_before:
           type: string
           description: '`roster_before` is the digest of the order''s roster. It is present only while this node has a newer roster, derived from it, that the voters have not accepted yet. A further roster change must name it as the roster to replace.'
+    Origin:
+      type: object
+      description: An Origin is a value of a variable and its source. It never holds the value of a secret.
+      required: [source, value, secret]
+      properties:
+        source:
+          type: string
+          description: '`source` is a [Scope] as text, "release" or "robot.yaml".'
+        value:
+          type: string
+        secret:
+          type: boolean
     Outcome:
       type: object
       description: An Outcome is the response to a request that returns no other data.
@@ -2855,6 +2890,23 @@ components:
           type: string
         ticket:
           type: string
+    ProgramVariables:
+      type: object
+      description: ProgramVariables lists the variables of one component's program. Values are escaped for display, and long values are shortened.
+      required: [component, variables, notes]
+      properties:
+        component:
+          type: string
+        variables:
+          type: array
+          items:
+            $ref: '#/components/schemas/Variable'
+          description: sorted by name
+        notes:
+          type: array
+          items:
+            type: string
+          description: '`notes` explain why the list is incomplete, or why the program does not use these values yet.'
     Quorum:
       type: object
       description: Quorum lists the voters, and reports whether this node can reach enough of them.
@@ -3678,6 +3730,46 @@ components:
         published:
           type: boolean
           description: the voters have this version too
+    Variable:
+      type: object
+      description: A Variable describes one variable of a program.
+      required: [name, origins, unsealed]
+      properties:
+        name:
+          type: string
+        origins:
+          type: array
+          items:
+            $ref: '#/components/schemas/Origin'
+          description: '`origins` starts with the source that wins, followed by those that it overrides.'
+        unsealed:
+          type: boolean
+          description: '`unsealed` is set if the winning secret is not encrypted to the robot, so that the program lacks it.'
+    Variables:
+      type: object
+      description: Variables lists the variables of a robot's programs and their sources, as the robot reports them.
+      required: [schema, node, version, programs]
+      properties:
+        schema:
+          type: string
+          const: starling.variables/v1
+        node:
+          type: string
+        version:
+          type: string
+          description: '`version` is the version of the fleet configuration that the robot has. It is empty if it has none.'
+        programs:
+          type: array
+          items:
+            $ref: '#/components/schemas/ProgramVariables'
+    VariablesRequest:
+      type: object
+      description: A VariablesRequest names a robot. The request is a POST, which the socket's group may not send, because robot.yaml may hold passwords.
+      additionalProperties: false
+      properties:
+        node:
+          type: string
+          description: empty selects this machine
     Voter:
       type: object
       description: A Voter describes one voting member.

@@ -88,6 +88,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	c.must(op, "POST /v1/invites", `{}`)
 	c.must(op, "POST /v1/audit", fmt.Sprintf(`{"seal": %q}`, rel.Digest()))
 	c.must(op, "POST /v1/logs", `{"node": "r01", "lines": 5}`)
+	c.must(op, "POST /v1/variables", `{"node": "r01"}`)
 	c.must(op, "POST /v1/preserve", `{"node": "r01", "id": "5f1c9a7e3b2d4c68", "offset": 0, "bytes": 65536}`)
 	c.must(op, "POST /v1/operator-key", string(l.operator))
 	ports, _, err := statedir.Load[statedir.Ports](filepath.Join(l.dir, "ports"))

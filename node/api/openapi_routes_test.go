@@ -125,6 +125,8 @@ var machineRoutes = []route{
 		in: collectRequest{}, example: `{"dry_run": true}`, text: "With `dry_run`, only lists them."},
 	{pattern: "POST /v1/releases/{component}/{version}/rm", id: "removeRelease", summary: "Remove the images of a release", params: aRelease, out: node.Collected{},
 		text: "The release stays signed and can be imported again. Refused for the active release, a rollout target or a rollback target."},
+	{pattern: "POST /v1/variables", id: "readVariables", summary: "The variables of a robot's programs, and their sources", out: node.Variables{}, in: variablesRequest{}, example: `{"node": "r07"}`,
+		text: "An operator's node can name any robot; other nodes only themselves. The values of secrets are never included. Read-only, but uses POST because robot.yaml may contain passwords."},
 	{pattern: "POST /v1/logs", id: "readLogs", summary: "A page of logs", out: node.Logs{}, in: node.LogsRequest{}, example: `{"lines": 50}`,
 		text: "Reads this machine's logs; an operator's node can read any member's. Read-only, but uses POST because logs may contain secrets. Pass the response's cursors to get the next page."},
 	{pattern: "POST /v1/preserve", id: "readEvidence", summary: "A piece of a machine's evidence archive", out: node.EvidencePiece{},

@@ -37,7 +37,7 @@ var nullable = []string{"Self.labels", "Invite.labels", "AuditPage.signature", "
 var documents = map[string]string{
 	"Status": node.StatusSchema, "Health": "starling.health/v1", "Nodes": node.NodesSchema, "NodeDocument": "starling.node/v1", "OwnView": node.OwnSchema, "Links": node.LinksSchema,
 	"Releases": node.ReleasesSchema, "Rollouts": node.RolloutsSchema, "RolloutDetail": node.RolloutDetailSchema, "Course": node.CourseSchema,
-	"Explanation": node.ExplainSchema, "Alerts": AlertsSchema, "AlertTest": AlertTestSchema, "MetricsView": node.MetricsSchema, "Facts": node.FactsSchema,
+	"Variables": node.VariablesSchema, "Explanation": node.ExplainSchema, "Alerts": AlertsSchema, "AlertTest": AlertTestSchema, "MetricsView": node.MetricsSchema, "Facts": node.FactsSchema,
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema,
 	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1",

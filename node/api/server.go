@@ -19,7 +19,7 @@
 //	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
 //	POST /v1/nodes/{id}/program/ticket; POST /v1/nodes/{id}/program (signed, binary)
-//	POST /v1/logs /v1/preserve                                 (read-only, but may return secrets)
+//	POST /v1/logs /v1/preserve /v1/variables                   (read-only, but may return secrets)
 //
 // Any process that can open the socket may send GET requests. A request that changes the swarm
 // either carries a signature, which the swarm verifies, or needs the operator's key, which only an
@@ -203,6 +203,7 @@ func (s *Server) routes() {
 	post("/v1/operator-key", withBytes(ed25519.PrivateKeySize, s.postOperatorKey))
 	post("/v1/handover", s.postHandover)
 	post("/v1/logs", withJSON(s.postLogs))
+	post("/v1/variables", withJSON(s.postVariables))
 	post("/v1/audit", withJSON(s.postAudit))
 	post("/v1/preserve", withJSON(s.postPreserve))
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {

@@ -228,10 +228,11 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 			bye, e = nil, update.Leaving{}
 		case e = <-r.events:
 		case p := <-r.probes.Results():
+			p.Reason = r.env.Secrets.String(p.Reason)
 			e = r.onProbe(ctx, p)
 			r.trackHealth(e)
 		case x := <-r.cfg.Installer.Exited():
-			e = r.onExit(x)
+			e = r.onExit(r.redactExit(x))
 		case t := <-turns:
 			e = r.onExternalChange(t)
 		case <-r.cfg.Gate.Changed():
@@ -281,6 +282,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	case update.RestartAsked: // the exits before a requested restart do not describe the new run
 		r.program.exits = 0
 	}
+	e = r.redactEvent(e)
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {
