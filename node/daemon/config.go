@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -252,5 +253,6 @@ func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	if level > slog.LevelDebug {
 		to = newDedupHandler(to)
 	}
-	return slog.New(logs.Handler{Handler: to, Ring: ring}), nil
+	secrets := &redact.Known{}
+	return slog.New(logs.Handler{Handler: secrets.Handler(to), Ring: ring, Secrets: secrets}), nil
 }

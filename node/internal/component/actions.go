@@ -354,7 +354,7 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 
 // activated converts the result of a switch or start into an event.
 func (r *Runner) activated(op uint32, err error) update.Event {
-	if err != nil {
+	if err = r.env.Secrets.Error(err); err != nil {
 		if r.startErr != err.Error() { // the start is retried, so log each error only once
 			r.log.Warn("payload not started", "err", err)
 		}
