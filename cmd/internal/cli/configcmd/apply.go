@@ -93,6 +93,9 @@ func (s *session) apply(ctx context.Context, k *planflags.Flags, detach bool) er
 		return err
 	}
 	if r := v.Swarm().OpenRollout(fleetconfig.Component); !p.Pending {
+		if r == nil && s.outdated(p.file) != nil { // the file has the values of the newer version
+			s.recordVersion(ctx, p.file, s.latest().Counter)
+		}
 		return c.Result(&p.DiffResult, func() {
 			if p.print(c); r != nil {
 				c.Hint("rollout %d is installing version %s; to stop it, run: starling rollback %[1]d", r.ID, &r.Release)

@@ -24,7 +24,7 @@ func configDiff(c *cli.Env) *cobra.Command {
 		Use:   "diff",
 		Short: "Check the source file, and compare it with the active configuration",
 		Long: `Check the source file of the fleet configuration, and show what "starling config
-apply" would change. The command needs no key and changes nothing. It never
+apply" would change. The command needs no key and signs nothing. It never
 shows the value of a secret.
 
 The values of one variable for many robots share a row. To see them all, add -v.`,
@@ -41,7 +41,7 @@ The values of one variable for many robots share a row. To see them all, add -v.
 			p.print(c)
 			if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
 				c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
-			} else if p.Pending {
+			} else if p.Pending && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
 				c.Hint("to roll out the changes, run: %s", s.command("config apply"))
 			}
 		})
