@@ -25,7 +25,7 @@ func TestFoundBugsStayAway(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 	e := exactEngine(t)
-	for _, path := range paths {
+	for _, path := range append(paths, "settings-faults") { // this library scenario covers the settings' fail points
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".yaml"), func(t *testing.T) {
 			s, err := open(path)
 			require.NoError(t, err)
