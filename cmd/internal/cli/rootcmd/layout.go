@@ -22,6 +22,7 @@ const otherCommands = "Other commands"
 var commandGroups = []section{
 	{"Set up a swarm", "init agent invite join adopt bootstrap swarm"},
 	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
+	{"Configure robots (operator)", "config secret"},
 	{"Monitor and diagnose", "status node program logs metrics alerts ui record audit preserve"},
 	{"On a robot", "lock condition store"},
 	{"Keys and recovery", "key operator restore recover"},
@@ -35,6 +36,8 @@ var subcommandOrder = map[string]string{
 	"release":   "check build sign import ls show diff verify export pack rm",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
 	"node":      "ls show label retry reach replace revoke",
+	"config":    "set unset import diff apply",
+	"secret":    "set rm seal",
 	"alerts":    "test prometheus-rules",
 	"audit":     "export verify",
 	"program":   "restart stop start",
@@ -52,7 +55,7 @@ const maxPlainFlags = 10
 
 // flagTopics lists the flags of all commands that have more than maxPlainFlags.
 var flagTopics = []section{
-	{"Common flags", "version run component quick careful plan detach out write"},
+	{"Common flags", "version run component file quick careful plan detach out write"},
 	{"Release contents", "notes settings variant driver follow-links no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
