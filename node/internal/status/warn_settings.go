@@ -42,12 +42,12 @@ func warnExposedSecrets(c *localCheck) {
 	}
 }
 
-// rotateCommand returns the command that replaces a secret, or removes it if its robot is gone.
+// rotateCommand returns the command that replaces a secret, or removes the values of a robot that is gone.
 func rotateCommand(c *localCheck, e *fleetconfig.Entry) string {
 	command := "starling secret set " + e.Name
 	switch {
 	case e.Robot != "" && c.View.Roster.ByID(member.ID(e.Robot)) == nil:
-		command = "starling secret rm " + e.Name + " --only " + e.Robot
+		return "starling config unset --all --only " + e.Robot
 	case e.Robot != "":
 		command += " --only " + e.Robot
 	case len(e.Labels) > 0:

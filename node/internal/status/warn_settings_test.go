@@ -33,7 +33,7 @@ func TestStatusNamesTheSecretsToSealOrRotate(t *testing.T) {
 	require.Equal(t, "the settings on r01 are those for an earlier name or earlier labels", only("settings_outdated")[0])
 
 	f.Config.Stale, f.View.Order.Rollout.Component = f.Config.Stale[1:], fleetconfig.Component
-	require.Regexp(t, "^wait for rollout 4 .*: starling secret rm KEY --only r07 --component nav &&", only("secrets_exposed")[1])
+	require.Regexp(t, "^wait for rollout 4 .*: starling config unset --all --only r07 &&", only("secrets_exposed")[1])
 	require.Empty(t, f.warningsOf("secrets_unsealed"))
 
 	f.Config = &model.ConfigReview{Version: "3", Err: errors.New("no reachable member has the image")}
