@@ -9,7 +9,7 @@ import (
 // NewConfig returns "starling config".
 func NewConfig(c *cli.Env) *cobra.Command {
 	return cli.Group("config", "Give settings to the robots' programs",
-		configSet(c), configImport(c), configApply(c), configUnset(c), configDiff(c))
+		configSet(c), configImport(c), configShow(c), configApply(c), configUnset(c), configDiff(c))
 }
 
 // NewSecret returns "starling secret".
