@@ -147,7 +147,7 @@ func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		tooOld := isConfig(p.Release) && n.Level > 0 && n.Level < rollout.RecoveryLevel
+		tooOld := isConfig(p.Release) && n.Level > 0 && n.Level < rollout.WindowLevel
 		if n.State != gossip.Alive.String() && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: p.Release.Component})
 		}
