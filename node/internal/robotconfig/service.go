@@ -58,13 +58,15 @@ type Service struct {
 	slots   [2]atomic.Pointer[version] // nil while a slot is unreadable
 	active  atomic.Uint32              // the update.Slot whose values apply
 	started *startLog
+	storing chan struct{}     // semaphore that guards stored
+	stored  []string          // the values in the file of secrets, most recently used first
 	exited  chan install.Exit // capacity 1; an exit is dropped while another is pending
 	changed chan struct{}     // capacity 1; signals a change of a program
 }
 
 // New returns a Service without any values. Call Open once the robot's components exist.
 func New(c Config) *Service {
-	sv := &Service{Config: c, started: &startLog{}, exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1)}
+	sv := &Service{Config: c, started: &startLog{}, storing: make(chan struct{}, 1), exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1)}
 	sv.slots[update.A].Store(&version{})
 	return sv
 }
@@ -80,6 +82,7 @@ func (sv *Service) Open(env component.Env, n component.Node) {
 	if !sv.inUse() {
 		return
 	}
+	sv.recallSecrets()
 	active, ok := sv.linked("current")
 	if !ok {
 		active, _ = sv.linked("committed")

@@ -109,7 +109,7 @@ func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
 		components = append(components, r.Name())
 	}
 	v, err := resolve(doc, staged.Robot, key, components)
-	sv.rememberSecrets(v)
+	sv.rememberSecrets(v, key)
 	if err == nil && stage {
 		err = statedir.Save(sv.stagedPath(s), staged)
 	}
