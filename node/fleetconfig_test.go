@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,9 +21,11 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/redact"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -39,6 +42,16 @@ type configuredRobot struct {
 type fakeProgram struct {
 	*installtest.Driver
 	robotYAML map[string]string
+	// starting, if not nil, pauses a start that has values: Start sends on it, and then receives.
+	starting chan struct{}
+}
+
+func (p *fakeProgram) Start(ctx context.Context, payload install.Payload) error {
+	if p.starting != nil && len(payload.Config.Values) > 0 {
+		p.starting <- struct{}{}
+		<-p.starting
+	}
+	return p.Driver.Start(ctx, payload)
 }
 
 func (p *fakeProgram) Variables(update.Slot) (release, robot map[string]string, err error) {
@@ -75,8 +88,8 @@ func newConfiguredRobot(t *testing.T) *configuredRobot {
 		require.NoError(t, os.WriteFile(filepath.Join(hooks, point, "10-log"), fmt.Appendf(nil, "#!/bin/sh\necho %s >> %s\n", point, r.hookLog), 0o755))
 	}
 	slots := filepath.Join(r.robots[0].cfg.Dir, "slots")
-	r.app = &fakeProgram{installtest.New(filepath.Join(slots, "app"), nil), nil}
-	r.maps = &fakeProgram{installtest.New(filepath.Join(slots, "maps"), nil), map[string]string{"MODE": "local"}}
+	r.app = &fakeProgram{Driver: installtest.New(filepath.Join(slots, "app"), nil)}
+	r.maps = &fakeProgram{Driver: installtest.New(filepath.Join(slots, "maps"), nil), robotYAML: map[string]string{"MODE": "local"}}
 	r.restartNode(func(cfg *Config) {
 		of := func(name string, p *fakeProgram) Component {
 			watch := install.Watch{Name: "health", Prober: p, Every: 50 * time.Millisecond, FailAfter: 1}
@@ -174,19 +187,70 @@ func TestSettingsRestartOnlyAffectedProgramsUnderTheirLock(t *testing.T) {
 	require.Len(t, r.maps.Starts(), 1)
 }
 
+// holdHook makes a hook block. It returns functions that wait until the hook runs, and that end it.
+func (r *configuredRobot) holdHook(point string) (await, end func()) {
+	running, hook := filepath.Join(r.t.TempDir(), "running"), filepath.Join(r.hooks, point, "20-slow")
+	require.NoError(r.t, os.WriteFile(hook, fmt.Appendf(nil, "#!/bin/sh\ntouch %[1]s\nwhile [ -e %[1]s ]; do sleep 0.05; done\n", running), 0o755))
+	await = func() { r.wait("the hook runs", func() bool { _, err := os.Stat(running); return err == nil }) }
+	return await, func() { require.NoError(r.t, errors.Join(os.Remove(hook), os.Remove(running))) }
+}
+
 func TestSettingsWaitForALockThatClosesDuringTheHooks(t *testing.T) {
 	r := newConfiguredRobot(t)
-	running := filepath.Join(t.TempDir(), "running")
-	hook := filepath.Join(r.hooks, "pre-activate", "20-slow")
-	require.NoError(t, os.WriteFile(hook, fmt.Appendf(nil, "#!/bin/sh\ntouch %[1]s\nwhile [ -e %[1]s ]; do sleep 0.05; done\n", running), 0o755))
+	awaitHook, endHook := r.holdHook("pre-activate")
 	r.apply("fast")
-	r.wait("the hook runs", func() bool { _, err := os.Stat(running); return err == nil })
+	awaitHook()
 	require.NoError(t, r.lock.Hold("mission", time.Hour, "airborne"))
-	require.NoError(t, errors.Join(os.Remove(hook), os.Remove(running)))
+	endHook()
 	r.awaitConfig("the switch has ended", func(s component.Snapshot) bool { return s.Phase != member.Trial })
 	require.Len(t, r.app.Starts(), 1)
 	require.NoError(t, r.lock.Release("mission"))
 	r.awaitMode("fast")
+}
+
+func TestSettingsWaitForAWindowThatClosesDuringTheHooks(t *testing.T) {
+	r := newConfiguredRobot(t)
+	var closed atomic.Bool
+	r.restartNode(func(cfg *Config) {
+		cfg.Window, cfg.ClockSynchronized = "00:00-24:00 UTC", func() bool { return !closed.Load() }
+	})
+	awaitHook, endHook := r.holdHook("pre-activate")
+	r.apply("fast")
+	awaitHook()
+	closed.Store(true)
+	endHook()
+	r.awaitConfig("the switch has ended", func(s component.Snapshot) bool { return s.Phase != member.Trial })
+	require.Len(t, r.app.Starts(), 1)
+}
+
+func TestSettingsAndRemoteCommandsTakeTurns(t *testing.T) {
+	r := newConfiguredRobot(t)
+	app := r.robots[0].programs.Named("app")
+	r.app.starting = make(chan struct{})
+	awaitHook, endHook := r.holdHook("quiesce")
+	restarted := make(chan error, 1)
+	go func() { restarted <- app.Control(r.ctx, control.Restart, "") }()
+	awaitHook()
+	r.apply("fast")
+	r.awaitConfig("the settings wait", func(s component.Snapshot) bool { return s.Phase == member.Staged && s.Held })
+	endHook()
+	require.NoError(t, <-restarted)
+
+	<-r.app.starting
+	require.ErrorIs(t, app.Control(r.ctx, control.Stop, component.RemoteStopPrefix), component.ErrSwitching)
+	r.app.starting <- struct{}{}
+	r.awaitMode("fast")
+}
+
+func TestANewRobotInstallsItsSettingsOutsideItsWindow(t *testing.T) {
+	r := newConfiguredRobot(t)
+	first := r.apply("fast")
+	r.awaitRollout(first, order.Finished)
+	opens := time.Now().UTC().Add(6 * time.Hour)
+	r.window = opens.Format("15:04-") + opens.Add(time.Hour).Format("15:04 UTC")
+	added := r.addRobot("r02")
+	r.wait("1.0.0 runs", r.all("1.0.0"))
+	require.Equal(t, first, added.programs.Config.Load().Status().Running)
 }
 
 func TestSettingsSurviveRestartsAndDamage(t *testing.T) {
@@ -223,6 +287,7 @@ func TestSettingsSurviveRestartsAndDamage(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(data), `"fast"`, `"fist"`, 1)), 0o644))
 		r.app.PowerOff()
 	})
+	require.Equal(t, redact.Mask, r.robots[0].cluster.Secrets.String("hunter2"), "the secret is known without the slot")
 	r.awaitConfig("the image is repaired", func(s component.Snapshot) bool { return settled(s) && s.Committed != update.Packaged })
 	for _, start := range r.app.Starts()[4:] {
 		require.True(t, start.Config == nil || start.Config.Values["MODE"] == "fast", "a program got a damaged value")

@@ -41,6 +41,7 @@ type swarm struct {
 	counter  uint64
 	noCanary bool
 	transfer rollout.Transfer // transfer limits of plans
+	window   string           // update window of robots added later
 	hooks    string           // hook directory of robots added later
 	// heartbeat is the Raft heartbeat of nodes started later; zero selects the profile's. On a busy
 	// machine, the heartbeat of the profile "local" causes frequent elections.
@@ -205,7 +206,7 @@ func (s *swarm) addRobot(name string) *testNode {
 	require.NoError(s.t, s.op.admin.Book.Add(i))
 	dir := filepath.Join(s.dir, name)
 	cfg := loopback(dir)
-	cfg.Name, cfg.Invite = name, i
+	cfg.Name, cfg.Invite, cfg.Window = name, i, s.window
 	cfg.Components = []Component{s.component(dir)}
 	if s.secondComponent != "" {
 		cfg.Components = append(cfg.Components, s.componentOf(s.secondComponent, dir))

@@ -289,7 +289,7 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	}
 	err := r.node.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero())
 	if err == nil {
-		err = r.confirmWindow(a.Kind)
+		err = r.ConfirmWindow()
 	}
 	if err != nil {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {

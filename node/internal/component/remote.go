@@ -116,6 +116,9 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stopReason strin
 	return r.awaitStopped(ctx, unsaved)
 }
 
+// Controlled reports whether a remote command, or the hooks that end it, may still be running.
+func (r *Runner) Controlled() bool { return r.remote.busy.Load() || r.remote.quiesced.Load() }
+
 // dispatchRemote repeats the checks in the event loop, and handles the result of act if they pass. It
 // then waits for the driver.
 func (r *Runner) dispatchRemote(ctx context.Context, a control.Action, act func() update.Event) error {

@@ -50,6 +50,7 @@ func (r *Runner) Restart(ctx context.Context) error {
 	switch s := r.Status(); {
 	case !s.Installed():
 		return fmt.Errorf("%s has no installed release", r.cfg.Name)
+	case s.Phase == member.Armed && r.env.Config != nil && r.env.Config.Testing(r.cfg.Name): // it is about to be refused
 	case s.Switching():
 		return fmt.Errorf("%s is being updated", r.cfg.Name)
 	case s.Program == member.ProgramStopped:

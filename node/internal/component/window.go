@@ -28,9 +28,10 @@ func (r *Runner) withWindow(v *verified.View, e update.Event) (_ update.Event, v
 	return w, valid
 }
 
-// confirmWindow returns an error if the window has closed while hooks ran and the voters responded.
-func (r *Runner) confirmWindow(kind update.Kind) error {
-	reason, _ := r.checkWindow(r.node.View(), kind)
+// ConfirmWindow returns an error if the window of the current update has closed while hooks ran and the
+// voters responded.
+func (r *Runner) ConfirmWindow() error {
+	reason, _ := r.checkWindow(r.node.View(), r.current.Load().record.Kind)
 	if reason == "" {
 		return nil
 	}

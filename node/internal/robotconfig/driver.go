@@ -67,6 +67,9 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		if g := lockOf(affected); !g.Open { // hooks may take minutes
 			return deferral(g.Reason)
 		}
+		if err := d.sv.Programs.Config.Load().ConfirmWindow(); err != nil {
+			return deferral(err.Error())
+		}
 	}
 	for _, r := range d.sv.Programs.Components {
 		d.sv.started.update(r.Name(), func(s *start) {

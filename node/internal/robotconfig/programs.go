@@ -85,6 +85,8 @@ func lockOf(programs []*component.Runner) install.GateState {
 			all = install.GateState{Mode: install.GatePermit, Reason: r.Name() + ": " + g.Reason}
 		case s.Program == member.ProgramStopped: // it could not show whether the values work
 			all = install.GateState{Mode: install.GatePermit, Reason: r.Name() + " is stopped"}
+		case r.Controlled(): // the hooks that end the command would also end the quiesce for this switch
+			all = install.GateState{Mode: install.GatePermit, Reason: "a remote command for " + r.Name() + " is in progress"}
 		case all.Open && g.Mode != install.GateNone:
 			all.Mode = install.GatePermit
 		}
@@ -149,5 +151,6 @@ func (sv *Service) Testing(name string) bool {
 		return false
 	}
 	s := r.Status()
-	return s.Installed() && slices.Contains(sv.affectedBySwitch(), r)
+	restarting := sv.started.get(name).Changed && !sv.isCurrent(name)
+	return s.Installed() && (restarting || slices.Contains(sv.affectedBySwitch(), r))
 }

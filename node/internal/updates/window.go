@@ -81,10 +81,13 @@ func (ws *Windows) Check(v *verified.View, name string) (reason string, valid ti
 }
 
 // isFirstInstall reports whether a switch interrupts nothing, because the component has no software
-// yet. The first fleet configuration restarts the robot's programs, so it counts only if there are none.
+// yet. The fleet configuration restarts the robot's programs, so it counts only if there are none.
 func (ws *Windows) isFirstInstall(name string) bool {
 	installed := func(r *component.Runner) bool { return r == nil || !r.Status().Committed.IsZero() }
-	return !installed(ws.Programs.Named(name)) && (name != fleetconfig.Component || !slices.ContainsFunc(ws.Programs.Components, installed))
+	if name == fleetconfig.Component {
+		return !slices.ContainsFunc(ws.Programs.Components, installed)
+	}
+	return !installed(ws.Programs.Named(name))
 }
 
 func (ws *Windows) path(name string) string { return ws.Dir.Path("state", name, "window") }
