@@ -166,3 +166,38 @@ func TestPreviewCountsTheWindow(t *testing.T) {
 	_, err = preview(14)
 	require.ErrorContains(t, err, "the last robots can update after 18 days at the earliest, but the plan expires after 14 days")
 }
+
+// A restart of the node announces a shutdown. It must not let a stage pass on which later waves rely.
+func TestRestartWhileWaitingForAWindow(t *testing.T) {
+	g := windowRig(t, "")
+	g.check = false
+	require.NoError(t, g.apply(g.startOf("1.0")))
+	require.NoError(t, g.advance())
+	for _, stage := range []order.Stage{order.Canary, order.Wave} {
+		robots, wave := members(g.state.Rollout.cohort()), g.state.Rollout.Wave
+		for range robots { // a stage may have several batches
+			g.idle(1, members(intersect(g.state.Rollout.Opened, setOf(robots...)))...)
+		}
+		g.idle(hours, robots...)
+		require.NotEmpty(t, minus(g.state.Rollout.all(), g.state.Rollout.Opened), "a later wave exists")
+		for _, i := range robots {
+			require.NoError(t, g.observe(g.health(i, func(h *member.Health) { h.Phase, h.Reason, h.Leaving = member.Staged, ReasonWindowClosed, true })))
+		}
+		g.idle(1200)
+		g.idle(2*g.plan.StallSeconds(), robots...)
+		r := g.state.Rollout
+		require.Equal(t, []any{order.Running, stage, wave}, []any{r.Status, r.Stage, r.Wave})
+		require.Contains(t, r.Reason, ReasonWindowClosed)
+
+		g.staged("", robots...)
+		for range 20 {
+			if r = g.state.Rollout; r.Stage != stage || r.Wave != wave {
+				break
+			}
+			_ = g.advance()
+			g.pass(300)
+			_ = g.observe(g.commits(1<<20, members(intersect(g.state.Rollout.Opened, setOf(robots...)))...)...)
+		}
+		require.NotEqual(t, []any{stage, wave}, []any{g.state.Rollout.Stage, g.state.Rollout.Wave})
+	}
+}
