@@ -26,6 +26,60 @@ faults: [{at: 80s, for: 5s, pick: cart-6 cart-7, switch_off: {}}]
 expect: {active: "1.0", reverted: "1.1"}
 `
 
+// No robot is in a batch, because the plan's window stays closed.
+const earlyClockScenario = `
+name: early-clock
+about: A test.
+seed: 5
+duration: 6m
+fleet: [{name: cart, count: 7}]
+releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 64KiB}]
+story:
+  - {at: 4m, ship: {version: "1.1", window: "22:00-05:00 UTC", first: cart-5, waves: [15%, 30%, 100%]}}
+faults: [{at: 80s, for: 5s, pick: cart-4 cart-6 cart-7, switch_off: {}}]
+`
+
+func TestClockProblemShowsBeforeTheWindowOpens(t *testing.T) {
+	slowtest.Skip(t)
+	defer func(was time.Time) { Start = was }(Start) // parallel tests start later
+	Start = time.Date(2026, 10, 25, 12, 0, 0, 0, time.UTC)
+
+	warned := map[string]string{} // by viewer and minute
+	runPrepared(t, earlyClockScenario, nil, func(w *World) {
+		time.AfterFunc(70*time.Second, func() { // the fault restarts these robots
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.byName["cart-6"].cfg.Window = "22:00-05:00 UTC"
+			for _, name := range []string{"cart-4", "cart-6", "cart-7"} {
+				w.byName[name].cfg.ClockSynchronized = func() bool { return false }
+			}
+		})
+		w.watch = func(all []Watched) {
+			at := time.Since(Start).Truncate(time.Minute)
+			if _, seen := warned[at.String()]; seen || at != 3*time.Minute && at != 5*time.Minute {
+				return
+			}
+			warned[at.String()] = ""
+			for i, n := range all {
+				st := n.Node.Status()
+				viewer := string(st.Self.ID)
+				if i == 0 {
+					viewer = "laptop"
+				}
+				for _, x := range st.Warnings {
+					warned[viewer+" "+at.String()] += x.Text
+				}
+			}
+		}
+	})
+	const own = "cart-6 cannot keep to an update window: the clock is not synchronized"
+	require.Equal(t, own, warned["laptop 3m0s"])
+	require.Equal(t, own, warned["cart-6 3m0s"])
+	for _, robot := range []string{"cart-4", "cart-6", "cart-7"} {
+		require.Contains(t, warned["laptop 5m0s"], robot)
+	}
+}
+
 func TestUpdateWindowAcrossDaylightSaving(t *testing.T) {
 	slowtest.Skip(t)
 	defer func(was time.Time) { Start = was }(Start) // parallel tests start later

@@ -285,8 +285,6 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 		return "the update lock is unlocked"
 	case "stopped":
 		return "the program is started, or the robot reboots"
-	case "window":
-		return untilWindowOpens
 	case "deferred", "window_unusable":
 		return "this cause is resolved (the robot then continues automatically)"
 	case "fetch_waits":

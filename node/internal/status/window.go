@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -57,7 +58,7 @@ func explainWindow(x *model.Explanation, robot member.ID, rep *model.ReportView)
 		explainAs(x, "window_unusable", unusableWindowHint(robot, cause), "%s", describeUnusableWindow(robot, rep, cause))
 		return
 	}
-	explainAs(x, "window", "nothing; the robot updates when the window opens", "%s is ready to activate %s and is %s", robot, rep.Release, rep.Reason)
+	explainAs(x, "window", "nothing", "%s is ready to activate %s and is %s", robot, rep.Release, rep.Reason)
 }
 
 func describeUnusableWindow(robot member.ID, rep *model.ReportView, cause string) string {
@@ -67,7 +68,7 @@ func describeUnusableWindow(robot member.ID, rep *model.ReportView, cause string
 func unusableWindowHint(robot member.ID, cause string) string {
 	switch on := "on " + string(robot) + ", "; {
 	case strings.Contains(cause, "synchronized"):
-		return on + "run: sudo timedatectl set-ntp true; if it has no time source but a correct clock, set \"trust_clock: true\" in robot.yaml"
+		return on + "run: sudo timedatectl set-ntp true; if it has no time source but a correct clock, set \"trust_clock: true\" in robot.yaml and run: sudo systemctl restart starlingd"
 	case strings.Contains(cause, "clock"):
 		return "compare the output of date on " + string(robot) + " and on the voters, and correct the wrong clock: sudo timedatectl set-ntp true"
 	case strings.Contains(cause, "overlap"):
@@ -79,12 +80,23 @@ func unusableWindowHint(robot member.ID, cause string) string {
 var digits = regexp.MustCompile(`[0-9]\w*`)
 
 func findUnusableWindow(c *check) {
+	seen := map[[2]string]bool{} // each report of a robot may repeat the cause
+	found := func(robot, cause, text string) {
+		// Findings with the same name share a warning. A difference between clocks may drift.
+		name := "window: " + digits.ReplaceAllString(cause, "N")
+		if key := [2]string{robot, name}; !seen[key] {
+			seen[key] = true
+			c.holds(robot, name, alert.Description{Text: text, Next: unusableWindowHint(member.ID(robot), cause), Over: "the update window no longer blocks updates on " + robot})
+		}
+	}
 	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
 		if cause, ok := strings.CutPrefix(r.Reason, rollout.ReasonWindowUnusable); ok {
-			// Findings with the same name share a warning. A difference between clocks may drift.
-			c.holds(robot, "window: "+digits.ReplaceAllString(cause, "N"), alert.Description{
-				Text: describeUnusableWindow(w.ID, r, cause), Next: unusableWindowHint(w.ID, cause), Over: "the update window no longer blocks updates on " + robot,
-			})
+			found(robot, cause, describeUnusableWindow(w.ID, r, cause))
+		}
+	})
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		if cause, ok := strings.CutPrefix(r.Reason, reports.UntrustedClock); ok {
+			found(robot, cause, robot+" cannot keep to an update window: "+cause)
 		}
 	})
 }

@@ -155,6 +155,11 @@ func (ho *Host) MachineProblem() string {
 	if names := ho.Programs.FormerRunning(); len(names) > 0 {
 		return reports.FormerComponent + strings.Join(names, ", ")
 	}
+	if v := ho.View(); v != nil && v.Order != nil && ho.windowAhead(v) {
+		if problem := ho.Windows.recentClockProblem(v); problem != "" {
+			return reports.UntrustedClock + problem
+		}
+	}
 	return ""
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -43,6 +45,32 @@ type Windows struct {
 
 	clock clockCheck
 	plans sync.Map // window.Window by component name; only the component's own Wanted changes an entry
+
+	verdict atomic.Pointer[clockVerdict] // the latest result of clockProblem
+}
+
+type clockVerdict struct {
+	problem string
+	at      time.Time
+}
+
+// clockProblem returns why the clock cannot be trusted, or "".
+func (ws *Windows) clockProblem(v *verified.View) string {
+	problem := ws.clock.contradiction(v)
+	if problem == "" && ws.ClockSynchronized != nil && !ws.ClockSynchronized() {
+		problem = "the clock is not synchronized"
+	}
+	ws.verdict.Store(&clockVerdict{problem, time.Now()})
+	return problem
+}
+
+// recentClockProblem is like clockProblem, but may return a result that is windowRecheck old. It is for
+// health reports, which are too frequent to query the time service each time.
+func (ws *Windows) recentClockProblem(v *verified.View) string {
+	if last := ws.verdict.Load(); last != nil && time.Since(last.at) < windowRecheck {
+		return last.problem
+	}
+	return ws.clockProblem(v)
 }
 
 // Check returns why a component may not switch now, or "". The result is valid for the returned
@@ -56,11 +84,7 @@ func (ws *Windows) Check(v *verified.View, name string) (reason string, valid ti
 		ws.Log.Warn("cannot read the update window of the last plan", "component", name, "err", err)
 		return rollout.ReasonWindowUnusable + "cannot read state/" + name + "/window", windowRecheck
 	}
-	problem := ws.clock.contradiction(v)
-	if problem == "" && ws.ClockSynchronized != nil && !ws.ClockSynchronized() {
-		problem = "the clock is not synchronized"
-	}
-	if problem != "" {
+	if problem := ws.clockProblem(v); problem != "" {
 		return rollout.ReasonWindowUnusable + problem, windowRecheck
 	}
 	now, own := time.Now(), window.Window{}
@@ -142,4 +166,21 @@ func (ho *Host) learnWindow(ctx context.Context, v *verified.View, name string, 
 	}
 	ho.Windows.remember(name, p.Window)
 	return nil
+}
+
+// windowAhead reports whether this robot will need its clock for an update window: it has its own
+// window, or it has yet to update in an open rollout whose plan has one.
+func (ho *Host) windowAhead(v *verified.View) bool {
+	if ho.Windows.Own != "" {
+		return true
+	}
+	r := plans.OpenRollout(v)
+	if r == nil || v.Order.Level < rollout.WindowLevel {
+		return false
+	}
+	p, c := ho.Plans.Plan(v, r), ho.Programs.Named(r.Component)
+	if p == nil || c == nil || p.Window.IsZero() || len(p.Choice.Only) > 0 && !p.Choice.Only.Has(int(v.Self)) {
+		return false
+	}
+	return c.Status().Running.Digest != r.Release.Digest && !ho.Windows.isFirstInstall(r.Component)
 }

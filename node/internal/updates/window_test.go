@@ -79,3 +79,16 @@ func TestWrongClock(t *testing.T) {
 		require.Equal(t, "update window unusable: the clock is not synchronized", receive(ws, 0))
 	})
 }
+
+func TestReportsQueryTheTimeServiceOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ws, queries := newWindows(t, t.TempDir(), ""), 0
+		ws.ClockSynchronized = func() bool { queries++; return queries > 1 }
+		v := &verified.View{Order: &order.Order{Time: time.Now().Unix()}, Learnt: time.Now()}
+		for range 2 {
+			require.Equal(t, "the clock is not synchronized", ws.recentClockProblem(v))
+		}
+		time.Sleep(windowRecheck)
+		require.Empty(t, ws.recentClockProblem(v))
+	})
+}
