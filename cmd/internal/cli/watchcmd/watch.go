@@ -365,7 +365,7 @@ func NewWait(c *cli.Env) *cobra.Command {
 
 Exit codes:
   0   completed on all robots
-  13  completed, but offline, locked or failed robots are still pending
+  13  completed, but some robots are offline, locked, failed or wait for a window
   3   rolled back, aborted, replaced or expired
   4   held or paused
   5   still in progress when --timeout expired`,
@@ -437,7 +437,7 @@ func HintMissing(c *cli.Env, r *node.RolloutView) {
 	case r.Status != order.Finished.String():
 		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", r.Missing[0])
 	default:
-		c.Hint("pending robots update automatically when they can; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])
+		c.Hint("pending robots update automatically when they can, for example when their update window opens; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])
 	}
 }
 
