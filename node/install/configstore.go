@@ -25,8 +25,8 @@ type configStore struct {
 	robot map[string]string // the robot's own variables
 }
 
-func openConfigStore(component, dir string, robot map[string]string, by Launcher, log *slog.Logger) configStore {
-	return configStore{robotenv.Open(dir, spareDir(component, dir, by), log), robot}
+func openConfigStore(component, dir string, robot map[string]string, by Launcher, log *slog.Logger) *configStore {
+	return &configStore{robotenv.Open(dir, spareDir(component, dir, by), log), robot}
 }
 
 // spareDir returns a directory that stays writable if the disk is full or read-only, or "" if there is
@@ -39,7 +39,7 @@ func spareDir(component, dir string, by Launcher) string {
 }
 
 // of returns the configuration for p. The last start supplies whatever p lacks.
-func (s configStore) of(p Payload) robotenv.Config {
+func (s *configStore) of(p Payload) robotenv.Config {
 	c := s.Last()
 	if p.Config != nil {
 		c.Values, c.Secrets, c.Overridden = p.Config.Values, p.Config.Secrets, nil
@@ -51,34 +51,34 @@ func (s configStore) of(p Payload) robotenv.Config {
 }
 
 // running returns the configuration of the payload that was started last.
-func (s configStore) running() robotenv.Config { return s.of(Payload{}) }
+func (s *configStore) running() robotenv.Config { return s.of(Payload{}) }
 
 // publish writes the settings file for a start of p, and returns p's configuration. The other
 // parameters are those of the function variables.
-func (s configStore) publish(p Payload, r robotenv.Reader, settings manifest.Settings, facts []string) robotenv.Config {
+func (s *configStore) publish(p Payload, r robotenv.Reader, settings manifest.Settings, facts []string) robotenv.Config {
 	c := s.Plan(s.of(p), r)
 	return s.Save(c, effective(settings, c, facts), r)
 }
 
 // redacting returns a context in which the output of commands and probes lacks the secrets of p and of
 // the running payload.
-func (s configStore) redacting(ctx context.Context, p Payload) context.Context {
+func (s *configStore) redacting(ctx context.Context, p Payload) context.Context {
 	return redact.NewContext(ctx, s.Redactor(s.of(p)))
 }
 
 // variablesIn implements Configurable for the release in dir.
-func (s configStore) variablesIn(dir string) (release, robot map[string]string, err error) {
+func (s *configStore) variablesIn(dir string) (release, robot map[string]string, err error) {
 	settings, err := settingsIn(dir, manifest.Settings{})
 	return settings.Env, maps.Clone(s.robot), err
 }
 
 // A configured driver has a configStore.
-type configured interface{ configs() configStore }
+type configured interface{ configs() *configStore }
 
-func (d *DirSlot) configs() configStore { return d.config }
-func (d *Unit) configs() configStore    { return d.config }
-func (d *Data) configs() configStore    { return d.config }
-func (d *Script) configs() configStore  { return d.config }
+func (d *DirSlot) configs() *configStore { return d.config }
+func (d *Unit) configs() *configStore    { return d.config }
+func (d *Data) configs() *configStore    { return d.config }
+func (d *Script) configs() *configStore  { return d.config }
 
 // Variables implements Configurable.
 func (d *DirSlot) Variables(s update.Slot) (release, robot map[string]string, err error) {

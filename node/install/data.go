@@ -34,7 +34,7 @@ type Data struct {
 	slots
 	cfg    DataConfig
 	log    *slog.Logger
-	config configStore
+	config *configStore
 }
 
 // NewData validates cfg and creates the component's directories.

@@ -82,7 +82,7 @@ type DirSlot struct {
 	turns   chan Turn     // also unbuffered
 	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
-	config     configStore
+	config     *configStore
 	began      startTime
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher

@@ -50,7 +50,7 @@ func (at ProbePlace) watches(s manifest.Settings, c robotenv.Config) (out []Watc
 }
 
 // releaseWatches returns the probes of the release in Slot.
-func (at ProbePlace) releaseWatches(config configStore) []Watch {
+func (at ProbePlace) releaseWatches(config *configStore) []Watch {
 	s, err := settingsIn(at.Slot, manifest.Settings{Env: config.robot})
 	if err != nil {
 		return probe.Failing(err)

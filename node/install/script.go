@@ -100,7 +100,7 @@ type Script struct {
 	allowed atomic.Bool   // set by Allow: the next start skips the check for a manual stop
 	slot    atomic.Uint32 // the update.Slot that was last seen running
 	began   startTime
-	config  configStore
+	config  *configStore
 }
 
 // NewScript validates cfg and creates the slot directories.

@@ -93,7 +93,7 @@ func measureIn(dir string) (manifest.Measure, error) {
 }
 
 // releaseMeasures returns the metric sources of the release in Slot.
-func (at ProbePlace) releaseMeasures(config configStore, d starter) (Measures, error) {
+func (at ProbePlace) releaseMeasures(config *configStore, d starter) (Measures, error) {
 	m, err := measureIn(at.Slot)
 	if err != nil {
 		return Measures{}, err

@@ -56,7 +56,7 @@ type Unit struct {
 	log        *slog.Logger
 	supervisor *unit.Supervisor
 	began      startTime
-	config     configStore
+	config     *configStore
 }
 
 // NewUnit validates cfg and creates the component's directories.
