@@ -138,9 +138,15 @@ func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
 	s.rollOut(fresh)
 	to := fresh.Variants[0].Manifest
 	s.wait("the canary fetches chunks", func() bool { return s.sent(to) > 0 })
+	s.op.transfer.Exchange.SetLimits(artifacts.Limits{Up: 16 << 10}) // on a busy machine, the pack takes long to build and to find
 	packs, err := s.op.PackBeside(s.ctx, old.Digest(), fresh.Digest())
 	require.NoError(t, err)
 	require.Equal(t, "1.1.0", packs.From)
+	s.wait("a robot fetches the pack", func() bool {
+		x, err := s.op.transfer.Notice(s.ctx, old.Variants[0].Manifest, to)
+		return err == nil && s.sent(x.Pack) > 0
+	})
+	s.op.transfer.Exchange.SetLimits(artifacts.Limits{Up: 100 << 10})
 	s.wait("all on 1.3.0", s.all("1.3.0"))
 	require.Equal(t, 4, s.countWithEvent("patched"))
 	require.Less(t, s.sent(to), int64(1<<20), "the rest came from the pack")
