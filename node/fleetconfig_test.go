@@ -314,8 +314,21 @@ func TestCrashLoopRollsBackTheSettingsAndNotTheRelease(t *testing.T) {
 func TestOperatorRollsBackCompletedSettings(t *testing.T) {
 	r := newConfiguredRobot(t)
 	r.awaitRollout(r.apply("fast"), order.Finished)
-	id := r.awaitRollout(r.apply("slow"), order.Finished).ID
+	second := r.apply("slow")
+	id := r.awaitRollout(second, order.Finished).ID
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "orchard-3", Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbRollback, Rollout: id}
 	require.NoError(t, r.op.Propose(r.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(r.operator).Encode()}))
 	r.awaitMode("fast")
+
+	// The next apply reads the blocked version, so the collector must leave its image alone.
+	r.awaitRollout(second, order.Reverted)
+	_, err := r.op.Collect(r.ctx, false)
+	require.NoError(t, err)
+	removed, err := r.op.RemoveRelease(r.ctx, fleetconfig.Component, second.Version)
+	require.NoError(t, err, "the image is still stored")
+	cache, image, protected := r.op.images.Cache, removed.Removed[0].Image, false
+	defer cache.Watch(image, func() { protected = cache.Refs.InUse(image) })()
+	_, err = r.op.FleetConfig(r.ctx, second.Version)
+	require.NoError(t, err)
+	require.True(t, protected, "a downloaded image is protected until it has been read")
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -129,6 +130,9 @@ func (n *Needs) Of(component string, release manifest.Ref) Need {
 		return Need{Reason: "may be rolled out (the component has no active release yet)"}
 	case release.Counter > c.Active.Counter && !n.order.Quarantined(release.Digest):
 		return Need{Reason: "newer than the active release"}
+	case release.Counter > c.Active.Counter && component == fleetconfig.Component:
+		// The next version must record which robots have received secrets from this one.
+		return Need{Reason: "needed for the next version of the settings"}
 	}
 	return Need{Reason: n.InUse(component, release.Digest)}
 }

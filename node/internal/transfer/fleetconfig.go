@@ -36,6 +36,8 @@ func (ts *Service) FleetConfig(ctx context.Context, version string) ([]byte, err
 		return nil, fmt.Errorf("%w: %s does not contain a fleet configuration", model.ErrRequest, rel.Describe())
 	}
 	image := rel.Variants[0].Manifest
+	// On a full disk, the collector removes an unneeded image as soon as it has been downloaded.
+	defer ts.Cache.Refs.Hold(image)()
 	data, err := ts.Cache.ReadFile(image, fleetconfig.File, fleetconfig.MaxBytes)
 	if !errors.Is(err, images.ErrNotFound) {
 		return data, err
