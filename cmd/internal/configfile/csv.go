@@ -21,6 +21,9 @@ import (
 // MaxCSVBytes bounds a CSV file. It leaves room for UTF-16 and for empty cells.
 const MaxCSVBytes = 4 << 20
 
+// maxWarnedRobots is the number of robots that a warning about a column names.
+const maxWarnedRobots = 8
+
 // robotHeaders are the accepted headers of the column that names the robots. Only the first may be
 // in any column, because the others are plausible names of variables.
 var robotHeaders = []string{"robot", "robots", "name", "node", "host", "hostname", "id", "robot name", "robot_name"}
@@ -29,15 +32,15 @@ var robotHeaders = []string{"robot", "robots", "name", "node", "host", "hostname
 // for each variable. An empty cell removes the robot's own value. If component is not empty, the
 // values apply only to that component. Like [File.Edit], Import reports all problems at once.
 func (f *File) Import(path string, data []byte, component string, robots []member.Member) (next *File, warnings []string, err error) {
-	t := &table{path: path, component: component, robots: namesOf(robots), rows: map[string]int{}, warned: map[string]bool{}}
+	t := &table{path: path, component: component, robots: namesOf(robots), rows: map[string]int{}}
 	t.read(data)
 	secrets := f.secrets()
-	changes := slices.DeleteFunc(t.changes, func(c Change) bool { return c.Remove && secrets[idOf(&c.Entry.Entry)] })
+	changes := slices.DeleteFunc(slices.Clone(t.changes), func(c Change) bool { return c.Remove && secrets[idOf(&c.Entry.Entry)] })
 	if problems := append(t.problems, f.check(changes, robots)...); len(problems) > 0 {
 		return nil, nil, problems
 	}
 	next, err = f.rewrite(changes, f.BasedOn)
-	return next, t.warnings, err
+	return next, append(t.warnings, t.formatWarnings()...), err
 }
 
 // A table turns the rows of a CSV file into changes.
@@ -46,10 +49,9 @@ type table struct {
 	robots          []string // sorted
 
 	robotColumn int
-	headers     []string        // nil until the header row is found
-	skipped     map[int]bool    // the columns whose header has a problem
-	rows        map[string]int  // the line of each robot
-	warned      map[string]bool // by variable
+	headers     []string       // nil until the header row is found
+	skipped     map[int]bool   // the columns whose header has a problem
+	rows        map[string]int // the line of each robot
 
 	changes  []Change
 	problems Problems
@@ -228,8 +230,27 @@ var formatted = regexp.MustCompile(`^([-+]?[\d.]+,\d+(\.\d+)?|\d[.,]\d+E\+\d\d|#
 
 func (t *table) cell(line int, e fleetconfig.Entry) {
 	t.changes = append(t.changes, Change{Entry: Entry{Entry: e, Source: t.source(line)}, Remove: e.Value == ""})
-	if !t.warned[e.Name] && formatted.MatchString(e.Value) {
-		t.warned[e.Name] = true
-		t.warnings = append(t.warnings, fmt.Sprintf("%s: programs receive %s=%s exactly like this; if the spreadsheet has changed the value, format the column as text", t.source(line), e.Name, e.Value))
+}
+
+// formatWarnings returns a warning for each column with values that a spreadsheet may have formatted.
+func (t *table) formatWarnings() (warnings []string) {
+	for _, name := range t.headers {
+		var found []Change
+		var robots []string
+		for _, c := range t.changes {
+			if c.Name == name && formatted.MatchString(c.Value) {
+				found, robots = append(found, c), append(robots, c.Robot)
+			}
+		}
+		if len(found) == 0 {
+			continue
+		}
+		what, fix := "looks like a number or an error that a spreadsheet has formatted", "if that is wrong, format the column as text"
+		if strings.Contains(found[0].Value, ",") {
+			what, fix = "has a comma", "if they expect a decimal point, format the column as text and write the numbers with a point"
+		}
+		warnings = append(warnings, fmt.Sprintf("%s: %s=%s %s (check the values for %s); programs receive the values unchanged, so %s",
+			found[0].Source, name, found[0].Value, what, human.JoinFirst(robots, maxWarnedRobots, ", "), fix))
 	}
+	return warnings
 }

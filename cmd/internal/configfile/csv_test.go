@@ -44,7 +44,15 @@ func TestEmptyCellRemovesOnlyTheRobotsOwnSetting(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"A=0 for fleet", "B= 1 for robot r01", "C=1 for robot r01", "A=2 for robot r02", "A=1,5 for robot 007", "D= for robot r01"}, describe(f))
 	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "r.csv:3: programs receive A=1,5 exactly like this")
+	require.Contains(t, warnings[0], "r.csv:3: A=1,5 has a comma")
+}
+
+func TestImportWarnsOnceAboutAllRowsOfAColumn(t *testing.T) {
+	_, warnings, err := parse(t, "").Import("r.csv", []byte("robot;GAIN;IMEI\nr01;0,98;1\nr02;1,02;3.56938E+14\n007;1;2"), "", robots)
+	require.NoError(t, err)
+	require.Len(t, warnings, 2)
+	require.Regexp(t, `^r.csv:2: GAIN=0,98 has a comma \(check the values for r01, r02\); .*decimal point`, warnings[0])
+	require.Regexp(t, `^r.csv:3: IMEI=.* a spreadsheet has formatted \(check the values for r02\)`, warnings[1])
 }
 
 func TestImportListsAllProblems(t *testing.T) {
